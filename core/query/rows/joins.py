@@ -19,6 +19,7 @@ from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.facts import LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
+from phantomdb.core.query.planning.optimizer.pushdown import push_into
 from phantomdb.core.query.rows.ahead import ahead, first_rows
 from phantomdb.core.query.rows.common import once_for_a_run
 from phantomdb.core.query.rows.estimates import distinct_count
@@ -46,7 +47,7 @@ def join(preparer: Preparer, node: plan.Join, wanted: Preference | None = None) 
     mode = INNER if node.kind in (plan.JoinKind.INNER, plan.JoinKind.CROSS) else LEFT
     left = preparer.node(sides[0], wanted)
     if wanted is not None and wanted.order and wanted.row_count is not None and not facts(node).traits & VOLATILE:
-        left = sorted_by(preparer, left, wanted.order) or left
+        left = sorted_by(preparer, sides[0], left, wanted.order, wanted.row_count) or left
     return joined(preparer, left, sides[1], conjuncts(node.condition), mode, wanted, may_hash=not node.is_lateral)
 
 
@@ -104,7 +105,7 @@ def _inner(
     if wanted is None or wanted.row_count is None or not wanted.order or physical.has_order(wanted.order):
         return physical
     for number, start in chain.starts.items():
-        if (ordered := sorted_by(preparer, start, wanted.order)) is not None:
+        if (ordered := sorted_by(preparer, chain.alone(number), start, wanted.order, wanted.row_count)) is not None:
             if not preparer.tries_another(node, physical, wanted.row_count):
                 break
             with suppress(NotForRows):
@@ -141,6 +142,10 @@ class _Chain:
                 continue
         if not self.starts:
             raise NotForRows
+
+    def alone(self, number: int) -> plan.Node:
+        """A relation under its own conditions."""
+        return push_into(self._relations[number], self._about({number}, range(len(self._conditions))))
 
     def _about(self, relations: set[int], among: Iterable[int]) -> Conditions:
         """Returns the conditions, among those of the given indexes, that read only these relations."""

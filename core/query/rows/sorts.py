@@ -39,8 +39,24 @@ SPARE_ROWS = 8  # that a ranking for SKIP LOCKED takes beyond its LIMIT at first
 
 def sort(preparer: Preparer, node: plan.Sort, row_count: float | None) -> PhysicalNode:
     """Plans a sort, of which `row_count` rows are needed; None: all."""
-    if row_count is not None and facts(node.input).traits & ROUTINE and (late := after_sort(node, ROUTINE)) is not node:
-        return preparer.node(late, Preference((), row_count))  # a call costs more than any row that is carried along
+    if row_count is not None and (late := _calls_last(node)) is not None:
+        return preparer.node(late, Preference((), row_count))
+    return _sort(preparer, node, row_count)
+
+
+def _calls_last(node: plan.Node) -> plan.Project | None:
+    """Moves the calls of users' functions above a sort, and above its locks and LIMIT: a call costs more than any row
+    that is carried along. None: there are none to move."""
+    if isinstance(node, plan.Sort):
+        late = after_sort(node, ROUTINE) if facts(node.input).traits & ROUTINE else node
+        return late if isinstance(late, plan.Project) else None
+    if isinstance(node, plan.Lock | plan.Limit) and isinstance(node.input, plan.Lock | plan.Sort):
+        below = _calls_last(node.input)
+        return None if below is None else replace(below, input=replace(node, input=below.input))
+    return None
+
+
+def _sort(preparer: Preparer, node: plan.Sort, row_count: float | None) -> PhysicalNode:
     order = _order(node.keys)
     is_by_columns = len(order) == len(node.keys)
     below = preparer.node(node.input, Preference(order, row_count) if is_by_columns else None)
@@ -58,14 +74,22 @@ def sort(preparer: Preparer, node: plan.Sort, row_count: float | None) -> Physic
     return min(others, key=lambda other: other.cost_of(row_count))
 
 
-def sorted_by(preparer: Preparer, below: PhysicalNode, order: Sequence[OrderKey]) -> PhysicalNode | None:
-    """The rows of `below` in that order; None: it lacks one of the columns."""
+def sorted_by(
+    preparer: Preparer, source: plan.Node, below: PhysicalNode, order: Sequence[OrderKey], row_count: float
+) -> PhysicalNode | None:
+    """The rows of `source`, which `below` gives, in that order; None: it lacks one of the columns. `row_count`: how
+    many of them are needed."""
     columns = {column.id: column for column in below.columns}
     if any(number not in columns for number, _, _ in order):
         return None
     if below.has_order(order):
         return below
-    return _sorting(preparer, [plan.SortKey(columns[number], down, first) for number, down, first in order], below)[0]
+    over = partial(_sorting, preparer, [plan.SortKey(columns[number], down, first) for number, down, first in order])
+    physical, _ = over(below)
+    if len(order) == 1 or not preparer.tries_another(source, physical, row_count):
+        return physical
+    other = by_groups(preparer, source, order[0], row_count, over) or physical
+    return min(physical, other, key=lambda one: one.cost_of(row_count))
 
 
 def _order(keys: Sequence[plan.SortKey]) -> tuple[OrderKey, ...]:
@@ -102,6 +126,8 @@ def _sorting(preparer: Preparer, keys: Sequence[plan.SortKey], below: PhysicalNo
 
 
 def limit(preparer: Preparer, node: plan.Limit) -> PhysicalNode:
+    if (late := _calls_last(node)) is not None:
+        return preparer.node(late)
     wanted_count = _estimated_count(node.count)
     skipped = 0.0 if node.offset is None else _estimated_count(node.offset)
     most = None if wanted_count is None or skipped is None else wanted_count + skipped
@@ -110,7 +136,7 @@ def limit(preparer: Preparer, node: plan.Limit) -> PhysicalNode:
     elif node.with_ties:
         below = preparer.node(node.input)
     elif isinstance(node.input, plan.Sort):
-        below = sort(preparer, node.input, most)
+        below = _sort(preparer, node.input, most)
     else:
         below = preparer.node(node.input, Preference((), most))
     if node.with_ties:
@@ -152,14 +178,14 @@ def _ranked(preparer: Preparer, node: plan.Limit, row_count: float) -> PhysicalN
     from phantomdb.core.query.rows import rankings
 
     if not isinstance(lock := node.input, plan.Lock):
-        return rankings.cheapest(preparer, node, row_count, partial(sort, preparer, row_count=row_count))
+        return rankings.cheapest(preparer, node, row_count, partial(_sort, preparer, row_count=row_count))
     from phantomdb.core.query.rows.locks import locked
 
     below = replace(node, input=lock.input)
     if all(row.wait is not plan.LockWait.SKIP for row in lock.rows):
         return locked(preparer, lock, _ranked(preparer, below, row_count))
     row_count += SPARE_ROWS
-    sorting, keys = partial(sort, preparer, row_count=row_count), [row.key for row in lock.rows]
+    sorting, keys = partial(_sort, preparer, row_count=row_count), [row.key for row in lock.rows]
     return locked(preparer, lock, rankings.in_rounds(preparer, below, row_count, sorting, keys))
 
 

@@ -38,6 +38,19 @@ PAGES = [
         for direction in ("ASC", "DESC")
     ],
     "SELECT id FROM post ORDER BY day NULLS FIRST, -id LIMIT 20",
+    *[  # an index has the first key, and the tables before the last join have all keys
+        f"SELECT p.id, x.id FROM post p {join} ORDER BY p.day DESC, {key} LIMIT 20"
+        for join, key in (
+            ("LEFT JOIN LATERAL (SELECT max(id) AS id FROM comment WHERE post = p.id) x ON true", "p.created"),
+            (", LATERAL (SELECT max(id) AS id FROM comment WHERE post = p.id) x", "p.created DESC"),
+            ("LEFT JOIN author x ON x.id = p.author", "p.created"),
+            ("LEFT JOIN author x ON x.id = p.author WHERE p.topic < 8", "p.created"),
+            ("JOIN author x ON x.id = p.author", "p.created"),
+            ("JOIN author x ON x.id = p.author WHERE p.topic < 8", "p.created"),
+            ("JOIN author a ON a.id = p.author LEFT JOIN topic x ON x.id = p.topic", "p.created"),
+            ("LEFT JOIN author a ON a.id = p.author LEFT JOIN topic x ON x.id = p.topic", "a.name, p.id"),
+        )
+    ],
     *[
         f"SELECT count(*), min(id) FROM post GROUP BY {column} ORDER BY {column} {direction} LIMIT 10"
         for column in ("day", "score", "price", "tag")
