@@ -12,12 +12,13 @@ syntax/plpgsql_nodes.pyi has the types of the tree's nodes.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
+from itertools import pairwise
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, SyntaxFailure, UndefinedObject
 from phantomdb.frontends.sql.binding.datatypes import type_named
-from phantomdb.frontends.sql.syntax.extensions import MARK, end_of_timestamp
+from phantomdb.frontends.sql.syntax.extensions import MARK, end_of_timestamp, is_commented_gap
 from phantomdb.frontends.sql.syntax.parse import parsed
 
 if TYPE_CHECKING:
@@ -69,7 +70,7 @@ def parse_body(text: str, label: str, variables: Mapping[str, bool], cursors: Co
     StatementTooComplex."""
     import pgparse
 
-    editor = _Editor(text, cursors)
+    editor = _Editor(_without_comments_in_texts(text), cursors)
     body = editor.edited()
     known = {**dict.fromkeys(editor.loop_variables, True), **variables}
     own = "".join(
@@ -96,6 +97,15 @@ def parse_body(text: str, label: str, variables: Mapping[str, bool], cursors: Co
     if editor.stand_ins:
         _put_back(statements, editor.stand_ins)
     return Body(statements, function["datums"], editor.declarations, editor.conflict, editor.lines)
+
+
+def _without_comments_in_texts(text: str) -> str:
+    """Blanks the comments between the lines of one text, which PostgreSQL allows and libpg_query does not."""
+    data = bytearray(text.encode())
+    for (_, _, start), (kind, stop, _) in pairwise(sql_text.tokens(text)):
+        if kind == sql_text.TEXT and data[start - 1] == ord("'") and is_commented_gap(gap := bytes(data[start:stop])):
+            data[start:stop] = bytes([byte if byte in b"\r\n" else ord(" ") for byte in gap])
+    return data.decode()
 
 
 def _put_back(node: object, stand_ins: Mapping[str, str]) -> None:

@@ -107,6 +107,11 @@ def with_named_subscripts(text: str, names: Container[str]) -> str:
     return data.decode()
 
 
+def is_commented_gap(gap: bytes) -> bool:
+    """Whether the gap between two quoted texts has comments, and only such as let the second continue the first."""
+    return b"--" in gap and all(line.lstrip()[:2] in (b"", b"--") for line in gap.splitlines())
+
+
 class _Editor:
     """Goes through the tokens of one statement and writes the text that the parser is to see."""
 
@@ -176,8 +181,7 @@ class _Editor:
 
     def _continued_text(self, start: int, stop: int) -> None:
         """Takes comments out of the gap between two quoted texts, from `start` to `stop`."""
-        gap = self.data[start:stop]
-        if b"--" in gap and all(line.lstrip()[:2] in (b"", b"--") for line in gap.splitlines()):
+        if is_commented_gap(self.data[start:stop]):
             self._replace(start, stop, b"\n")
 
     # ---------------------------------------------------------------- parameters
