@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Mapping
+from functools import cache
 
 from phantomdb.core import context
 from phantomdb.core.catalog.catalog import Catalog, Relation
@@ -110,10 +111,12 @@ def relation(number: int) -> Relation | None:
     return item if isinstance(item, Table | View | Sequence) else None
 
 
-def _system_relations() -> Iterator[tuple[int, str]]:
+@cache
+def system_relations() -> Mapping[int, str]:
+    """The names of the system tables with their schemas, by oid."""
     from phantomdb.core.catalog.system import all_tables
 
-    return ((table.oid, name) for name, table in all_tables().items())
+    return {table.oid: name for name, table in all_tables().items()}
 
 
 def find_relation(text: str) -> int | None:
@@ -133,7 +136,7 @@ def find_relation(text: str) -> int | None:
             if entry.table.schema == schema:
                 return entry.oid
     whole = f"{schemas[-1] if schemas else 'pg_catalog'}.{name}"
-    return next((number for number, other in _system_relations() if other == whole), None)
+    return next((number for number, other in system_relations().items() if other == whole), None)
 
 
 def relation_oid(text: str) -> int:
@@ -152,10 +155,7 @@ def relation_name(number: int) -> str:
         return name_of(of, item)
     if (entry := directory().index(number)) is not None:
         return shortest(of, entry.table.schema, entry.index.name)
-    return next(
-        (name.removeprefix("pg_catalog.") for other, name in _system_relations() if other == number),
-        str(number) if number else "-",
-    )
+    return system_relations().get(number, str(number) if number else "-").removeprefix("pg_catalog.")
 
 
 # -------------------------------------------------------------------- schemas and types

@@ -224,8 +224,10 @@ def _is_visible_relation(number: int) -> bool | None:
     catalog = lookup.catalog()
     if (item := lookup.relation(number) or catalog.composite(oids.id_of(number))) is not None:
         return lookup.is_visible(catalog, item.schema, item.name)
-    entry = lookup.directory().index(number)
-    return None if entry is None else lookup.is_visible(catalog, entry.table.schema, entry.index.name)
+    if (entry := lookup.directory().index(number)) is not None:
+        return lookup.is_visible(catalog, entry.table.schema, entry.index.name)
+    name = lookup.system_relations().get(number)
+    return None if name is None else name.startswith("pg_catalog.")
 
 
 def _is_visible_type(number: int) -> bool | None:

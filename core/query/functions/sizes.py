@@ -58,7 +58,7 @@ def _measured(choose: Callable[[int, int], int]) -> Callable[[int], int | None]:
                 if isinstance(table, Table) and index.index.id
                 else 0
             )
-        return None if entry is None else 0
+        return None if entry is None and oid not in lookup.system_relations() else 0
 
     return python
 

@@ -10,3 +10,6 @@ select distinct c.relname from pg_depend d join pg_class c on c.oid = d.classid 
 select count(*) from pg_class where has_table_privilege(oid, 'select') and relname in ('pg_class', 'tables');
 select count(pg_relation_is_updatable(oid, true)), count(obj_description(oid, 'pg_class')), count(pg_get_userbyid(relowner)) from pg_class where relname in ('pg_class', 'tables');
 select has_column_privilege(attrelid, attnum, 'select'), has_any_column_privilege(attrelid, 'select'), col_description(attrelid, attnum) from pg_attribute where attrelid = 'pg_class'::regclass and attnum = 2;
+select relname, pg_table_is_visible(oid) from pg_class where relname in ('pg_class', 'pg_tables', 'tables') order by 1;
+select pg_table_is_visible(1), pg_relation_size(1), pg_relation_size('pg_tables'), pg_relation_size('pg_tables', 'main');
+select count(pg_relation_size(oid)), count(pg_table_size(oid)), count(pg_indexes_size(oid)), count(pg_total_relation_size(oid)) from pg_class where relname in ('pg_class', 'pg_tables', 'tables');
