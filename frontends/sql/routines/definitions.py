@@ -297,6 +297,8 @@ def create_function(catalog: Catalog, ddl: DdlContext, function: Function, may_r
             function = _with_documents_for_json(function)
             signature = signature_of(function, catalog)
         _require_same_use(old, function, catalog)
+        if _names_of_texts(old) != _names_of_texts(function):
+            ddl.notice(f"replacing {_kind(old)} {old.signature}: text, varchar and name count as one type of parameter")
         function = replace(function, comment=old.comment, id=old.id, grants=old.grants, owned_by=old.owned_by)
         change = with_replaced(ddl, catalog, function)
     else:
@@ -322,6 +324,11 @@ def _with_types(catalog: Catalog, functions: Sequence[Function], types: Sequence
             if list(map(with_documents, declared)) == list(map(with_documents, wanted)):
                 return function
     return None
+
+
+def _names_of_texts(function: Function) -> list[str]:
+    types = [parameter.type.innermost for parameter in function.parameters]
+    return [type_.name for type_ in types if type_.is_text]
 
 
 def _has_documents_for_json(function: Function) -> bool:
