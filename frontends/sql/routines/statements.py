@@ -105,14 +105,7 @@ class Compiler:
 
     def statements(self, nodes: Sequence[pl.Node], names: Namespace) -> Run:
         """Compiles them. Raises SyntaxFailure, FeatureNotSupported or DatatypeMismatch for one that cannot run."""
-        steps: list[tuple[str, Run]] = []
-        node: Any  # of one of many kinds
-        for kind, node in map(part, nodes):
-            word = kind.removeprefix("PLpgSQL_stmt_")
-            if word not in _STATEMENTS:
-                raise FeatureNotSupported(f"{word.upper()} in a block of PL/pgSQL is not supported")
-            place = f"line {self.body.lines[node['lineno']]} at {_shown_kind(word, node)}"
-            steps.append((place, _STATEMENTS[word](self, node, names)))
+        steps = self._steps(nodes, names)
 
         def run(frame: Frame) -> Jump | None:
             outer, jump = frame.place, None
@@ -123,6 +116,18 @@ class Compiler:
             return jump
 
         return run
+
+    def _steps(self, nodes: Sequence[pl.Node], names: Namespace) -> list[tuple[str, Run]]:
+        """Compiles each statement, and gives it with its place."""
+        steps: list[tuple[str, Run]] = []
+        node: Any  # of one of many kinds
+        for kind, node in map(part, nodes):
+            word = kind.removeprefix("PLpgSQL_stmt_")
+            if word not in _STATEMENTS:
+                raise FeatureNotSupported(f"{word.upper()} in a block of PL/pgSQL is not supported")
+            place = f"line {self.body.lines[node['lineno']]} at {_shown_kind(word, node)}"
+            steps.append((place, _STATEMENTS[word](self, node, names)))
+        return steps
 
     # ---------------------------------------------------------------- parts
 
@@ -443,14 +448,18 @@ class Compiler:
         self, node: pl.AnyLoop, names: Namespace, turns: Callable[[Frame], Iterable[object]], *, sets_found: bool = True
     ) -> Run:
         """Compiles a loop. `turns` yields before each iteration, for which it has set the variables."""
-        label, body = node.get("label", ""), self.statements(node.get("body", ()), names)
+        label, steps = node.get("label", ""), self._steps(node.get("body", ()), names)
 
         def run(frame: Frame) -> Jump | None:
-            found, leaving = False, None
+            found, leaving, jump, place = False, None, None, frame.place
             for _ in turns(frame):
                 found = True
                 frame.turn()
-                if (jump := body(frame)) is not None:
+                for frame.place, step in steps:  # as in statements(), but without a call for each iteration
+                    if (jump := step(frame)) is not None:
+                        break
+                frame.place = place
+                if jump is not None:
                     is_own = jump is not RETURN and jump.label in ("", label)
                     if not is_own or jump.word == "exit":
                         leaving = None if is_own else jump
