@@ -284,8 +284,9 @@ class BaseSqlSession(ABC):
         return entry
 
     def _dependencies(self, queries: QueryBinder, bound: BoundStatement) -> Dependencies | None:
-        """Returns None for a plan that only its own catalog may use. Sessions with temporary objects each have another
-        catalog, and would take a shared plan from each other."""
+        """Returns None for a plan that only its own catalog may use. The signature of a function may have the row type
+        of any table. Sessions with temporary objects each have another catalog, and would take a shared plan from each
+        other."""
         names, session = queries.names, self.session
         if not isinstance(bound.statement, plan.Query) or queries.calls_routines or session.engine.has_older_nodes:
             return None

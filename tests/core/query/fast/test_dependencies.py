@@ -20,6 +20,8 @@ START = """CREATE SCHEMA early; CREATE ROLE clerk; GRANT USAGE ON SCHEMA early T
     CREATE TABLE other (id int PRIMARY KEY, n int); INSERT INTO other VALUES (1, 2);
     CREATE TABLE shape (a int); CREATE VIEW boxed AS SELECT NULL::shape AS s;
     CREATE VIEW seen AS SELECT id, n FROM other; GRANT SELECT ON item, other, seen TO clerk;
+    CREATE TYPE mood AS ENUM ('sad');
+    CREATE FUNCTION named() RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT to_jsonb(ROW(1)::shape)::text';
     CREATE FUNCTION counted() RETURNS bigint STABLE LANGUAGE sql AS 'SELECT count(*) FROM other'"""
 QUERIES = [
     "SELECT * FROM item ORDER BY 1",
@@ -29,6 +31,8 @@ QUERIES = [
     "SELECT id FROM item WHERE n IN (SELECT n FROM other) ORDER BY 1",
     "SELECT * FROM seen WHERE n = 2",
     "SELECT counted()",
+    "SELECT named(), sqrt(4)",
+    "SELECT enum_range(NULL::mood), 'sad'::mood",
     "SELECT * FROM spare",
     "SELECT (NULL::shape).*",
     "SELECT (s).* FROM boxed",
@@ -44,23 +48,32 @@ QUERIES = [
 ]
 DEFINITIONS = [
     "CREATE TABLE spare (a int)",
-    "DROP TABLE spare",
     "ALTER TABLE spare ADD b int",
     "ALTER TABLE spare RENAME TO kept",
     "ALTER TABLE kept RENAME TO spare",
+    "DROP TABLE spare",
+    "CREATE TABLE spare (c date)",
     "CREATE TABLE early.item AS SELECT 9 AS id, 2 AS n",
     "CREATE TABLE early.other AS SELECT 1 AS id, 1 AS n FROM generate_series(1, 2)",
     "CREATE TABLE early.shape (z text)",
     "CREATE SEQUENCE early.item_id_seq",
+    "ALTER SCHEMA early RENAME TO late",
+    "ALTER SCHEMA late RENAME TO early",
+    "CREATE FUNCTION early.sqrt(int) RETURNS int LANGUAGE sql AS 'SELECT 0'",
     "DROP TABLE early.item",
     "DROP TABLE early.other",
     "DROP TABLE early.shape",
     "ALTER TABLE item ADD more int DEFAULT 5",
     "ALTER TABLE item DROP more",
+    "DROP VIEW boxed",
     "ALTER TABLE shape ADD b int",
     "ALTER TABLE shape DROP b",
+    "CREATE FUNCTION early.counted() RETURNS bigint LANGUAGE sql AS 'SELECT 77::bigint'",
+    "ALTER TYPE mood RENAME VALUE 'sad' TO 'calm'",
     "CREATE INDEX by_n ON other (n)",
     "DROP INDEX by_n; UPDATE other SET n = 3 - n",
+    "ALTER TABLE public.other ADD UNIQUE (n)",
+    "ALTER TABLE public.other DROP CONSTRAINT other_n_key; INSERT INTO public.other VALUES (5, 2), (6, 2)",
     "ALTER TABLE public.other DROP CONSTRAINT other_pkey; INSERT INTO public.other VALUES (1, 2)",
     "ALTER TABLE public.other ENABLE ROW LEVEL SECURITY",
     "ALTER TABLE public.other DISABLE ROW LEVEL SECURITY",
@@ -93,22 +106,36 @@ def outcome(sql: SqlSession, text: str) -> Sequence[object]:
         return [type(error)]
 
 
-@pytest.mark.parametrize("seed", range(4))
-def test_a_repeated_query_answers_as_a_new_one_after_any_definition(sql: SqlSession, seed: int) -> None:
-    draw = random.Random(seed)
-    for definition in draw.choices(DEFINITIONS, k=30):
-        if not sql.session.in_transaction and draw.random() < 0.3:
-            sql.execute(f"BEGIN ISOLATION LEVEL {draw.choice(['READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE'])}")
-        elif sql.session.in_transaction and draw.random() < 0.4:
-            sql.execute(draw.choice(["COMMIT", "ROLLBACK"]))
-        outcome(sql, definition)
-        sql.execute(draw.choice(["SET ROLE clerk", "RESET ROLE", "RESET ROLE"]))
-        for text in QUERIES:
-            assert outcome(sql, text) == outcome(sql, f"{text} /* {next(_numbers)} */"), (definition, text)
-        sql.execute("RESET ROLE")
+def require_new_answers(sql: SqlSession, role: str, definition: str) -> None:
+    """No plan is cached for a search path with a further schema."""
+    sql.execute(f"SET ROLE {role}; SET search_path = early, public, missing{next(_numbers)}")
+    expected = {text: outcome(sql, text) for text in QUERIES}
+    sql.execute("SET search_path = early, public")
+    assert {text: outcome(sql, text) for text in QUERIES} == expected, definition
+    sql.execute("RESET ROLE")
 
 
-@pytest.mark.parametrize("text", [QUERIES[1], QUERIES[4], QUERIES[5], QUERIES[15]])
+@pytest.mark.parametrize("role", ["NONE", "clerk"])
+def test_a_repeated_query_answers_as_a_new_one_after_each_definition(sql: SqlSession, role: str) -> None:
+    require_new_answers(sql, role, START)
+    for definition in DEFINITIONS:
+        sql.execute(definition)
+        require_new_answers(sql, role, definition)
+
+
+@pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
+def test_the_same_holds_in_transactions_and_after_their_rollback(sql: SqlSession, level: str) -> None:
+    draw = random.Random(level)
+    for _ in range(6):
+        sql.execute(f"BEGIN ISOLATION LEVEL {level}")
+        for definition in draw.choices(DEFINITIONS, k=3):
+            outcome(sql, definition)
+            require_new_answers(sql, draw.choice(["NONE", "NONE", "clerk"]), definition)
+        sql.execute(end := draw.choice(["COMMIT", "ROLLBACK"]))
+        require_new_answers(sql, "NONE", end)
+
+
+@pytest.mark.parametrize("text", [QUERIES[1], QUERIES[4], QUERIES[5], QUERIES[17]])
 def test_the_definition_of_another_table_leaves_the_plan(sql: SqlSession, text: str) -> None:
     def plans() -> tuple[object, object]:
         query = sql.bind(sql._plans.statements(text)[0]).statement
