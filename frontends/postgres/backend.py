@@ -52,7 +52,6 @@ from phantomdb.frontends.postgres.messages import (
 )
 from phantomdb.frontends.postgres.portals import Moved, Portal, Prepared, TextFormats, adopted, require_types
 from phantomdb.frontends.postgres.reports import Reports
-from phantomdb.frontends.sql.routines.origins import subject_of
 from phantomdb.frontends.sql.statements import Statement, Statements
 
 if TYPE_CHECKING:
@@ -196,7 +195,7 @@ class Backend:
         self._drop_copy()
         self._script.clear()
         self._reports.notices()
-        schema, datatype = subject_of(error, self._sql.session)
+        schema, datatype = self._sql.subject_of(error)
         self._sql.fail()
         self._output.error(error, schema=schema, datatype=datatype)
 

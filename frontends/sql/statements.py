@@ -47,6 +47,7 @@ from phantomdb.frontends.sql.descriptions import Columns, Description
 from phantomdb.frontends.sql.encodings import CODECS
 from phantomdb.frontends.sql.plan_cache import PlanCache
 from phantomdb.frontends.sql.routes import Destination, NotLearned, TextRoutes
+from phantomdb.frontends.sql.routines.origins import Subject, subject_of
 from phantomdb.frontends.sql.session_statements import SessionStatement
 from phantomdb.frontends.sql.settings import PreparedStatement
 from phantomdb.frontends.sql.settings.checks import milliseconds
@@ -303,6 +304,10 @@ class Statements:
         description."""
         query = self._sql.query_with(names)
         return None if query is None else descriptions.origins(query)
+
+    def subject_of(self, error: Exception) -> Subject:
+        """Returns the schema and the data type that an error is about."""
+        return subject_of(error, self.session)
 
     def _require_usable(self, statement: Statement) -> None:
         if self.session.transaction_state.is_failed and _control(statement) not in ("end", "rollback to"):
