@@ -82,6 +82,10 @@ class TemporaryObjects:
             catalog = catalog.without(item.id)
         return catalog
 
+    def differ_in(self, catalog: Catalog) -> bool:
+        """Whether `catalog` has other temporary objects than the committed ones."""
+        return self.inside(catalog)[1:] != self._committed[1:]
+
     def keep(self, catalog: Catalog) -> bool:
         """Called when the transaction that saw `catalog` has committed. Returns whether the temporary objects have
         changed."""

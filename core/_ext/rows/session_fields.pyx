@@ -183,8 +183,8 @@ cdef class SessionFields:
 
     def _end(self, bint is_committed=False):
         cdef TransactionFields state = self.transaction_state
-        if is_committed and state.rows is not None and self._temporary.are_used:
-            self._keep_temporary(state.rows.catalog)
+        if state.rows is not None and self._temporary.are_used:
+            (self._keep_temporary if is_committed else self._undo_temporary)(state.rows.catalog)
         if self.settings.after_rollback is not None:
             self.settings.end_transaction(is_committed)
         state.transaction = state.rows = None

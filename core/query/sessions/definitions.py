@@ -246,6 +246,12 @@ class DefiningSession(SessionState):
         if self._temporary.are_used and self._temporary.keep(catalog):
             self.note_scope()  # names may resolve differently now
 
+    def _undo_temporary(self, catalog: Catalog) -> None:
+        """Called when the transaction that saw `catalog` is rolled back. Outside a transaction, a fast statement tests
+        only the stored catalog, so those that were made for the undone objects must go with their scope."""
+        if self._temporary.differ_in(catalog):
+            self.note_scope()
+
     def _drop_temporary(self, rows: RowTransaction) -> None:
         self._drop(rows, [item.id for item in self._temporary.inside(rows.catalog)[1:]])
 

@@ -651,6 +651,8 @@ class Session(DefiningSession):
                     settings.end_transaction(is_committed)
                 if self.cursors:
                     self._end_cursors(is_committed)
+                if self._temporary.are_used and not is_committed:
+                    self.note_scope()  # see _undo_temporary()
             if not is_deferred:
                 if self._temporary.are_used:
                     self._keep_temporary(rows.catalog)

@@ -691,3 +691,39 @@ def test_a_fault_of_a_known_statement_is_not_hidden(
         ask(client, way, READ, 1)
     until(lambda: "planted" in caplog.text)
     caplog.clear()
+
+
+@pytest.mark.parametrize("prepare_threshold", [None, 0])
+@pytest.mark.parametrize("end", ["ROLLBACK", "SELECT 1 / 0; ROLLBACK", "INSERT INTO late VALUES (1), (1); COMMIT"])
+@pytest.mark.parametrize(
+    ("before", "undone", "is_for_permanent"),
+    [
+        ("", "CREATE TEMP TABLE t (id integer, n integer)", True),
+        ("CREATE TEMP TABLE other (id integer)", "CREATE TEMP TABLE t (id integer, n integer)", True),
+        ("CREATE TEMP TABLE t (id integer, n integer)", "DROP TABLE t", False),
+    ],
+)
+def test_no_statement_outlives_the_temporary_definitions_of_a_rollback(
+    db: phantomdb.Database,
+    connect: Connect,
+    prepare_threshold: int | None,
+    end: str,
+    before: str,
+    undone: str,
+    is_for_permanent: bool,
+) -> None:
+    client = connect(prepare_threshold=prepare_threshold)
+    insert, count = "INSERT INTO t VALUES (%s, 0)", "SELECT count(*) FROM t WHERE id >= 3"
+    client.execute(
+        f"CREATE TABLE late (id integer UNIQUE DEFERRABLE INITIALLY DEFERRED); {before}".encode(), prepare=False
+    )
+    client.execute(f"BEGIN; {undone}".encode(), prepare=False)
+    for number in (3, 4, 5):
+        client.execute(insert, [number])
+        client.execute(count)
+    for statement in end.split("; "):
+        with suppress(psycopg.DataError, psycopg.IntegrityError):
+            client.execute(statement.encode(), prepare=False)
+    client.execute(insert, [6])
+    assert client.execute(count).fetchall() == [(1,)]
+    assert db.sql(count).fetchall() == [(int(is_for_permanent),)]
