@@ -53,7 +53,7 @@ def prepare(
         if not is_brief(root) or _shares_keys(root) or (fits := fitting(root)) is None:
             return None
         fits.is_trusting = is_typed
-        fast = LockingQuery(query, catalog, tag, fits)
+        fast = LockingQuery(query, tag, fits, catalog)
         fast.prepared = cast("PreparedQuery", BriefRun(query))  # run() calls only rows()
         return fast
 

@@ -103,11 +103,15 @@ class PreparedQuery(PreparedRun):
         self._steps: dict[int, float] = {}  # by which the limit of a table may be extended
 
     def is_for(self, catalog: Catalog) -> bool:
-        """Whether it may run with that catalog. Fragments tell the groups the version of their own."""
+        """Whether it may run with that catalog, which then becomes its own. Fragments tell the groups the version of
+        theirs, and so serve no other."""
         if catalog is self.catalog or catalog.version == self.catalog.version:
             return True
         engine = self._engine
-        return engine.shortcuts.are_on and not engine.store.engine.has_rules and self._dependencies.hold_in(catalog)
+        if not engine.shortcuts.are_on or engine.store.engine.has_rules or not self._dependencies.hold_in(catalog):
+            return False
+        self.catalog = catalog
+        return True
 
     @property
     def is_for_vector(self) -> bool:

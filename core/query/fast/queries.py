@@ -36,7 +36,7 @@ def prepare(prepared: PreparedQuery, catalog: Catalog, tag: str, *, is_search: b
         return None
     if traits & (ROUTINE | VOLATILE) and any(isinstance(part, plan.Scan | plan.With) for part in walk(root)):
         return None  # it would not give up, however many rows it reads
-    return (ContextQuery if traits & CONTEXT else FastSearch if is_search else FastQuery)(prepared, catalog, tag, fits)
+    return (ContextQuery if traits & CONTEXT else FastSearch if is_search else FastQuery)(prepared, tag, fits, catalog)
 
 
 class FastQuery(QueryRun, FastStatement):
@@ -45,8 +45,8 @@ class FastQuery(QueryRun, FastStatement):
 
     __slots__ = ()
 
-    def __init__(self, prepared: PreparedQuery, catalog: Catalog, tag: str, fits: ParameterTypes) -> None:
-        FastStatement.__init__(self, catalog, tag, True)
+    def __init__(self, prepared: PreparedQuery, tag: str, fits: ParameterTypes, catalog: Catalog | None = None) -> None:
+        FastStatement.__init__(self, prepared.catalog if catalog is None else catalog, tag, True)
         self.prepared, self.fits = prepared, fits
         query = prepared.query
         self.names, self.types = tuple(query.names), tuple([column.type for column in query.columns])
@@ -80,8 +80,8 @@ class ContextQuery(FastQuery):
 
     __slots__ = ("_traits",)
 
-    def __init__(self, prepared: PreparedQuery, catalog: Catalog, tag: str, fits: ParameterTypes) -> None:
-        super().__init__(prepared, catalog, tag, fits)
+    def __init__(self, prepared: PreparedQuery, tag: str, fits: ParameterTypes, catalog: Catalog | None = None) -> None:
+        super().__init__(prepared, tag, fits, catalog)
         self._traits = facts(prepared.query.plan).traits
 
     def run(self, session: SessionState, parameters: Parameters) -> Result | None:
