@@ -632,7 +632,13 @@ def _string_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type)
 
 
 aggregate(
-    "string_agg", (TEXT, TEXT), TEXT, lambda: StringAggregate(""), _string_sql, "the values joined by a delimiter"
+    "string_agg",
+    (TEXT, TEXT),
+    TEXT,
+    lambda: StringAggregate(""),
+    _string_sql,
+    "the values joined by a delimiter",
+    is_linear=True,
 )
 aggregate("string_agg", (BYTES, BYTES), BYTES, lambda: StringAggregate(b""), None, "the values joined by a delimiter")
 aggregate(
@@ -646,7 +652,23 @@ aggregate(
     operation=Operation.ARRAY_AGGREGATE,
 )
 _COLLECTING = {"takes_types": True, "keeps_nulls": True}
-aggregate("jsonb_agg", (Like.ANY,), JSON, JsonArray, None, "the values as a JSON array, NULLs included", **_COLLECTING)
 aggregate(
-    "jsonb_object_agg", (Like.ANY, Like.ANY), JSON, JsonObject, None, "keys and values as a JSON object", **_COLLECTING
+    "jsonb_agg",
+    (Like.ANY,),
+    JSON,
+    JsonArray,
+    None,
+    "the values as a JSON array, NULLs included",
+    is_linear=True,
+    **_COLLECTING,
+)
+aggregate(
+    "jsonb_object_agg",
+    (Like.ANY, Like.ANY),
+    JSON,
+    JsonObject,
+    None,
+    "keys and values as a JSON object",
+    is_linear=True,
+    **_COLLECTING,
 )

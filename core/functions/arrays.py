@@ -95,7 +95,16 @@ def _count_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -
     return None if _is_nested(types[0]) else f"CAST(len({arguments[0]}) AS INTEGER)"
 
 
-scalar("array_length", (Like.ARRAY, INT), INT, _length, _length_sql, "the length of a dimension", takes_types=True)
+scalar(
+    "array_length",
+    (Like.ARRAY, INT),
+    INT,
+    _length,
+    _length_sql,
+    "the length of a dimension",
+    takes_types=True,
+    is_linear=True,
+)
 scalar(
     "array_upper", (Like.ARRAY, INT), INT, _length, _length_sql, "the last subscript of a dimension", takes_types=True
 )
@@ -110,7 +119,16 @@ scalar(
 )
 scalar("array_dims", (Like.ARRAY,), TEXT, _dimensions, None, "the dimensions as text", takes_types=True)
 scalar("array_ndims", (Like.ARRAY,), INT, _dimension_count, None, "the number of dimensions", takes_types=True)
-scalar("cardinality", (Like.ARRAY,), INT, _item_count, _count_sql, "the number of elements", takes_types=True)
+scalar(
+    "cardinality",
+    (Like.ARRAY,),
+    INT,
+    _item_count,
+    _count_sql,
+    "the number of elements",
+    takes_types=True,
+    is_linear=True,
+)
 
 
 # ---- made and joined

@@ -76,6 +76,7 @@ class Operation(StrEnum):
     # of the session and the catalog
     TRANSACTION_TIME = auto()
     SETTING = auto()
+    CHANGE_SETTING = auto()
     ROUTINE = auto()  # a user's function; the first argument is its id
     SEQUENCE_STATE = auto()  # likewise
     WITHIN_DOMAINS = auto()  # likewise

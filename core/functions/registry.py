@@ -128,6 +128,7 @@ class Overload(PublicStruct, frozen=True):
     keeps_nulls: bool = False  # an aggregate that collects NULLs, too
     is_decomposable: bool = False  # an aggregate that gives the same for its results over parts of the rows: bool_or()
     can_continue: bool = False  # an aggregate that can give a result and then take further rows
+    is_linear: bool = False  # its time and its result grow only as the sum of its arguments' lengths: concat()
 
     @property
     def is_bound(self) -> bool:

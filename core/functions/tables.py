@@ -185,6 +185,7 @@ _table(
     _unnest_sql,
     "a row for each element",
     takes_types=True,
+    is_linear=True,
 )
 _table(
     "unnest",
@@ -197,6 +198,7 @@ _table(
     is_strict=False,
     takes_types=True,
     columns_of=_unnested_columns,
+    is_linear=True,
 )
 _table(
     "generate_subscripts",

@@ -145,6 +145,17 @@ class TableStore:
         return KeySpace(self.store.engine, ROWS_PREFIX)
 
 
+def row_locks(space: TransactionKeySpace, layout: TableLayout, key: bytes, mode: RowMode) -> list[RowLock]:
+    """The locks that stand for one on the row at a whole key. The two modes that are about keys also take the row's
+    entries in the unique indexes that a foreign key can use: there a child looks for its parent, and a change of
+    these columns is a delete."""
+    locks, indexes = [(_ROWS + key, mode)], layout.referable_indexes
+    if indexes and mode in _ABOUT_KEYS and (record := space.get(key)) is not None:
+        row, row_key = layout.decode(key, record), key[len(layout.keys.prefix) :]
+        locks += [(_ROWS + entry, mode) for index in indexes for entry in index.entries(row, row_key)]
+    return locks
+
+
 class RowTransaction(RowsFields):
     """One for each transaction that touches rows. Like the transaction, it must be used by one thread at a time.
 
@@ -268,16 +279,6 @@ class RowTransaction(RowsFields):
 
     # ---- locks on rows
 
-    def row_locks(self, layout: TableLayout, key: bytes, mode: RowMode) -> list[RowLock]:
-        """The locks that stand for one on the row at a whole key. The two modes that are about keys also take the row's
-        entries in the unique indexes that a foreign key can use: there a child looks for its parent, and a change of
-        these columns is a delete."""
-        locks, indexes = [(_ROWS + key, mode)], layout.referable_indexes
-        if indexes and mode in _ABOUT_KEYS and (record := self.unguarded.space.get(key)) is not None:
-            row, row_key = layout.decode(key, record), key[len(layout.keys.prefix) :]
-            locks += [(_ROWS + entry, mode) for index in indexes for entry in index.entries(row, row_key)]
-        return locks
-
     def lock_row(self, table: int, locks: Sequence[RowLock], *, waits: bool) -> bool:
         """Takes the row_locks() of a row until the transaction ends. False: another transaction holds the row, and
         `waits` is false. Raises RetryableConflict after a wait that was too long, or a deadlock. The row may have
@@ -303,7 +304,7 @@ class RowTransaction(RowsFields):
             return
         if not isinstance(context.running(), context.StatementContext):
             raise GiveUp("a row must be locked")
-        locks = self.row_locks(layout, layout.key_of(row_key), RowMode.NO_KEY_UPDATE)
+        locks = row_locks(self.unguarded.space, layout, layout.key_of(row_key), RowMode.NO_KEY_UPDATE)
         self.lock_row(layout.table.id, locks, waits=True)
         if self.has_changed(locks):
             self.validate_row(locks)

@@ -85,7 +85,7 @@ class Backend:
         self._portals: dict[str, Portal] = {}
         self._text_formats = TextFormats(self._sql)
         self.idle = IdleTimer(self._sql, host.wake)
-        self.fast = FastCalls(host, self._sql, self._portals, self.idle.restart, self._send_part)
+        self.fast = FastCalls(host, self._sql, self._portals, self.idle.restart, self._send_part, self._report_settings)
         self._text, self._script = "", deque[Statement]()  # of the Query that runs, and what is left of it
         self._incoming: copying.Incoming | None = None
         self._is_simple = self._is_skipping = self._is_last = False
@@ -162,8 +162,8 @@ class Backend:
             or self._session.transaction_state.is_failed
         ):
             return None
-        is_usable = self._output.encoding == "utf-8" and self.fast.scope == self._sql.scope
-        return self.fast.step(received) if is_usable else None
+        self.fast.follow_scope()
+        return self.fast.step(received) if self._output.encoding == "utf-8" else None
 
     def _run_steps(self, first: Request, received: bytearray) -> None:
         self._sql.begin()
@@ -187,6 +187,12 @@ class Backend:
         self._output.put(out)
         out.clear()
         self._output.send_if_large()
+
+    def _report_settings(self) -> bytes:
+        self._reports.settings()
+        self.idle.read_settings()
+        self.fast.is_ready = self._output.encoding == "utf-8"
+        return self._output.take()
 
     def _fail(self, error: Exception) -> None:
         """Reports the error of a message, or raises it if the connection must end."""
@@ -306,6 +312,7 @@ class Backend:
         if self._begin_copy(statement):
             return
         sql = self._sql
+        self.fast.follow_scope()
         result = (
             sql.run_text(self._text, statement)
             if is_whole
@@ -516,6 +523,7 @@ class Backend:
         if result is None:
             if self._begin_copy(statement):
                 return
+            self.fast.follow_scope()
             result = portal.result = self._sql.run(portal.description, portal.values, is_last=self._is_last)
             self._reports.notices()
             self.fast.learn(portal, result.tag)

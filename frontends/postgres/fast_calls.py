@@ -1,19 +1,23 @@
 """Statements that have run before in this session, and need none of the work of Parse, Bind and Describe again.
 
 The server's loop answers some of them itself, since a thread would cost several times as much as they do: reads and
-changes of a few rows, BEGIN, COMMIT and ROLLBACK. This module learns them; _ext/fast_queries.pyx runs them.
+changes of a few rows, SET, BEGIN, COMMIT and ROLLBACK. This module learns them; _ext/fast_queries.pyx runs them.
+
+A text may mean something else with another role or search path, so each such scope has its own statements.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
+from itertools import count
+from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core._ext.rows.statement_runs import RunCounter
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.core.query.result import Result
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.postgres._ext.fast_queries import FastQueries, Known
 from phantomdb.frontends.postgres.messages import EMPTY_QUERY, INT32, UINT16, UINT32
 from phantomdb.frontends.postgres.portals import FORMATS_MAX, Definition, Moved, Portal, Prepared
@@ -23,9 +27,11 @@ if TYPE_CHECKING:
     from phantomdb.core.frontends.interfaces import Host
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.postgres.formats import RowFormat
+    from phantomdb.frontends.sql.plan_cache import BoundStatement
     from phantomdb.frontends.sql.statements import Description
 
 TEXTS_MAX, TEXT_CHARACTERS_MAX = 1000, 4096
+SCOPES_MAX = 16  # whose statements a session keeps
 _NO_ROWS = Result()
 _OF_RESULTS = b"TDC"  # RowDescription, DataRow, CommandComplete
 _Run = Callable[["Session", Sequence[object]], Result | None]
@@ -47,9 +53,19 @@ def _unprepared(sql: Statements, like: Definition, text: str) -> Moved:
     return Moved(sql, Definition(text, like.oids, like.shown, like.created_s))
 
 
+class _Learned(NamedTuple):
+    """The fields of FastQueries for one scope."""
+
+    scope_key: bytes
+    parsed: dict[bytes, Prepared]
+    texts: dict[str, Known]
+    shapes: dict[str | tuple[str, bytes, bytes], Known]
+
+
 class FastCalls(FastQueries):
     """Also has the unnamed statement, and those that it has been before (`parsed`, by the body of Parse).
-    `answered` is called when an answer that has waited for its commit is sent."""
+    `answered` is called when an answer that has waited for its commit is sent. `report_settings` is called when
+    settings may have changed without a thread, and returns the messages for the client."""
 
     unnamed: PreparedStatement | None
     parsed: dict[bytes, Prepared]
@@ -61,6 +77,7 @@ class FastCalls(FastQueries):
         portals: dict[str, Portal],
         answered: Callable[[], None],
         send_part: Callable[[bytearray], None],
+        report_settings: Callable[[], bytes],
     ) -> None:
         super().__init__(
             sql.session,
@@ -73,30 +90,34 @@ class FastCalls(FastQueries):
             send_part,
             AT_ONCE_ERRORS,
         )
-        self._host, self._sql, self._answered = host, sql, answered
-        self.scope = sql.scope  # in which all known statements were learned
+        self._host, self._sql, self._answered, self._report_settings = host, sql, answered, report_settings
+        self._scope: object = None
+        self._by_scope: Bounded[object, _Learned] = Bounded(SCOPES_MAX)
+        self._scope_numbers = count()
+        self.follow_scope()
 
     def follow_scope(self) -> None:
-        """Forgets the known statements if the same texts may mean something else now. That comes before any learning,
-        too: a role or search path may be set and undone within one batch of messages."""
-        if self.scope != (scope := self._sql.scope):
-            self.scope = scope
-            self.forget()
+        """Takes up the statements of the session's present scope. A statement is learned for the scope in which it
+        has begun; if it ends in another, only one that means the same in all."""
+        if self._scope != (scope := self._sql.scope):
+            learned = self._by_scope.get(scope) or _Learned(b",%d," % next(self._scope_numbers), {}, {}, {})
+            self._scope = scope
+            self.scope_key, self.parsed, self.texts, self.shapes = self._by_scope.put(scope, learned)
+
+    def follow_settings(self) -> bytes:
+        self.follow_scope()
+        return self._report_settings()
 
     def learn(self, portal: Portal, tag: str) -> None:
-        """Called when a portal has run."""
-        if portal.description.scope not in (None, self._sql.session.scope):  # it has changed since Bind
-            return
-        self.follow_scope()
+        """Called when a portal has run, with follow_scope() before that run."""
         prepared, (formats, result_formats) = portal.prepared, portal.formats
-        key, description = formats + b"," + result_formats, portal.description
-        known = prepared.known.get(key)
-        is_learned = known is not None and known.source is description and known.epoch == self.epoch
+        key, description = formats + self.scope_key + result_formats, portal.description
+        is_learned = (known := prepared.known.get(key)) is not None and known.source is description
         if is_learned or description.parameters is not prepared.types or self._sql.encoding != "utf-8":
             return
-        shortcut = self._control(description.statement, tag) or self._sql.shortcut(
-            description, keeps_types=prepared.is_named
-        )
+        shortcut = self._control(description.statement, tag) or self._setting(description.statement, description.bound)
+        if shortcut is None and self._scope == self._sql.scope and description.scope in (None, self._sql.session.scope):
+            shortcut = self._sql.shortcut(description, keeps_types=prepared.is_named)
         if shortcut is None:
             return
         known = self._known(description.statement, shortcut, portal.row_format, tag)
@@ -105,7 +126,7 @@ class FastCalls(FastQueries):
         known.reader_needs_context = prepared.needs_context
         known.portal_of = partial(_suspended, prepared, description, portal.row_format, portal.formats)
         if (general := prepared.general) is None:
-            if len(prepared.known) == FORMATS_MAX:
+            if len(prepared.known) == FORMATS_MAX + SCOPES_MAX:
                 prepared.known.clear()
             prepared.known[key] = known
         elif len(general.text) <= TEXT_CHARACTERS_MAX and prepared.definition is not None:
@@ -116,18 +137,20 @@ class FastCalls(FastQueries):
             self.shapes[general.shape, declared, key] = known
 
     def learn_text(self, text: str, statement: Statement, row_format: RowFormat, tag: str) -> None:
-        """Called when a Query of one statement has run."""
+        """Called when a Query of one statement has run, with follow_scope() before that run."""
         if len(text) > TEXT_CHARACTERS_MAX or self._sql.encoding != "utf-8":
             return
-        self.follow_scope()
-        shortcut = self._control(statement, tag) or self._sql.text_shortcut(text)
+        lifted = sql_text.lift(text)
+        shortcut = self._control(statement, tag) or self._setting(statement, None, lifted[1] if lifted else ())
+        if shortcut is None and self._scope == self._sql.scope:
+            shortcut = self._sql.text_shortcut(text)
         if shortcut is None:
             return
         self._make_room()
         known = self._known(statement, shortcut, row_format, tag)
         if not shortcut.places:
             self.texts[text] = known
-        elif (lifted := sql_text.lift(text)) is not None:
+        elif lifted is not None:
             known.constants, known.free = lifted[1], shortcut.places
             self.shapes[lifted[0]] = known
 
@@ -150,7 +173,7 @@ class FastCalls(FastQueries):
     def _learn_answer(self, text: str, shortcut: Shortcut, answer: bytes) -> None:
         if len(text) <= TEXT_CHARACTERS_MAX and self._sql.encoding == "utf-8":
             self._make_room()
-            self.texts[text] = Known(*shortcut, None, answer, b"", False, self.epoch)
+            self.texts[text] = Known(*shortcut, None, answer, b"", False)
 
     def _make_room(self) -> None:
         if len(self.texts) + len(self.shapes) >= TEXTS_MAX:
@@ -164,8 +187,17 @@ class FastCalls(FastQueries):
             row_format.head,
             b"INSERT 0" if tag == "INSERT" else b"START TRANSACTION" if statement.word == "START" else tag.encode(),
             row_format.needs_context,
-            self.epoch,
         )
+
+    def _setting(
+        self, statement: Statement, bound: BoundStatement | None, constants: Sequence[object] = ()
+    ) -> Shortcut | None:
+        shortcut = self._sql.setting_shortcut(statement, bound, constants)
+        return shortcut and shortcut._replace(run_at_once=partial(self._set, shortcut.run))
+
+    def _set(self, run: _Run, session: Session, values: Sequence[object]) -> Result | None:
+        self.has_new_settings = True
+        return run(session, values)
 
     def _control(self, statement: Statement, tag: str) -> Shortcut | None:
         """Returns the shortcut of a statement that controls the transaction. It goes through the host, which counts the
@@ -173,9 +205,11 @@ class FastCalls(FastQueries):
         shortcut = self._sql.control_shortcut(statement, tag)
         if shortcut is None or tag in ("SAVEPOINT", "RELEASE"):
             return shortcut
-        run: _Run = {"COMMIT": self._commit, "ROLLBACK": self._rollback}.get(tag) or partial(
-            self._begin, self._sql.beginning(statement)
-        )
+        if tag == "BEGIN":
+            run = partial(self._begin, self._sql.beginning(statement))
+        else:
+            end = self._host.rollback if tag == "ROLLBACK" else partial(self._host.commit, self._answered)
+            run = partial(self._end, end)
         counter = RunCounter("sql", statement.text, is_sampled=False)
 
         def counted(session: Session, values: Sequence[object]) -> Result | None:
@@ -192,8 +226,11 @@ class FastCalls(FastQueries):
         self._host.begin(start)
         return _NO_ROWS
 
-    def _commit(self, _session: Session, _values: Sequence[object]) -> Result | None:
-        return _NO_ROWS if self._host.commit(self._answered) else None
-
-    def _rollback(self, _session: Session, _values: Sequence[object]) -> Result | None:
-        return _NO_ROWS if self._host.rollback() else None
+    def _end(self, end: Callable[[], bool], session: Session, _values: Sequence[object]) -> Result | None:
+        if session.settings.after_rollback is None:
+            return _NO_ROWS if end() else None
+        if self._sql.is_sharded or not end():  # a group may refuse the commit, whose answer is then dropped
+            return None
+        session.settings.end_transaction(True)  # the commit may still wait for the disk, but its answer is made now
+        self.has_new_settings = True
+        return _NO_ROWS

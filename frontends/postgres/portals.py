@@ -81,7 +81,7 @@ class Prepared(PreparedStatement):
         self._readers: dict[tuple[bytes, int, str], ValueReader] = {}
         self._constant_reader: ValueReader | None = None
         self._formats: dict[tuple[bytes, str], RowFormat] = {}
-        self.known: dict[bytes, Known] = {}  # by the formats of Bind (fast_calls.py)
+        self.known: dict[bytes, Known] = {}  # by the scope and the formats of Bind (fast_calls.py)
         self.constants: list[object] = []  # the values of the last parameters, which the client has not got
         self.general: GeneralText | None = None  # what has them as parameters
         self.declared = declared

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import compress
+from operator import ne
 from typing import TYPE_CHECKING
 
 from phantomdb.core.query.notices import SEVERITIES, Notice
@@ -28,13 +30,14 @@ REPORTED = (
     "TimeZone",
 )
 _KEYS = [name.lower() for name in REPORTED]
+_SUPERUSER, _AUTHORIZATION = _KEYS.index("is_superuser"), _KEYS.index("session_authorization")
 NOTIFIED_BYTES = 1 << 20  # at a time, so that the rest waits for a client that does not read
 
 
 class Reports:
     def __init__(self, sql: Statements, output: Output) -> None:
         self._sql, self._session, self._output = sql, sql.session, output
-        self._seen: tuple[object, ...] = ()  # what the reported values were computed from
+        self._seen = [object()] * len(REPORTED)  # what each reported value was computed from
         self._reported: dict[str, str] = {}
 
     def notices(self) -> None:
@@ -52,17 +55,13 @@ class Reports:
     def settings(self) -> None:
         """Sends ParameterStatus for each value that has changed."""
         session, output = self._session, self._output
-        seen = (
-            *map(session.settings.values.get, _KEYS),
-            session.identity.user,
-            session.identity.session_user,
-            session.identity.role,
-        )
+        seen: list[object] = list(map(session.settings.values.get, _KEYS))
+        seen[_SUPERUSER], seen[_AUTHORIZATION] = session.identity.role, session.identity.session_user
         if seen == self._seen:
             return
-        self._seen = seen
+        before, self._seen = self._seen, seen
         output.encoding = self._sql.encoding
-        for name in REPORTED:
+        for name in compress(REPORTED, map(ne, before, seen)):
             if (value := self._sql.setting(name)) != self._reported.get(name):
                 self._reported[name] = value
                 output.put(message(b"S", f"{name}\0{value}\0".encode(output.encoding, "replace")))

@@ -53,7 +53,7 @@ class SessionStatement(FastStatement):
         return result
 
     def brief_in(self, session: Session) -> FastStatement | None:
-        """Does what brief() does, for a short query that locks rows in this session."""
+        """Does what brief() does, for a short statement that locks rows in this session."""
         bound = self._bound
         if bound.obstacle != "sql_row_locks":
             return None

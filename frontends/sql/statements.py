@@ -21,6 +21,7 @@ from typing import IO, TYPE_CHECKING, Literal, NamedTuple, TypeVar, cast
 
 from phantomdb.core import context
 from phantomdb.core._ext.rows.statement_runs import RunCounter
+from phantomdb.core.activity.texts import normalized
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Domain
 from phantomdb.core.catalog.system.oids import ARRAY, TYPE, id_of
 from phantomdb.core.catalog.system.types import TYPES, VOID_OID
@@ -33,7 +34,7 @@ from phantomdb.core.errors.statements import (
     UndefinedObject,
 )
 from phantomdb.core.query.fast.control import Control
-from phantomdb.core.query.fast.statements import FastChange, FastStatement
+from phantomdb.core.query.fast.statements import FALLBACK_ERRORS, FastStatement
 from phantomdb.core.query.notices import warning
 from phantomdb.core.query.result import Result
 from phantomdb.core.types import UserRange
@@ -47,7 +48,7 @@ from phantomdb.frontends.sql.plan_cache import PlanCache
 from phantomdb.frontends.sql.routes import Destination, NotLearned, TextRoutes
 from phantomdb.frontends.sql.routines.origins import Subject, context_of, subject_of
 from phantomdb.frontends.sql.session_statements import SessionStatement
-from phantomdb.frontends.sql.settings import PreparedStatement
+from phantomdb.frontends.sql.settings import PreparedStatement, repeated
 from phantomdb.frontends.sql.settings.checks import milliseconds
 from phantomdb.frontends.sql.syntax.lifting import GeneralText
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, split
@@ -528,6 +529,35 @@ class Statements:
 
         return Shortcut(run, run, False, ())
 
+    def setting_shortcut(
+        self, statement: Statement, bound: BoundStatement | None, constants: Sequence[object] = ()
+    ) -> Shortcut | None:
+        """Returns the shortcut of a statement that has just shown or changed settings, and done nothing else. Its runs
+        may change `scope`. `bound`: its plan, if it was described. `constants`: those of lift(), if they may vary."""
+        if not self.session.engine.shortcuts.are_on or self.is_sharded:  # there its settings go with the session
+            return None
+        if bound is None and repeated.is_plain_query(statement):
+            with suppress(QueryError):  # the settings that it has left may hide a function of that name
+                bound = self._sql.bind(statement)
+        way = repeated.of_utility(statement, constants) if bound is None else repeated.of_query(bound, constants)
+        if way is None:
+            return None
+        text = normalized("sql", statement.text) if constants and way.places else statement.text
+        counter = RunCounter("sql", text, is_sampled=False)
+
+        def run(session: Session, values: Sequence[object]) -> Result | None:
+            if session.transaction_state.is_failed or self.is_sharded:
+                return None
+            began_s = counter.start_clock()
+            try:
+                result = way.run(session, values)
+            except FALLBACK_ERRORS:
+                return None
+            counter.note(session, began_s, result.row_count)
+            return result
+
+        return Shortcut(run, run, False, way.places)
+
     def _savepoint_shortcut(self, statement: Statement, tag: str) -> Shortcut | None:
         if not self.session.engine.shortcuts.are_on:
             return None
@@ -548,14 +578,11 @@ class Statements:
         session = self.session
         if fast is None or session.settings.only_executor is not None or not session.engine.shortcuts.are_on:
             return None
-        if isinstance(fast, SessionStatement):
-            at_once = fast.brief_in(session)
-        else:
-            at_once = fast if isinstance(fast, FastChange) else fast.brief()
+        at_once = fast.brief_in(session) if isinstance(fast, SessionStatement) else fast.brief()
         return Shortcut(
             fast.counted,
             None if at_once is None else at_once.counted,
-            isinstance(fast, FastChange),
+            at_once is not None and at_once.tag in CHANGES.values(),
             tuple(map(int, places)),
         )
 

@@ -81,8 +81,9 @@ class ReadRun(StatementRun):
     def run(self, session: SessionState, parameters: Sequence[object]) -> Result | None: ...
 
 class QueryRun(StatementRun):
-    """Runs `prepared`."""
+    """Runs `prepared`. It checks no time limit, and so runs under one only if it `is_brief`."""
 
+    is_brief: bool
     names: tuple[str, ...]
     types: tuple[Type, ...]
     prepared: PreparedQuery
@@ -103,6 +104,15 @@ class ChangeRun(StatementRun):
     def run_in(self, attempt: Attempt, parameters: Sequence[object]) -> Result | None: ...
     def _run(self, session: SessionState, apply: Callable[..., Any], parameters: object) -> Any:
         """The result of `apply`, in the open transaction or in one of its own. None: nothing has changed."""
+    def _attempted(
+        self,
+        session: SessionState,
+        apply: Callable[..., object],
+        core: TransactionCore,
+        parameters: Sequence[object],
+        rows: RowTransaction | None = None,
+    ) -> object:
+        """Calls `apply` inside an Attempt."""
 
 class GuardedRun(StatementRun):
     inner: FastStatement

@@ -207,14 +207,17 @@ cdef class ReadRun(StatementRun):
 
 @cython.auto_pickle(True)            # for copy.copy()
 cdef class QueryRun(StatementRun):
-    """Runs `prepared`."""
+    """Runs `prepared`. It checks no time limit, and so runs under one only if it `is_brief`."""
 
     cdef public object names, types, prepared
+    cdef public bint is_brief
 
     def run(self, SessionFields session not None, parameters):
         cdef RowsFields rows = session.transaction_state.rows
         values = self.fits(parameters)
-        if values is None or session.settings.statement_timeout_s is not None or session.transaction_state.is_failed:
+        if values is None or session.transaction_state.is_failed:
+            return None
+        if session.settings.statement_timeout_s is not None and not self.is_brief:
             return None
         if session.must_wait_for(self.used) if rows is None else not self.may_run_in(session, rows, None):
             return None

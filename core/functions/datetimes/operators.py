@@ -253,6 +253,7 @@ for _type, _python, _volatility in _EXTRACT:
             duckdb_sql.extracted("DOUBLE"),
             _volatility,
             summary="extract() as a float",
+            is_linear=True,
         )
 _scalar(
     "date_part",
@@ -261,6 +262,7 @@ _scalar(
     _as_float(lambda field, day: fields.extract_timestamp(field, arithmetic.midnight(day))),
     duckdb_sql.extracted("DOUBLE"),
     summary="extract() as a float",
+    is_linear=True,
 )
 
 _scalar(
@@ -270,6 +272,7 @@ _scalar(
     fields.truncate_timestamp,
     duckdb_sql.truncated,
     summary="the start of the year, month, day, ... that the timestamp is in",
+    is_linear=True,
 )
 _scalar(
     "date_trunc",
@@ -279,11 +282,20 @@ _scalar(
     duckdb_sql.truncated_timestamptz,
     STABLE,
     summary="... in the session's zone",
+    is_linear=True,
 )
 _scalar(
-    "date_trunc", (TEXT, TIMESTAMPTZ, TEXT), TIMESTAMPTZ, fields.truncate_timestamptz, None, summary="... in a zone"
+    "date_trunc",
+    (TEXT, TIMESTAMPTZ, TEXT),
+    TIMESTAMPTZ,
+    fields.truncate_timestamptz,
+    None,
+    summary="... in a zone",
+    is_linear=True,
 )
-_scalar("date_trunc", (TEXT, INTERVAL), INTERVAL, fields.truncate_interval, summary="... of an interval")
+_scalar(
+    "date_trunc", (TEXT, INTERVAL), INTERVAL, fields.truncate_interval, summary="... of an interval", is_linear=True
+)
 for _type in (TIMESTAMP, TIMESTAMPTZ):
     _scalar(
         "date_bin",
@@ -541,6 +553,7 @@ for _type, _zone_type, _result, _python in (
         _python,
         _duckdb_sql,
         summary="the local time of a timestamptz in a zone, and back",
+        is_linear=True,
     )
     _mirror = _duckdb_sql and _duckdb_sql.replace("{1}, {0}", "{0}, {1}")
     _scalar(
@@ -550,6 +563,7 @@ for _type, _zone_type, _result, _python in (
         _swapped(_python),
         _mirror,
         summary="AT TIME ZONE, with the zone first",
+        is_linear=True,
     )
 
 

@@ -135,6 +135,7 @@ _register(
     is_made_for_types=True,
     volatility=Volatility.STABLE,
     is_stable_in_postgresql=True,
+    is_linear=True,
 )
 _register(
     "jsonb_build_array",
@@ -148,6 +149,7 @@ _register(
     is_made_for_types=True,
     volatility=Volatility.STABLE,
     is_stable_in_postgresql=True,
+    is_linear=True,
 )
 _register(
     "jsonb_build_object",
@@ -161,6 +163,7 @@ _register(
     is_made_for_types=True,
     volatility=Volatility.STABLE,
     is_stable_in_postgresql=True,
+    is_linear=True,
 )
 for _arguments, _pairs_of, _summary in (
     ((TEXTS,), pairs_of_texts, "an object of alternating keys and values"),
@@ -322,7 +325,15 @@ for _name, _kinds in (
         "whether the document is of the kind",
     )
 
-_register("jsonb_typeof", (JSON,), TEXT, documents.kind_of, None, "object, array, string, number, boolean or null")
+_register(
+    "jsonb_typeof",
+    (JSON,),
+    TEXT,
+    documents.kind_of,
+    None,
+    "object, array, string, number, boolean or null",
+    is_linear=True,
+)
 
 
 def _array_length(document: object) -> int:

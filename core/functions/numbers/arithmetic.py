@@ -411,7 +411,16 @@ scalar(
     shown_as="(+{0})",
 )
 for _name in ("abs", "@"):
-    scalar(_name, (NUMERIC,), _same_type, lambda a: a.copy_abs(), "abs({0})", "absolute value", digits=Digits.OF_FIRST)
+    scalar(
+        _name,
+        (NUMERIC,),
+        _same_type,
+        lambda a: a.copy_abs(),
+        "abs({0})",
+        "absolute value",
+        digits=Digits.OF_FIRST,
+        is_linear=True,
+    )
 for _type in (REAL, DOUBLE):
     scalar(
         "negate",

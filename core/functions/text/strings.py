@@ -101,6 +101,7 @@ scalar(
     is_made_for_types=True,
     is_stable_in_postgresql=True,
     writes_arguments=True,
+    is_linear=True,
 )
 scalar(
     "concat_ws",
@@ -180,7 +181,7 @@ _define_case("initcap", "title", _initcap, "", "the text with each word capitali
 # -------------------------------------------------------------------- lengths
 
 for _name in ("length", "char_length", "character_length"):
-    scalar(_name, (TEXT,), INT, len, "CAST(length({0}) AS INTEGER)", "number of characters")
+    scalar(_name, (TEXT,), INT, len, "CAST(length({0}) AS INTEGER)", "number of characters", is_linear=True)
 scalar(
     "octet_length",
     (TEXT,),

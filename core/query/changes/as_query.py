@@ -28,12 +28,13 @@ def as_it_runs(change: plan.Change) -> plan.Statement:
     return plan.Query(node, tuple([column.name for column in columns]), columns)
 
 
-def is_plain(change: plan.Change) -> bool:
+def is_plain(change: plan.Change, *, may_lock: bool = False) -> bool:
+    """Whether the change can run as a program. `may_lock`: the caller takes the locks that its query asks for."""
     source = change.source
     if isinstance(source, plan.With) and isinstance(source.input, plan.Values):  # only a program knows DEFAULT
         return False
     traits = traits_of(change)
-    if traits & (LOCKS | MODIFIES):
+    if traits & (MODIFIES if may_lock else LOCKS | MODIFIES):
         return False
     if not traits & SUBQUERY:
         return True

@@ -18,7 +18,7 @@ from phantomdb.core.query.repetition import Repetition, StaleRows
 from phantomdb.core.storage.locks import Mode, RowMode, Target
 from phantomdb.core.storage.locks.holder import RowLock
 from phantomdb.core.storage.transactions import CONCURRENT_UPDATE
-from phantomdb.core.tables.rows import RowTransaction
+from phantomdb.core.tables.rows import RowTransaction, row_locks
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.state import SessionState
@@ -124,7 +124,7 @@ def _take(lock: plan.RowLock, layout: TableLayout, key: bytes, mode: RowMode) ->
     caller = context.caller()
     assert caller is not None
     session, rows = caller
-    transaction, parts = rows.transaction, rows.row_locks(layout, key, mode)
+    transaction, parts = rows.transaction, row_locks(rows.unguarded.space, layout, key, mode)
     if _passes_table(rows, lock.table):
         return _take_unlocked(rows, lock, parts)
     are_new = [not transaction.holder.holds_row(*part) for part in parts]

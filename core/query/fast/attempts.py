@@ -45,9 +45,11 @@ class NeedsSession(GiveUp):
 
 def needs_session(part: plan.Part, *, tries_functions: bool = False) -> bool:
     """Whether computing the part may have an effect, wait, or read more than rows of tables. With `tries_functions`,
-    calls of user-defined functions do not count."""
+    calls of user-defined functions do not count, nor do those that only take their arguments apart, as unnest()."""
     traits = facts(part).traits
-    return bool(traits & (ELSEWHERE if tries_functions else ROUTINE | ELSEWHERE)) or (
+    if not tries_functions and traits & (ROUTINE | ELSEWHERE):
+        return True
+    return bool(traits & ELSEWHERE and any(map(_reads_elsewhere, walk(part)))) or (
         bool(traits & VOLATILE)
         and any(
             isinstance(call, plan.Call)
@@ -57,6 +59,12 @@ def needs_session(part: plan.Part, *, tries_functions: bool = False) -> bool:
             for call in walk(part)
         )
     )
+
+
+def _reads_elsewhere(part: plan.Part) -> bool:
+    if isinstance(part, plan.TableFunction):
+        return not part.overload.is_linear
+    return isinstance(part, plan.Scan | plan.VirtualTable) and bool(facts(part).traits & ELSEWHERE)
 
 
 class Attempt(AttemptFields):

@@ -6,16 +6,16 @@ single row: by a pattern that backtracks, or a text that doubles at each step.
 
 from __future__ import annotations
 
-import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
 from phantomdb.core._ext.rows.plan_runs import BriefRun, PreparedRun
-from phantomdb.core.functions.properties import COMPARISONS, Operation, Source
+from phantomdb.core.functions.properties import ARITHMETIC, COMPARISONS, Operation, Source
+from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import CONTEXT, facts
+from phantomdb.core.plans.facts import CONTEXT, ELSEWHERE, ROUTINE, facts
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.fast.statements import FALLBACK_ERRORS
 from phantomdb.core.storage.sharding.router import NotNow
@@ -30,8 +30,11 @@ _PARTS = (
     plan.Values,
     plan.Filter,
     plan.Project,
+    plan.ProjectSet,
+    plan.CommonScan,
     plan.Join,
     plan.Aggregate,
+    plan.Window,
     plan.Distinct,
     plan.Sort,
     plan.Limit,
@@ -44,7 +47,9 @@ _PARTS = (
     plan.Field,
     plan.Case,
 )
-_OPERATIONS = COMPARISONS | {
+_OPERATIONS = {
+    *COMPARISONS,
+    *ARITHMETIC,
     Operation.DISTINCT,
     Operation.NOT_DISTINCT,
     Operation.IN,
@@ -61,23 +66,33 @@ _OPERATIONS = COMPARISONS | {
     Operation.OR,
     Operation.NOT,
     Operation.COALESCE,
-    Operation.ADD,
-    Operation.SUBTRACT,
+    Operation.CHOICE,
+    Operation.ROUND,
+    Operation.EXTRACT,
+    Operation.CONCATENATE,
+    Operation.ARRAY,
+    Operation.PATH,
+    Operation.HAS_KEY,
     Operation.FIELD,
     Operation.FIELD_AS_TEXT,
     Operation.TRANSACTION_TIME,
+    Operation.SETTING,
     Operation.COUNT,
     Operation.SUM,
+    Operation.AVERAGE,
+    Operation.ARRAY_AGGREGATE,
+    Operation.NEIGHBOUR,
     Operation.MINIMUM,
     Operation.MAXIMUM,
     Operation.WRITE_JSON,
 }
 _OF_FIXED_SIZE = frozenset(
-    {Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.UUID}
+    {Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL, Kind.UUID}
 )
+_SHORT = _OF_FIXED_SIZE | {Kind.DECIMAL, Kind.NULL}
 
 STEPS_MAX = 200_000  # rows times the parts of the plan, so that a long condition sees fewer rows
-AGGREGATED_ROWS, JSON_GROWTH_MAX = 100, 100_000  # two aggregates, with a few objects around them
+AGGREGATE_GROWTH, GROWTH_LIMIT = 10, 1000  # two nested aggregates, with a few objects around them
 
 # After these a server's loop leaves the call to a thread, which may wait for the disk or another node.
 AT_ONCE_ERRORS = (*FALLBACK_ERRORS, NotNow, MemoryError, RecursionError)
@@ -102,50 +117,138 @@ class BriefQuery(Struct, frozen=True):
 
 def brief_query(prepared: PreparedRun, root: plan.Node, rows_max: int) -> BriefQuery | None:
     """Returns None if `root`, the plan of `prepared`, could take long or needs the context of a statement."""
-    if facts(root).traits & CONTEXT or not is_brief(root):
+    if facts(root).traits & (CONTEXT | ELSEWHERE) or not is_brief(root):
         return None
     return BriefQuery(BriefRun(prepared, min(rows_max, STEPS_MAX // len(list(walk(root))))))
 
 
 def is_brief(node: plan.Node | plan.Expression) -> bool:
-    parts = list(walk(node))
-    calls = [part for part in parts if isinstance(part, plan.Call | plan.AggregateCall)]
-    return all(map(_is_cheap, parts)) and _json_growth(calls) <= JSON_GROWTH_MAX
+    return _is_brief(node, _is_cheap)
 
 
 def is_brief_setting(expression: plan.Expression) -> bool:
     """Whether a value that a policy takes from the user and the settings costs no more than their length."""
-    return all(_is_cheap(part) or _reads_setting(part) for part in walk(expression)) and not any(
-        isinstance(part, plan.Call) and part.operation is Operation.WRITE_JSON for part in walk(expression)
-    )
+    return _is_brief(expression, lambda part: _is_cheap(part) or _parses_json(part))
 
 
-def _reads_setting(part: plan.Part) -> bool:
-    if isinstance(part, plan.Cast):
-        return part.type.kind is Kind.JSON or part.type == JSON_TEXT
-    return isinstance(part, plan.Call) and (
-        part.operation is Operation.SETTING or part.overload.depends_on is Source.USER
-    )
+def _is_brief(node: plan.Node | plan.Expression, is_cheap: Callable[[plan.Part], bool]) -> bool:
+    parts = list(walk(node))
+    if facts(node).traits & ROUTINE or not all(map(is_cheap, parts)):
+        return False
+    growth = _Growth(parts)
+    try:
+        return all(growth.of(part) < GROWTH_LIMIT for part in parts if isinstance(part, plan.Expression))
+    except RecursionError:
+        return False
 
 
-def _json_growth(calls: Sequence[plan.Call | plan.AggregateCall]) -> float:
-    """How many times the json that the calls write may hold one value, at most. A text that is taken out of json may be
-    json itself, and then doubles its backslashes each time that it is written."""
-    writers = [call for call in calls if call.operation is Operation.WRITE_JSON]
-    if writers and any(call.operation is Operation.FIELD_AS_TEXT for call in calls):
-        return math.inf
-    return math.prod(
-        AGGREGATED_ROWS
-        if isinstance(call, plan.AggregateCall)
-        else max(1, sum([argument.type == JSON_TEXT for argument in call.arguments]))
-        for call in writers
-    )
+def _parses_json(part: plan.Part) -> bool:
+    return isinstance(part, plan.Cast) and (part.type.kind is Kind.JSON or part.type == JSON_TEXT)
 
 
 def _is_cheap(part: plan.Part) -> bool:
-    if isinstance(part, plan.Call | plan.AggregateCall):
-        return part.operation in _OPERATIONS
-    if isinstance(part, plan.Cast):
-        source, target = part.argument.type, part.type
-        return target.kind in _OF_FIXED_SIZE or (source.kind is target.kind is Kind.TEXT and not target.is_padded)
+    """Whether the time of the part, for one row, grows only as the length of its values."""
+    match part:
+        case plan.Call() | plan.AggregateCall():
+            return part.operation in _OPERATIONS or _is_cheap_call(part)
+        case plan.TableFunction():
+            return part.overload.is_linear
+        case plan.Cast():
+            return _is_cheap_cast(part)
+        case plan.WindowCall():
+            return part.frame is None  # else each row may aggregate all others
+        case plan.With():
+            return all(table.recursive is None for table in part.tables)
     return isinstance(part, _PARTS)
+
+
+def _is_cheap_call(call: plan.Call | plan.AggregateCall) -> bool:
+    overload = call.overload
+    if overload.is_linear or overload.depends_on is Source.USER:
+        return True
+    long_count = sum(argument.type.kind not in _OF_FIXED_SIZE for argument in call.arguments)
+    if overload.is_long or long_count > 1:  # it may compare each part of one with each part of the other
+        return False
+    only_computes = overload.volatility is Volatility.IMMUTABLE or overload.depends_on in (
+        Source.CLOCK,
+        Source.TIME_ZONE,
+    )
+    return overload.is_not_longer or (only_computes and not long_count and call.type.kind in _OF_FIXED_SIZE)
+
+
+def _is_cheap_cast(cast: plan.Cast) -> bool:
+    source, target = cast.argument.type, cast.type
+    if target.kind is Kind.TEXT:
+        return not (target.is_padded or source.names_object) and (source.kind is Kind.TEXT or source.kind in _SHORT)
+    return target.kind in _OF_FIXED_SIZE or (target.kind is Kind.DECIMAL and source.kind in _SHORT)
+
+
+class _Growth:
+    """Tells how many times an expression of a plan may hold the values that its innermost calls have computed.
+
+    `a || a` doubles `a`, and nested subqueries can repeat that. So the growth follows the columns to their origins."""
+
+    def __init__(self, parts: Sequence[plan.Part]) -> None:
+        self._origins: dict[int, list[plan.Expression]] = {}  # by the id of a column
+        self._known: dict[int, int] = {}  # by the identity of an expression
+        common = {table.id: table.outputs for part in parts if isinstance(part, plan.With) for table in part.tables}
+        for part in parts:
+            for column, origin in _definitions(part, common):
+                if not (isinstance(origin, plan.Column) and origin.id == column.id):
+                    self._origins.setdefault(column.id, []).append(origin)
+
+    def of(self, expression: plan.Expression) -> int:
+        """Returns 0 for a value that is stored, given, or of a fixed size."""
+        if expression.type.kind in _OF_FIXED_SIZE:
+            return 0
+        if id(expression) not in self._known:
+            self._known[id(expression)] = self._computed(expression)
+        return self._known[id(expression)]
+
+    def _computed(self, expression: plan.Expression) -> int:
+        match expression:
+            case plan.Column():
+                return self._largest(self._origins.get(expression.id, ()))
+            case plan.Cast(argument=inner) | plan.Field(document=inner) | plan.WindowCall(call=inner):
+                return self.of(inner)
+            case plan.Case():
+                return self._largest([expression.default, *[value for _, value in expression.branches]])
+            case plan.Subquery(kind=plan.SubqueryKind.SCALAR):
+                return self._largest(expression.outputs)
+            case plan.Subquery():
+                return AGGREGATE_GROWTH * max(1, self._largest(expression.outputs))
+            case plan.Call() | plan.AggregateCall():
+                return self._of_call(expression)
+        return 0
+
+    def _of_call(self, call: plan.Call | plan.AggregateCall) -> int:
+        is_aggregate = isinstance(call, plan.AggregateCall)
+        if call.overload.is_not_longer or (is_aggregate and call.type.kind is Kind.DECIMAL):
+            return self._largest(call.arguments)
+        # A value that is written into one of another type may double, as the backslashes of a text do in json.
+        growth = sum(self.of(argument) * (1 if argument.type == call.type else 2) for argument in call.arguments)
+        return max(1, growth) * (AGGREGATE_GROWTH if is_aggregate else 1)
+
+    def _largest(self, expressions: Iterable[plan.Expression]) -> int:
+        return max(map(self.of, expressions), default=0)
+
+
+def _definitions(
+    part: plan.Part, common: dict[int, tuple[plan.Column, ...]]
+) -> Iterable[tuple[plan.Column, plan.Expression]]:
+    """The columns that a part makes, each with all expressions that it takes values from. `common`: the outputs of the
+    queries of WITH."""
+    match part:
+        case plan.Project() | plan.Window():
+            return [(item.column, item.expression) for item in part.items]
+        case plan.Aggregate():
+            return [(item.column, item.expression) for item in part.keys + part.aggregates]
+        case plan.Values():
+            return [pair for row in part.rows for pair in zip(part.columns, row, strict=True)]
+        case plan.SetOperation():
+            return zip(part.columns * 2, part.left_columns + part.right_columns, strict=True)
+        case plan.CommonScan():
+            return zip(part.columns, common.get(part.table, ()), strict=False)
+        case plan.TableFunction():
+            return [(column, argument) for column in part.columns for argument in part.arguments]
+    return ()

@@ -59,7 +59,7 @@ def prepare(statement: plan.Change, prepared: PreparedQueries, catalog: Catalog)
     cells = [cell for row in program.values for cell in row if _iso_conversion(cell) is None]
     computed = [*cells, *program.expressions, *program.reach.expressions, *query_plans]
     change = program.change
-    if not isinstance(change, RowChange) or _has_work_for_session(program) or any(map(needs_session, computed)):
+    if not isinstance(change, RowChange) or has_work_for_session(program) or any(map(needs_session, computed)):
         return SessionChange(catalog, program, fits, read, None)
 
     if query is None:
@@ -78,7 +78,7 @@ def prepare(statement: plan.Change, prepared: PreparedQueries, catalog: Catalog)
     return SessionChange(catalog, program, fits, read, fast) if has_triggers else fast
 
 
-def _has_work_for_session(program: ChangeProgram) -> bool:
+def has_work_for_session(program: ChangeProgram) -> bool:
     """Whether the change meets rows that expire, has the checks of a view, or runs queries between its rows."""
     has_policy_queries = program.row_checks is not None and program.row_checks.has_queries
     return bool(program.reach.expires or program.view_checks or program.subqueries or has_policy_queries)
@@ -118,6 +118,15 @@ class SessionChange(FastStatement):
     def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
         return None if self._fast is None else self._fast.run_in(attempt, parameters)
 
+    def brief(self) -> FastStatement | None:
+        """Only the change of a single row is brief, since its triggers run for each row."""
+        is_single = self._read is not None or len(self._program.values) == 1
+        return _BriefChange(self) if is_single and self._fast is not None else None
+
+    def run_without_session(self, session: SessionState, parameters: Parameters) -> Result | None:
+        """Runs the change unless its triggers have lately needed a session."""
+        return None if self._to_pass or self._fast is None else self._fast.run(session, parameters)
+
     def run(self, session: SessionState, parameters: Parameters) -> Result | None:
         if self._to_pass > 0:
             self._to_pass -= 1
@@ -152,6 +161,19 @@ class SessionChange(FastStatement):
             raise StatementTooComplex from None
         except UnicodeEncodeError as error:
             raise CharacterNotInRepertoire(f"half a surrogate pair is not a character: {error.reason}") from None
+
+
+class _BriefChange(FastStatement):
+    """A SessionChange that gives up where that would go on in the session."""
+
+    __slots__ = ("_change",)
+
+    def __init__(self, change: SessionChange) -> None:
+        super().__init__(change.catalog, change.tag, True)
+        self._change, self.text = change, change.text
+
+    def run(self, session: SessionState, parameters: Parameters) -> Result | None:
+        return self._change.run_without_session(session, parameters)
 
 
 # -------------------------------------------------------------------- VALUES

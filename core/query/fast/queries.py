@@ -34,7 +34,9 @@ def prepare(prepared: PreparedQuery, catalog: Catalog, tag: str, *, is_search: b
     traits = facts(root).traits
     if needs_session(root, tries_functions=True) or (fits := fitting(root)) is None:
         return None
-    if traits & (ROUTINE | VOLATILE) and any(isinstance(part, plan.Scan | plan.With) for part in walk(root)):
+    if traits & (ROUTINE | VOLATILE) and any(
+        isinstance(part, plan.Scan | plan.With | plan.TableFunction) for part in walk(root)
+    ):
         return None  # it would not give up, however many rows it reads
     return (ContextQuery if traits & CONTEXT else FastSearch if is_search else FastQuery)(prepared, tag, fits, catalog)
 
@@ -52,13 +54,14 @@ class FastQuery(QueryRun, FastStatement):
         self.names, self.types = tuple(query.names), tuple([column.type for column in query.columns])
 
     def brief(self) -> FastQuery | None:
-        if not self._is_brief():
+        if not self._can_be_brief():
             return None
         brief = copy.copy(self)
         brief.prepared = cast("PreparedQuery", BriefRun(self.prepared))  # run() calls only rows()
+        brief.is_brief = True
         return brief
 
-    def _is_brief(self) -> bool:
+    def _can_be_brief(self) -> bool:
         from phantomdb.core.query.fast.brevity import is_brief  # only a server asks
 
         return is_brief(self.prepared.query.plan)
@@ -69,7 +72,7 @@ class FastSearch(FastQuery):
 
     __slots__ = ()
 
-    def _is_brief(self) -> bool:
+    def _can_be_brief(self) -> bool:
         return True
 
 

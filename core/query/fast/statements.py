@@ -199,6 +199,9 @@ class FastChange(ChangeRun, FastStatement):
         self.needs_attempt = False  # for its triggers, or functions such as now()
         self.add_relations((table,))
 
+    def brief(self) -> FastChange:
+        return self
+
     def run_many(self, session: SessionState, rows: Sequence[Parameters]) -> int | None:
         """run() for each row of parameters, all or none. Returns the total number of changed rows."""
         count: int | None = self._run(session, self.apply_many or self._one_by_one, rows)

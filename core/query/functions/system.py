@@ -183,6 +183,7 @@ _session(
     _set_setting,
     "changes a setting for the transaction or the session",
     (TEXT, TEXT, BOOL),
+    operation=Operation.CHANGE_SETTING,
     volatility=Volatility.VOLATILE,
     is_strict=False,
 )

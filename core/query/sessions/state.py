@@ -219,12 +219,12 @@ class SessionState(SessionFields):
 
     @property
     def ends_at_once(self) -> bool:
-        """Whether a transaction is open whose end changes nothing else in the session."""
+        """Whether a transaction is open whose commit leaves the session as its rollback would."""
         state = self.transaction_state
         rows = state.rows
         return (
             rows is not None
-            and self.settings.after_rollback is None
+            and (self.settings.after_rollback is None or not self.settings.has_changes_to_commit)
             and rows._pending is None
             and not (
                 state.is_failed

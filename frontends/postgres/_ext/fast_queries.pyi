@@ -38,11 +38,7 @@ class Known:
         head: bytes,
         tag: bytes,
         needs_context: bool,
-        epoch: int,
     ) -> None: ...
-    @property
-    def epoch(self) -> int:
-        """It is valid while FastQueries has the same."""
 
 class Request:
     """A cached statement with its values."""
@@ -69,6 +65,10 @@ class FastQueries:
 
     is_ready: bool
     """Whether the session waits for a new request, and has not failed."""
+    has_new_settings: bool
+    """A run without a thread may have changed settings. Its answer then has the messages of `follow_settings()`."""
+    scope_key: bytes
+    """In the keys of `known`, it stands between the formats of the parameters and those of the result."""
     unnamed: object
     parsed: dict[bytes, Any]
     texts: dict[str, Known]
@@ -86,11 +86,6 @@ class FastQueries:
         send_part: Callable[[bytearray], None],
         refusals: tuple[type[Exception], ...],
     ) -> None: ...
-    @property
-    def epoch(self) -> int:
-        """Counts the calls of forget()."""
-    def forget(self) -> None:
-        """Forgets all that was learned: the same texts may mean something else now."""
     def is_brief(self, data: bytes) -> bool:
         """Whether these bytes are a query or change that answer_at_once() would try."""
     def request(self, data: bytes) -> Request | None:

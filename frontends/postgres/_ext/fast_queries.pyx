@@ -37,7 +37,6 @@ cdef class Known:
     cdef tuple places
     cdef RowWriter writer
     cdef bytes head, tag
-    cdef readonly long epoch
     cdef public object source, portal_of, unnamed_of
     cdef public list constants
     cdef public tuple free
@@ -46,9 +45,9 @@ cdef class Known:
     cdef public bint reader_needs_context
 
     def __init__(self, run, run_at_once, bint is_change, tuple places not None, RowWriter writer, bytes head not None,
-                 bytes tag not None, bint needs_context, long epoch):
+                 bytes tag not None, bint needs_context):
         self.run, self.run_at_once, self.is_change, self.places = run, run_at_once, is_change, places
-        self.writer, self.head, self.tag, self.needs_context, self.epoch = writer, head, tag, needs_context, epoch
+        self.writer, self.head, self.tag, self.needs_context = writer, head, tag, needs_context
         self.is_ending = tag in (b"COMMIT", b"ROLLBACK")
         self.is_control = tag not in (b"SELECT", b"INSERT 0", b"UPDATE", b"DELETE", b"MERGE")
 
@@ -126,21 +125,15 @@ cdef class FastQueries:
     cdef dict named, portals
     cdef tuple refusals
     cdef public object unnamed
-    cdef readonly dict parsed, texts, shapes
-    cdef readonly long epoch
-    cdef public bint is_ready
+    cdef public dict parsed, texts, shapes
+    cdef public bytes scope_key
+    cdef public bint is_ready, has_new_settings
 
     def __init__(self, session, dict named not None, dict portals not None, prepared_class, lift, convert,
                  commit_after, send_part, tuple refusals not None):
         self.session, self.named, self.portals, self.commit_after = session, named, portals, commit_after
         self.prepared_class, self.lift, self.convert, self.send_part = prepared_class, lift, convert, send_part
-        self.parsed, self.texts, self.shapes, self.refusals = {}, {}, {}, refusals
-
-    def forget(self):
-        self.epoch += 1
-        self.parsed.clear()
-        self.texts.clear()
-        self.shapes.clear()
+        self.refusals = refusals
 
     cdef bytes answer(self, bytes data):
         cdef Request request = self.request(data) if PyBytes_GET_SIZE(data) <= AT_ONCE_BYTES_MAX else None
@@ -148,6 +141,9 @@ cdef class FastQueries:
             return None
         if request.known.is_ending:
             self.portals.clear()
+        if self.has_new_settings:
+            self.has_new_settings = False
+            append(request.out, self.follow_settings())
         append(request.out, IDLE if request.known.is_ending or not self.session.in_transaction else IN_TRANSACTION)
         return bytes(request.out)
 
@@ -224,7 +220,7 @@ cdef class FastQueries:
         if not skip(&stop, end, EXECUTE) or end - stop < 4:
             return None
         prepared = self.named.get((<bytes> fields[1]).decode()) if fields[1] else unnamed
-        formats = <bytes> fields[2] + b"," + <bytes> fields[4]
+        formats = <bytes> fields[2] + self.scope_key + <bytes> fields[4]
         known = (<dict> prepared.known).get(formats) if type(prepared) is self.prepared_class else None
         if known is not None:
             request = request_for(known, known.text, fields[3], False)
@@ -232,7 +228,7 @@ cdef class FastQueries:
         elif not is_parsed or unnamed is not None or (request := self.by_shape(parse, formats, fields[3])) is None:
             return None
         known = request.known
-        if known.epoch != self.epoch or len(request.given) != len(known.reader.functions):
+        if len(request.given) != len(known.reader.functions):
             return None
         request.limit, at[0] = load(stop, 4), stop + 4
         if is_parsed:
@@ -321,7 +317,7 @@ cdef class FastQueries:
                 known.writer.write(request.out, rows)
             count += len(rows)
             if is_whole or len(rows) < size:
-                return complete(request.out, known.tag, count)
+                return complete(request.out, known.tag, -1 if known.is_control else count)
             if may_send:
                 self.send_part(request.out)
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Container, Sequence
+from collections.abc import Container, Iterable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime, timedelta
 from functools import partial
@@ -321,9 +321,11 @@ def value_of(session: Session, name: str) -> str:
     return setting.default
 
 
-def set_value(session: Session, name: str, value: str | None, *, is_local: bool = False) -> None:
+def set_value(
+    session: Session, name: str, value: str | None, *, is_local: bool = False, is_tried: bool = False
+) -> None:
     """Changes a setting; to its default if `value` is None. May raise UndefinedObject, InvalidParameterValue or
-    FeatureNotSupported."""
+    FeatureNotSupported. A lack of rights also fails the transaction, unless the change `is_tried` by a fast path."""
     setting = _declared(name)
     if setting is None:
         if "." not in name:
@@ -341,13 +343,13 @@ def set_value(session: Session, name: str, value: str | None, *, is_local: bool 
     if is_reset and configuration is not None:
         value = configuration.defaults.get(name)
     if name in _OF_THE_USER:
-        with session.failing():
+        with nullcontext() if is_tried else session.failing():
             session.identity.require_role(value, name)
     if name == "datestyle" and value is not None:  # it keeps the part that is not named
         value = _date_style(value, setting.default if is_reset else value_of(session, name))
     shown = setting.default if value is None else setting.check(value)
     if name == "session_replication_role" and shown == "replica" and not is_reset:  # the admin has set that default
-        with session.failing():
+        with nullcontext() if is_tried else session.failing():
             session.identity.require(Role.ADMIN, "switch triggers and foreign keys off")
     if name == "client_encoding" and shown != "UTF8" and not (configuration and configuration.converts_text):
         raise FeatureNotSupported(f'client_encoding "{value}": outside PostgreSQL\'s protocol it is always UTF8')
@@ -395,7 +397,7 @@ def stored_setting(node: pg.VariableSetStmt, configuration: Configuration | None
         raise InvalidParameterValue(f'parameter "{name}" cannot be changed')
     if node["kind"] == "VAR_SET_CURRENT":
         return name, None if configuration is None else configuration.show(name)
-    value = _written_value(name, node["args"])
+    value = written_value(name, node["args"])
     return name, value if setting is None else setting.check(value)
 
 
@@ -539,7 +541,7 @@ def run_set(session: Session, node: pg.VariableSetStmt, notices: list[str]) -> R
         set_value(
             session,
             name.lower(),
-            _written_value(name, node["args"]) if kind == "VAR_SET_VALUE" else None,
+            written_value(name, node["args"]) if kind == "VAR_SET_VALUE" else None,
             is_local=is_local,
         )
     return Result(tag="RESET" if kind.startswith("VAR_RESET") else "SET")
@@ -573,16 +575,20 @@ def begin(session: Session, modes: list[pg.Node]) -> None:
         _show_as(session, name, SETTINGS[name].check(options[name]))
 
 
-def _written_value(name: str, nodes: list[pg.Node]) -> str:
+def written_value(name: str, nodes: list[pg.Node]) -> str:
     if "TypeCast" in nodes[0]:  # TIME ZONE INTERVAL '-02:30' HOUR TO MINUTE
         from phantomdb.core.functions.datetimes.zones import zone_of_interval
         from phantomdb.core.values.intervals import read_interval
 
         ahead = zone_of_interval(read_interval(text_of_constant(nodes[0]["TypeCast"]["arg"]))).utcoffset(None)
         return name_of_offset(ahead or timedelta())
+    return joined_value(name, map(text_of_constant, nodes))
+
+
+def joined_value(name: str, texts: Iterable[str]) -> str:
+    """Returns the value that SET makes of a list of constants."""
     from phantomdb.core.functions.text.quoting import quote_ident
 
-    texts = map(text_of_constant, nodes)
     return ", ".join(map(quote_ident, texts) if name.lower() == "search_path" else texts)
 
 

@@ -196,7 +196,7 @@ def nested(build: str, depth: int) -> str:
         (nested("json_agg(json_build_object('a', j, 'b', j))", 2), True),
         (nested("json_agg(j)", 3), False),
         (nested("json_build_array(j, j, j, j)", 9), False),
-        (nested("json_build_array(json_build_array(j) ->> 0)", 2), False),
+        (nested("json_build_array(json_build_array(j) ->> 0)", 12), False),
     ],
     ids=["page", "aggregates", "repeated", "escaped"],
 )
