@@ -28,8 +28,6 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.protocol._ext.fast_answers import FastAnswers
 
-ALONE_ROUNDS = 20  # polls with one active client, after which it counts as the only one
-
 # A commit's position, and who awaits it: the connection, the call and its answer, or a function that takes its error.
 Begun = tuple[tuple[int, int], tuple["FastAnswers", Any, Any, bytes] | Callable[[Exception | None], None]]
 
@@ -74,7 +72,6 @@ class Changes:
             self.woken = self._waker.read_fd
             replica.set_outcome_fd(self._waker.write_fd, self._answer)
         self.begun: list[Begun] = []  # since hand_over(), by all connections
-        self._only, self._rounds = -1, 0  # the only active connection, and for how many polls
         self._groups: SimpleQueue[list[Begun]] = SimpleQueue()  # an empty group ends the thread
         self._thread: threading.Thread | None = None  # waits for the disk; started on demand
         self._handed = self._finished = 0  # commits, of that thread
@@ -84,21 +81,15 @@ class Changes:
         """Whether its thread has nothing to do."""
         return self._handed == self._finished
 
-    def hand_over(self, events: list[tuple[int, int]]) -> None:
-        """Called after these events have been handled. While only one connection is active, the loop's thread waits for
-        the disk itself: it delays no one, and saves two thread switches."""
-        if len(events) == 1 and events[0][0] == self._only:
-            self._rounds += 1
-        elif events:
-            self._only, self._rounds = events[0][0], 0
-        if not self.begun:
-            return
+    def hand_over(self, is_alone: bool) -> None:
+        """Called after a round in which commits have begun. While one connection `is_alone`, the loop's thread waits
+        for the disk itself: it delays no one, and saves two thread switches."""
         begun = self.begun.copy()
         self.begun.clear()
         if self._replica is not None:
             self._replica.expect(begun)
             return
-        if self._rounds >= ALONE_ROUNDS:
+        if is_alone:
             self._finish(begun)
             return
         if self._thread is None:

@@ -22,9 +22,10 @@ from phantomdb.core._ext.storage.disk.files import forbid_disk_reads
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.frontends import frontend
 from phantomdb.core.frontends.interfaces import FIRST_BYTES, HostedFrontend
-from phantomdb.core.support.events import ENDED, READABLE, WRITABLE
+from phantomdb.core.support.events import READABLE
 from phantomdb.core.support.machine import processor_count
 from phantomdb.core.support.stopping import thread
+from phantomdb.protocol._ext.rounds import EagerPoll, Rounds
 from phantomdb.protocol._ext.sending import RECEIVED_BYTES
 from phantomdb.protocol.frames import is_greeting
 from phantomdb.protocol.sockets import ATTACH_GREETING, ask_whether_alive, peer_user
@@ -35,7 +36,6 @@ from phantomdb.server.node import gate
 from phantomdb.server.node.hosted_peer import HostedPeer
 from phantomdb.server.node.mongo.peer import WirePeer
 from phantomdb.server.node.peer import Peer
-from phantomdb.server.node.polling import EagerPoll
 from phantomdb.server.node.server_state import Noticing, ServerState
 from phantomdb.server.node.shadows.frames import MAGIC, MONGO_MAGIC
 
@@ -59,14 +59,13 @@ _EXHAUSTED = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
 HOSTED = ("postgres",)  # the frontends that the node port answers
 GREETINGS_MAX = 3  # of a connection before its conversation
 log = logging.getLogger("phantomdb.server")
-_INPUT = READABLE | ENDED
 _TLS_HELLO = b"\x16\x03"
 _FAR = (
     "MongoDB's protocol needs TLS for other machines: phantomdb serve --certificate, and tls=true in the client's URL"
 )
 
 
-class NodeServer(ServerState):
+class NodeServer(ServerState, Rounds):
     """Serves an open database on listening sockets. `secret` is the key for encrypted connections, which other machines
     need; `tls` is the same for the other protocols. `plugins` are further listening sockets, each for the protocol of a
     frontend. Without an `admission` the server has its own, with the API keys `keys` and the default limits."""
@@ -97,7 +96,8 @@ class NodeServer(ServerState):
         # Consensus needs the interpreter all the time, and on a single processor the client could not run meanwhile.
         switch_interval.has_consensus = database.store.replica is not None
         is_eager = database.store.replica is None and processor_count() > database.store.process_count
-        self._eager_poll = EagerPoll(self._poller).poll if is_eager else None
+        self._eager_poll = EagerPoll(self._poller, self._is_idle) if is_eager else None
+        self._switch_interval = switch_interval
         self._keys_may_differ = self.admission.keys.watch()
         self._has_served = False
         self._rests_until_s = 0.0  # no connections are accepted until then; 0: they are
@@ -155,51 +155,31 @@ class NodeServer(ServerState):
                     raise
                 log.exception("port")
 
-    def _round(self, timeout_s: float | None) -> None:
+    def _is_idle(self) -> bool:
+        return self.pool.is_idle and self.changes.is_idle
+
+    def _expire(self, timeout_s: float | None) -> float | None:
+        """Ends the rest and the brief waits whose time is over, and returns how long the loop may sleep."""
         if self._rests_until_s:
             timeout_s = REST_S if timeout_s is None else min(timeout_s, REST_S)
             if time.monotonic() >= self._rests_until_s:
                 self._listen(True)
         if self.brief_waits.queues and (left_s := self.brief_waits.expire()) is not None:
             timeout_s = left_s if timeout_s is None else min(timeout_s, left_s)
-        if self._tasks:
-            events = self._poller.poll(0)
-        elif self._eager_poll and self.pool.is_idle and self.changes.is_idle:  # a busy thread needs the processor
-            events = self._eager_poll(timeout_s)
-        else:
-            events = self._poller.poll(timeout_s)
-        if switch_interval.is_long:
-            switch_interval.look()
-        try:
-            if events and self._keys_may_differ():
-                self.admission.keys.look()  # the fast path relies on it
-            for number, event in events:
-                peer = self._peers.get(number)
-                if peer is not None:
-                    try:
-                        if event & WRITABLE:
-                            peer.flush()
-                        if event & _INPUT and not peer.read():
-                            self._drop(peer)
-                    except Exception as error:  # noqa: BLE001 - it ends one connection
-                        self._note_failure(self._peers.get(number, peer), error)
-                elif number in self._listeners:
-                    self._accept(self._listeners[number])
-                elif number == self._woken_number:
-                    self._woken.recv(RECEIVED_BYTES)
-                    events = [one for one in events if one[0] != number]  # it is no client
-                elif number == self.changes.woken:
-                    self.changes.answer_many()
-                elif self.across_nodes is not None and number == self.across_nodes.woken:
-                    self.across_nodes.resume()
-                elif self._notices is not None and number == self._notices.notices.fileno():
-                    self._notices.take_notices()
-        finally:
-            self.changes.hand_over(events)
-            if self.across_nodes is not None:
-                self.across_nodes.hand_over()
-        if self._tasks:
-            self._run_tasks()
+        return timeout_s
+
+    def _take_event(self, number: int) -> None:
+        """Handles input at a descriptor that is not a peer's."""
+        if number in self._listeners:
+            self._accept(self._listeners[number])
+        elif number == self._woken_number:
+            self._woken.recv(RECEIVED_BYTES)
+        elif number == self.changes.woken:
+            self.changes.answer_many()
+        elif self.across_nodes is not None and number == self.across_nodes.woken:
+            self.across_nodes.resume()
+        elif self._notices is not None and number == self._notices.notices.fileno():
+            self._notices.take_notices()
 
     def _run_tasks(self) -> None:
         while self._tasks:

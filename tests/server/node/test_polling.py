@@ -6,7 +6,7 @@ import itertools
 
 import pytest
 
-from phantomdb.server.node import polling
+from phantomdb.protocol._ext import rounds
 
 
 class Epoll:
@@ -25,11 +25,11 @@ class Epoll:
 
 
 def test_polling_follows_the_pace_of_requests(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(polling, "perf_counter", itertools.count(step=polling.EAGER_S / 10).__next__)
+    monkeypatch.setattr(rounds, "perf_counter", itertools.count(step=rounds.EAGER_S / 10).__next__)
     epoll = Epoll(1000)
-    poll = polling.EagerPoll(epoll).poll
+    poll = rounds.EagerPoll(epoll, lambda: True).poll
     assert all(poll(None) for _ in range(5000))
     assert epoll.slept == 5000 and epoll.asked < 500
     epoll.gap = 3
     assert all(poll(None) for _ in range(5000))
-    assert epoll.slept <= 5000 + 2 * (polling.PASSED_MAX + 1)
+    assert epoll.slept <= 5000 + 2 * (rounds.PASSED_MAX + 1)
