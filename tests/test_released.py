@@ -6,6 +6,7 @@ import inspect
 from collections.abc import Iterator
 from enum import EnumType
 from inspect import Parameter
+from typing import Any
 from unittest.mock import Mock
 
 import pytest
@@ -38,9 +39,18 @@ MODULES = [title for title in RELEASED if title.startswith("phantomdb")]
 OBJECTS = [title for title in RELEASED if title not in MODULES and title not in LISTS]
 
 
+def present_signature(function: Any) -> inspect.Signature:
+    """A compiled class has the signature of its constructor in the first line of its docstring."""
+    try:
+        return inspect.signature(function)
+    except ValueError:
+        line = function.__init__.__objclass__.__doc__.partition("\n")[0]
+        return inspect.signature(eval(f"lambda {line.partition('(')[2][:-1]}: None"))  # noqa: S307 - our own text
+
+
 def refusal_of_old_calls(function: object, old_signature: str) -> str | None:
     """Return why a call that fitted `old_signature`, as `signature_of` writes it, does not fit `function`."""
-    new = inspect.signature(function)
+    new = present_signature(function)
     words = [word for word in old_signature.strip("()").split(", ") if word]
     star = next((index for index, word in enumerate(words) if word.startswith("*")), len(words))
     positional = [word for word in words[:star] if word != "/"]

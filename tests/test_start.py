@@ -40,11 +40,12 @@ OPENING = {
 STATEMENT = {
     "": "frontends",
     "core": "activity context frontends functions plans query tables types values version",
-    "core._ext": "plans rows text values",
+    "core._ext": "plans rows sessions text values",
     "core._ext.plans": "walks",
     "core._ext.rows": """
         common_rows plan_runs result_fields row_collectors row_expressions row_operators row_reader session_fields
         statement_statistics statement_runs writes""",
+    "core._ext.sessions": "backend_runs session_runs statement_fields",
     "core._ext.text": "deep_calls parse_trees sql_text",
     "core._ext.values": "document field_path giving_up json_order key_tuple key_values objects record scalars",
     "core.activity": "backends history",

@@ -8,10 +8,10 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 from weakref import WeakValueDictionary, ref
 
-from phantomdb.core._ext.rows.statement_statistics import BackendFields, unclaimed
+from phantomdb.core._ext.sessions.backend_runs import BackendRuns
 from phantomdb.core.activity.history import TEXT_MAX, History, Statement, Watched
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import FeatureNotSupported, SessionTerminated, StatementCancelled
@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from phantomdb.core.activity.messages import Nodes
     from phantomdb.core.notifications.hub import Listener
 
-P = ParamSpec("P")
 T = TypeVar("T")
 # A random start keeps the numbers of a cluster's nodes apart, and those of a process and its successor.
 _numbers = itertools.count(int.from_bytes(os.urandom(4), "big"))
@@ -55,7 +54,7 @@ class Backends:
             return list(self._by_number.values())
 
 
-class Backend(BackendFields):
+class Backend(BackendRuns):
     """One session as other threads see it. It belongs to the thread of its session; other threads may only read its
     fields and call signal()."""
 
@@ -72,12 +71,10 @@ class Backend(BackendFields):
 
     is_user = False  # it has the claims of an application's user
     subject = ""  # which user that is
-    is_terminated = False  # and the session has not been told yet
-    last: Statement | None = None  # of the general path
     transaction_started_s = 0.0
 
     def __init__(self, session: Watched, backends: Backends) -> None:
-        BackendFields.__init__(self, backends.history)
+        BackendRuns.__init__(self, backends.history, Cancellation)
         self.number, self.started_s = next(_numbers) % _LARGEST + 1, time.time()
         self._sessions = [ref(session)]
         self.all = backends
@@ -122,54 +119,12 @@ class Backend(BackendFields):
 
     # ---------------------------------------------------------------- statements
 
-    def run(
-        self,
-        session: Watched,
-        language: str,
-        text: str,
-        function: Callable[P, T],
-        *arguments: P.args,
-        **named: P.kwargs,
-    ) -> T:
-        """Calls `function` as a statement, or as a part of the one that runs. May raise SessionTerminated."""
-        if self.statement is not None:
-            return function(*arguments, **named)
-        statement = self.begin(session, language, text)
-        try:
-            if self.is_terminated:
-                self.require_alive()
-            result = function(*arguments, **named)
-            if language == "sql":
-                statement.rows = getattr(result, "row_count", statement.rows)
-            return result
-        except BaseException as error:
-            if self.is_terminated and isinstance(error, StatementCancelled):
-                statement.error = SessionTerminated.code
-                raise SessionTerminated from None
-            statement.error = code_of(error)
-            raise
-        finally:
-            self.finish(session, statement)
-
-    def begin(self, session: Watched, language: str, text: str) -> Statement:
-        """Begins a statement, for a frontend that cannot use run(). The frontend must call finish()."""
-        if unclaimed:
-            unclaimed.pop(threading.get_ident(), None)  # the trips since the last statement are not this one's
-        request = session.within
-        session.within = cancellation = request or Cancellation()
-        self.statement = statement = Statement(language, text, cancellation, request)
-        return statement
-
-    def finish(self, session: Watched, statement: Statement) -> None:
-        if session.within is statement.cancellation:
-            session.within = statement.request
-        statement.duration_s, statement.report = time.perf_counter() - statement.clock_s, None
-        self.last, self.statement, self.fast_text = statement, None, None
-        self.count += 1
-        if self.is_terminated:
-            self.is_terminated = not statement.error  # else the next statement tells the client
-            self._let_go()
-        self.history.note(statement, session, self)
+    def _note_error(self, statement: Statement, error: BaseException) -> None:
+        """Raises SessionTerminated if that is why the statement was cancelled."""
+        if self.is_terminated and isinstance(error, StatementCancelled):
+            statement.error = SessionTerminated.code
+            raise SessionTerminated from None
+        statement.error = code_of(error)
 
     def repeat(self, session: Watched, count: int, function: Callable[[], T]) -> T:
         """Does run() for the further attempts at a call whose commit has met a conflict after its statements had ended.

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import sys
 import threading
-import time
 from collections import Counter
 from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core._ext.rows.statement_statistics import HistoryFields, StatementStatistics, unclaimed
+from phantomdb.core._ext.sessions.backend_runs import TEXT_MAX, Statement
 
 if TYPE_CHECKING:
-    from phantomdb.core.activity.messages import Report, TrafficTotals
+    from phantomdb.core.activity.messages import TrafficTotals
     from phantomdb.core.query.sessions.identity import Identity
     from phantomdb.core.query.sessions.settings import Settings
     from phantomdb.core.query.sessions.transaction_state import TransactionState
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.locks.advisory import AdvisoryHolder
     from phantomdb.core.support.cancellation import Cancellation
 
-TEXT_MAX = 4096  # characters that are kept of a statement
+__all__ = ["TEXT_MAX", "History", "Statement"]
 ENTRIES_MAX = 5000  # of pg_stat_statements; then the tenth that took the least time goes
 RECENT_MAX = 100  # texts that are counted as they came, so that few need to be normalized
 FAST_MAX = 5000  # the same of fast statements, which normalizing would slow down far more
@@ -56,20 +56,6 @@ class Origin(Protocol):
     trace_parent: str
     is_user: bool
     subject: str
-
-
-class Statement:
-    """One run of a statement. `request`: the cancellation that the session had before. `error`: the code of its
-    error."""
-
-    duration_s, rows, error, changes_definitions = 0.0, 0, "", False
-    is_repeated = False  # it stands for the attempts after a conflict
-    inner_definitions: set[str] | None = None  # the texts of those that its routines have run
-    report: Report | None = None  # what it has seen of other sessions
-
-    def __init__(self, language: str, text: str, cancellation: Cancellation, request: Cancellation | None) -> None:
-        self.language, self.text, self.cancellation, self.request = language, text[:TEXT_MAX], cancellation, request
-        self.started_s, self.clock_s = time.time(), time.perf_counter()
 
 
 class History(HistoryFields):

@@ -22,6 +22,7 @@ from __future__ import annotations
 import os
 import threading
 from collections.abc import Callable, Container, Iterator, Mapping
+from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Protocol
 
 from msgspec import Struct
@@ -62,7 +63,7 @@ if TYPE_CHECKING:
 VERSION_BYTES = 16
 RECENT_COUNT = 16  # catalogs kept by version: those not yet committed, and those of older snapshots
 
-fence_key: Callable[[int], bytes] = object_key
+fence_key: Callable[[int], bytes] = lru_cache(maxsize=4096)(object_key)
 
 
 class Reader(Protocol):

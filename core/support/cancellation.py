@@ -13,37 +13,25 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 
+from phantomdb.core._ext.sessions.statement_fields import CancellationFields
 from phantomdb.core.errors import unless_exiting
 from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
 from phantomdb.core.support.budgets import is_spent, refusal
 
 
-class Cancellation:
+class Cancellation(CancellationFields):
     """The cancellation of one statement. `timeout_s` counts from now; None: no limit. `within`: an outer cancellation,
     which applies until left() is called."""
 
-    __slots__ = ("_callbacks", "_within", "deadline", "is_cancelled")
-
-    def __init__(self, timeout_s: float | None = None, within: Cancellation | None = None) -> None:
-        self._callbacks: list[Callable[[], None]] = []
-        self.deadline = None if timeout_s is None else time.monotonic() + timeout_s
-        self.is_cancelled = False
-        self._within = within
-        if within is not None:
-            if within.deadline is not None:
-                self.deadline = min(within.deadline, self.deadline or within.deadline)
-            within.add(self.cancel)
-
-    def left(self) -> None:
-        """Detaches it from the outer cancellation, when the statement has ended."""
-        if self._within is not None:
-            self._within._callbacks.remove(self.cancel)
+    __slots__ = ()
 
     def cancel(self) -> None:
         """From any thread: the statement ends with StatementCancelled."""
         self.is_cancelled = True  # first: add() looks at it last, so no callback is missed
         for callback in self._callbacks.copy():
             callback()
+        for inner in self._inner.copy():
+            inner.cancel()
 
     def reason(self) -> BaseException | None:
         """The error with which the statement must stop; None: it may continue."""
@@ -61,10 +49,8 @@ class Cancellation:
         self.deadline = time.monotonic()
         self.cancel()
 
-    def check(self) -> None:
-        """Raises StatementCancelled or StatementTimeout if the statement must stop, and MemoryBudgetExceeded if the
-        calling thread's budget is spent."""
-        if (self.is_cancelled or self.deadline is not None) and (reason := self.reason()) is not None:
+    def _raise_reason(self) -> None:
+        if (reason := self.reason()) is not None:
             raise reason
         if is_spent():
             raise refusal()

@@ -2,6 +2,7 @@
 
 import datetime
 from collections.abc import Callable
+from weakref import ref
 
 from phantomdb.core._ext.rows.writes import LoneChanges
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
@@ -36,7 +37,7 @@ class RowsFields:
     keeps_snapshot: bool  # its statements are validated and locked, but all read one snapshot
     stays_here: bool  # its session will not move to another node before its end
     constraint_modes: ConstraintModes | None  # None: as they are declared
-    make_routines: Callable[[RowTransaction], Routines] | None  # of the session that writes
+    make_routines: Callable[[ref[RowTransaction]], Routines] | None  # of the session that writes
     _pending: PendingChecks | None
     def __init__(
         self,
@@ -122,7 +123,7 @@ class SessionFields:
     advisory_holder: AdvisoryHolder
     cursors: dict[str, Cursor]
     _temporary: TemporaryObjects
-    _make_routines: Callable[[RowTransaction], Routines] | None
+    _make_routines: Callable[[ref[RowTransaction]], Routines] | None
     @property
     def in_transaction(self) -> bool:
         """Whether begin() was called and neither commit() nor rollback() yet."""

@@ -6,6 +6,7 @@
     AttemptFields    base of Attempt (core/query/fast/attempts.py)
 """
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
+from cpython.weakref cimport PyWeakref_NewRef
 from libc.stddef cimport size_t
 
 from time import time as _time
@@ -48,7 +49,7 @@ cdef class RowsFields:
     @property
     def routines(self):
         if self.own_routines is None and self.make_routines is not None:
-            self.own_routines = self.make_routines(self)
+            self.own_routines = self.make_routines(PyWeakref_NewRef(self, None))
         return self.own_routines
 
     @property

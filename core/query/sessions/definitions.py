@@ -7,6 +7,7 @@ from contextlib import nullcontext, suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.sessions.session_runs import SessionRuns
 from phantomdb.core.catalog.objects import Owned, Table, View
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.errors import PhantomError
@@ -49,10 +50,9 @@ def _require_calls(catalog: Catalog, table: Table) -> None:
     require_calls_of_writes(catalog, table)
 
 
-class DefiningSession(SessionState):
+class DefiningSession(SessionState, SessionRuns):
     """The part of Session (session.py) that definitions use."""
 
-    has_row_work = False  # the last attempt had a definition that works on rows
     _private: set[int]  # see _note_private()
 
     def define(self, rows: RowTransaction, apply: Callable[[Catalog], Change], *, least: Role = Role.ADMIN) -> Change:

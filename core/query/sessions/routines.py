@@ -15,6 +15,8 @@ from threading import local
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from weakref import ref
 
+from msgspec import Struct
+
 from phantomdb.core import context
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, Function, Table
 from phantomdb.core.catalog.signatures import instance_of
@@ -57,15 +59,13 @@ class CallingSession(Protocol):
     def take_identity(self, other: Any) -> None: ...
 
 
-class SessionRoutines:
+class SessionRoutines(Struct, eq=False):
     """Runs routines for one session and one transaction. `rows` refers to this object, so the references back are weak:
     in a cycle, a forgotten transaction would keep its snapshot and locks until the garbage collector runs."""
 
-    __slots__ = ("_repeated", "_rows", "_session")
-
-    def __init__(self, session: Callable[[], CallingSession | None], rows: RowTransaction) -> None:
-        self._session, self._rows = session, ref(rows)
-        self._repeated: dict[int, AttemptedCalls | None] = {}  # by function; None: called once
+    _session: Callable[[], CallingSession | None]
+    _rows: Callable[[], RowTransaction | None]
+    _repeated: dict[int, AttemptedCalls | None] = {}  # by function; None: called once
 
     def _running(self) -> tuple[CallingSession, RowTransaction]:
         session, rows = self._session(), self._rows()
@@ -220,7 +220,7 @@ class DetachedRoutines:
         session = sessions[function]
         with nullcontext() if self._table is None else session.identity.as_owner(self._table):
             return session.run(
-                lambda rows: SessionRoutines(ref(session), rows.unguarded).call(
+                lambda rows: SessionRoutines(ref(session), ref(rows.unguarded)).call(
                     function, arguments, False, columns, types
                 ),
                 writes=False,

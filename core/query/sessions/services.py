@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING
+
+from msgspec import Struct
 
 from phantomdb.core.catalog.catalog import relation_named
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
@@ -16,30 +17,28 @@ from phantomdb.core.errors.statements import (
     UndefinedTable,
     WrongObjectType,
 )
+from phantomdb.core.query.sessions.state import SessionState
 from phantomdb.core.roles import Role
 from phantomdb.core.storage.locks import Mode, Owner, Target
 from phantomdb.core.storage.locks.table import is_timeout
-
-if TYPE_CHECKING:
-    from phantomdb.core.query.sessions.state import SessionState
-    from phantomdb.core.tables.rows import RowTransaction
+from phantomdb.core.tables.rows import RowTransaction
 
 
-class SessionSequences:
+class SessionSequences(Struct, eq=False):
     """nextval() and related functions for one statement: sequences by name, and this session's last values."""
 
-    def __init__(self, session: SessionState, rows: RowTransaction) -> None:
-        self._session, self._rows = session, rows
+    session: SessionState
+    rows: RowTransaction
 
     def _find(self, name: str) -> SequenceObject:
-        catalog = self._rows.catalog
-        database = catalog.database(self._session.name)
-        relation = None if database is None else relation_named(catalog, database.id, self._session.search_path, name)
+        catalog = self.rows.catalog
+        database = catalog.database(self.session.name)
+        relation = None if database is None else relation_named(catalog, database.id, self.session.search_path, name)
         if relation is None or database is None:
             raise UndefinedTable(f'relation "{name}" does not exist')
-        if (definer := self._session.identity.definer) is not None and relation.owned_by not in ("", definer.role):
+        if (definer := self.session.identity.definer) is not None and relation.owned_by not in ("", definer.role):
             # the caller's search path must not hide the definer's own sequence
-            paths = ([schema] for schema in (*self._session.search_path, DEFAULT_SCHEMA))
+            paths = ([schema] for schema in (*self.session.search_path, DEFAULT_SCHEMA))
             others = filter(None, (relation_named(catalog, database.id, path, name) for path in paths))
             relation = next((other for other in others if other.owned_by in ("", definer.role)), relation)
         if not isinstance(relation, SequenceObject):
@@ -48,18 +47,18 @@ class SessionSequences:
 
     def _allowed(self, sequence: SequenceObject, *privileges: str) -> SequenceObject:
         """Returns the sequence. Raises InsufficientPrivilege if the session's role has none of the privileges."""
-        if (rights := self._session.identity.limited_rights(self._rows.catalog)) is not None:
+        if (rights := self.session.identity.limited_rights(self.rows.catalog)) is not None:
             rights.require_one(privileges, sequence)
         return sequence
 
     def next_value(self, name: str) -> int:
-        self._session.identity.require_writing("take values of sequences")
+        self.session.identity.require_writing("take values of sequences")
         sequence = self._allowed(self._find(name), "usage", "update")
-        self._session.transaction_state.require_movable("nextval()", sequence.id, self._rows.catalog)
-        self._rows.use_for_writing(sequence.id)
-        value = self._rows.sequences.next(sequence)
-        self._session.sequence_values[sequence.id] = value
-        self._session.sequence_values[0] = value
+        self.session.transaction_state.require_movable("nextval()", sequence.id, self.rows.catalog)
+        self.rows.use_for_writing(sequence.id)
+        value = self.rows.sequences.next(sequence)
+        self.session.sequence_values[sequence.id] = value
+        self.session.sequence_values[0] = value
         return value
 
     def current_value(self, name: str) -> int:
@@ -67,44 +66,44 @@ class SessionSequences:
         return self._taken(sequence.id, f'currval of sequence "{sequence.name}"')
 
     def _taken(self, sequence: int, what: str) -> int:
-        if (value := self._session.sequence_values.get(sequence)) is not None:
+        if (value := self.session.sequence_values.get(sequence)) is not None:
             return value
         raise (
             OwnSessionNeeded
-            if self._session.is_borrowed
+            if self.session.is_borrowed
             else NotInThatState(f"{what} is not yet defined in this session")
         )
 
     def state(self, sequence: int, *others: str) -> tuple[int, int, bool]:
         """last_value, log_cnt and is_called of the sequence with this id. It takes SELECT, or one of `others`."""
-        allowed = self._allowed(self._rows.catalog.sequence(sequence), "select", *others)
-        value, is_called = self._rows.sequences.current(allowed)
+        allowed = self._allowed(self.rows.catalog.sequence(sequence), "select", *others)
+        value, is_called = self.rows.sequences.current(allowed)
         return value, 0, is_called
 
     def last_value(self) -> int:
         return self._taken(0, "lastval")
 
     def set_value(self, name: str, value: int, is_called: bool) -> int:
-        self._session.identity.require_writing("set sequences")
+        self.session.identity.require_writing("set sequences")
         sequence = self._allowed(self._find(name), "update")
-        self._session.transaction_state.require_movable("setval()", sequence.id, self._rows.catalog)
-        self._rows.sequences.set(sequence, value, is_called)
+        self.session.transaction_state.require_movable("setval()", sequence.id, self.rows.catalog)
+        self.rows.sequences.set(sequence, value, is_called)
         if is_called:
-            self._session.sequence_values[sequence.id] = value
+            self.session.sequence_values[sequence.id] = value
         return value
 
 
-class SessionLocks:
+class SessionLocks(Struct, eq=False):
     """pg_advisory_lock() and related functions for one statement. One or two `numbers` identify a lock."""
 
-    def __init__(self, session: SessionState, rows: RowTransaction) -> None:
-        self._session, self._rows = session, rows
+    session: SessionState
+    rows: RowTransaction
 
     def take(self, numbers: tuple[int, ...], *, is_shared: bool, is_local: bool, waits: bool) -> bool:
         """Whether the lock was acquired. A transaction that has read nothing yet then sees what the previous holder has
         committed. Raises LockNotAvailable if lock_timeout has expired. Raises NotLeader if there is no leader to grant
         it."""
-        session, transaction = self._session, self._rows.transaction
+        session, transaction = self.session, self.rows.transaction
         is_application = (
             isinstance(session.identity.role, str)
             and not session.backend.is_user
@@ -127,19 +126,19 @@ class SessionLocks:
                 repetition.note_lock((target, mode), is_new=is_new)
             else:
                 repetition.note_taken(partial(session.advisory_holder.release, target, mode))
-        if not session.transaction_state.refresh(self._rows) and is_taken and is_local:
-            session.transaction_state.note_lock(self._rows, numbers)
+        if not session.transaction_state.refresh(self.rows) and is_taken and is_local:
+            session.transaction_state.note_lock(self.rows, numbers)
         return is_taken
 
     def _lock(self, numbers: tuple[int, ...], is_shared: bool) -> tuple[Target, Mode]:
-        return ("advisory", (self._session.name, numbers)), Mode.SHARE if is_shared else Mode.EXCLUSIVE
+        return ("advisory", (self.session.name, numbers)), Mode.SHARE if is_shared else Mode.EXCLUSIVE
 
     def _wait(self, owner: Owner, target: Target, mode: Mode) -> bool:
         """Waits for a lock. A job may hold an advisory lock for hours, so the default of lock_timeout does not
         apply."""
-        timeout_s = self._session.settings.lock_timeout_s if "lock_timeout" in self._session.settings.values else inf
+        timeout_s = self.session.settings.lock_timeout_s if "lock_timeout" in self.session.settings.values else inf
         try:
-            self._rows.transaction.term.locks.acquire(owner, target, mode, timeout_s)
+            self.rows.transaction.term.locks.acquire(owner, target, mode, timeout_s)
         except RetryableConflict as conflict:
             if is_timeout(conflict):
                 raise LockNotAvailable("canceling statement due to lock timeout") from None
@@ -148,10 +147,10 @@ class SessionLocks:
 
     def give_back(self, numbers: tuple[int, ...], *, is_shared: bool) -> bool:
         """Releases a session lock; False: the session does not hold it."""
-        lock, repetition = self._lock(numbers, is_shared), self._session.repetition
-        release = partial(self._session.advisory_holder.release, *lock)
+        lock, repetition = self._lock(numbers, is_shared), self.session.repetition
+        release = partial(self.session.advisory_holder.release, *lock)
         return release() if repetition is None else repetition.release(lock, release)
 
     def give_back_all(self) -> None:
         """Releases all session locks."""
-        self._session.release_locks(are_local=False)
+        self.session.release_locks(are_local=False)

@@ -5,7 +5,7 @@
                                                       further ones until rollback, as in PostgreSQL
 
 A session belongs to one thread at a time. Frontends pass it plans, definitions and parameters, and know nothing of
-executors.
+executors. What is done around each statement is compiled (core/_ext/sessions/session_runs.pyx).
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from weakref import ref
 
 from phantomdb.core import context as statement_context
+from phantomdb.core._ext.sessions.session_runs import set_classes
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.activity.backends import code_of
 from phantomdb.core.errors import PhantomError, RetryableConflict
@@ -62,18 +63,27 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 S = TypeVar("S", bound=plan.Statement)
-MAX_REPEATS = 8  # of a statement whose routines take other locks each time
 RETRY_TIMEOUT_S = 10.0  # of a statement in a transaction of its own
+_ADMIN = Role.ADMIN  # members of enums are slow to look up
 
 
 class StalePlan(Exception):
     """The catalog has changed since the statement was bound. Nothing was done; bind it again."""
 
 
+set_classes(
+    parts=(Cancellation, Repetition, KeyTransaction),
+    services=(SessionSequences, SessionLocks, SessionRoutines),
+    errors=(IntegrityViolation, LockAwaited, QueryError, ReadOnlyTransaction, RetryableConflict, StaleRows),
+    rebinding=(StalePlan, FieldMismatch),
+    context=statement_context,
+    hooks=thread,
+    explain=explained,
+)
+
+
 class Session(DefiningSession):
     """Made by Database.session()."""
-
-    is_repeated = False  # `commits` makes the call again, after a conflict
 
     def __init__(
         self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
@@ -247,7 +257,7 @@ class Session(DefiningSession):
             rows.now = self.engine.tables.clock()
         rows.awaits_snapshot = not (is_optimistic or transaction.renews)
         if transaction.holder.locks_tables:  # no lock keeps a role's rights
-            rows.trusts_locks = self.identity.role is Role.ADMIN and not transaction.holder.has_older_nodes
+            rows.trusts_locks = self.identity.role is _ADMIN and not transaction.holder.has_older_nodes
 
     def set_isolation(self, isolation: Isolation) -> None:
         """Sets the level of the open transaction, which must not have read or written yet. May raise
@@ -419,24 +429,9 @@ class Session(DefiningSession):
         identity = self.identity
         if writes and not identity.may_write:
             identity.require_writing("change rows")
-        if identity.role is not Role.ADMIN:
+        if identity.role is not _ADMIN:
             function = partial(self._run_guarded, function)
-        if self.call_stack.depth:  # the timeout is that of the outermost statement
-            return self._run_inside(function, writes, uses_rows, is_query)
-        before, self.cancellation = self.cancellation, Cancellation(self.settings.statement_timeout_s, self.within)
-        check, thread.check = thread.check, self.cancellation.check
-        try:
-            self.cancellation.check()
-            if self.transaction_state.transaction is not None:
-                return self._run_inside(function, writes, uses_rows, is_query)
-            with Repetition(self, None) as repetition:
-                return self._run_alone(function, writes, repetition)
-        except MemoryError as error:
-            raise explained(error) from None
-        finally:
-            thread.check = check
-            self.cancellation.left()
-            self.cancellation = before
+        return self._run(function, writes, uses_rows, is_query)
 
     def attempts(self) -> Repetition:
         """A context for a caller that runs whole transactions again. It calls drop() between two attempts, so that the
@@ -461,126 +456,6 @@ class Session(DefiningSession):
             self._hide_values(error, rows)
             raise
 
-    def _run_inside(self, function: Callable[[RowTransaction], T], writes: bool, uses_rows: bool, is_query: bool) -> T:
-        state, call_stack = self.transaction_state, self.call_stack
-        transaction, rows = state.current()
-        if state.is_failed:
-            state.refuse()
-        if writes and state.is_read_only:
-            raise ReadOnlyTransaction
-        state.renew(rows)
-        mark, catalog = transaction.core.mark(), rows.catalog
-        try:
-            if transaction.is_pessimistic and uses_rows and not call_stack.is_enclosed:
-                return self._run_pessimistic(function, transaction, rows)
-            is_first = rows.awaits_snapshot and uses_rows
-            is_part = call_stack.is_enclosed or transaction.holder.can_repeat  # of a statement that starts again itself
-            if not call_stack.depth and (is_first or (transaction.core.may_refresh and not is_part)):
-                with Repetition(self, None):
-                    return self._run_behind_locks(function, rows, is_first=is_first)
-            token = statement_context.enter(self._context(rows))
-            try:
-                return function(rows)
-            finally:
-                statement_context.leave(token)
-        except BaseException as error:
-            is_rebound = isinstance(error, (StalePlan, FieldMismatch))
-            state.is_failed, is_query = state.is_owned and not is_rebound, is_query and not is_rebound
-            if transaction.is_open:
-                rows.undo(mark)
-                self._set_catalog(rows, state.catalog_after_undo(rows, catalog))
-                if state.is_failed:
-                    state.release_failed()
-                transaction.leave_turn()
-            raise
-        finally:
-            if is_query and uses_rows and not call_stack.is_enclosed:
-                rows.awaits_snapshot = False
-
-    def _run_behind_locks(
-        self, function: Callable[[RowTransaction], T], rows: RowTransaction, *, is_first: bool = True
-    ) -> T:
-        """Runs a statement whose snapshot may move. It starts again if a lock has moved the snapshot past a definition;
-        if it `is_first` on its snapshot, also after a wait for a lock on a table."""
-        state = self.transaction_state
-        transaction = rows.transaction
-        holder, mark, catalog = transaction.holder, transaction.core.mark(), rows.catalog
-        build_count, notice_count, modes = len(state.pending_builds), len(self.notices), rows.constraint_modes
-        before, holder.can_repeat = holder.can_repeat, is_first
-        try:
-            while True:
-                token = statement_context.enter(self._context(rows))
-                try:
-                    return function(rows)
-                except LockAwaited:
-                    pass
-                finally:
-                    statement_context.leave(token)
-                if self.repetition is not None:
-                    self.repetition.drop()
-                rows.undo(mark)
-                rows.constraint_modes = modes
-                del state.pending_builds[build_count:], self.notices[notice_count:]
-                transaction.term.catch_up()
-                transaction.core.renew()
-                rows.fenced.clear()
-                rows.catalog = catalog = state.caught_up(rows, catalog)
-        finally:
-            holder.can_repeat = before
-
-    def _run_pessimistic(
-        self, function: Callable[[RowTransaction], T], transaction: KeyTransaction, rows: RowTransaction
-    ) -> T:
-        """Runs a statement, and then validates its reads and locks its writes. At "read committed" the statement is
-        repeated on a newer snapshot until nothing that it read has changed."""
-        with Repetition(self, transaction if transaction.renews else None) as repetition:
-            return self._repeat(function, transaction, rows, repetition)
-
-    def _repeat(
-        self,
-        function: Callable[[RowTransaction], T],
-        transaction: KeyTransaction,
-        rows: RowTransaction,
-        repetition: Repetition,
-    ) -> T:
-        state, call_stack = self.transaction_state, self.call_stack
-        mark, catalog, modes = transaction.core.mark(), rows.catalog, rows.constraint_modes
-        build_count, notice_count, repeats = len(state.pending_builds), len(self.notices), 0
-        call_stack.forget_locks()
-        while True:
-            call_stack.is_enclosed, call_stack.is_behind_lock = True, False
-            try:
-                is_first = transaction.renews or rows.awaits_snapshot
-                if is_first or (not call_stack.depth and transaction.core.may_refresh):
-                    result = self._run_behind_locks(function, rows, is_first=is_first)
-                else:
-                    with self.context(rows):
-                        result = function(rows)
-            except StaleRows:
-                repetition.is_stale = True
-            except QueryError as error:
-                if isinstance(error, IntegrityViolation) and transaction.renews and repetition.count < MAX_REPEATS:
-                    rows.undo(mark)
-                    # The row that the statement has collided with may be about to be deleted.
-                    repetition.is_stale |= not transaction.validate_and_lock()
-                if not repetition.is_stale and (not call_stack.is_behind_lock or repeats == MAX_REPEATS):
-                    raise
-            finally:
-                call_stack.is_enclosed = False
-            if call_stack.is_behind_lock and repeats < MAX_REPEATS:
-                repeats += 1
-            elif not repetition.is_stale and (not self.identity.may_write or transaction.validate_and_lock()):
-                return result  # a reader locks nothing
-            repetition.drop()
-            rows.undo(mark)
-            rows.constraint_modes = modes
-            self._set_catalog(rows, state.catalog_after_undo(rows, catalog))
-            del state.pending_builds[build_count:], self.notices[notice_count:]
-            transaction.core.renew()
-            state.renew(rows)
-            if self.cancellation is not None:
-                self.cancellation.check()
-
     def _check_deferred(self, rows: RowTransaction) -> None:
         """Raises IntegrityViolation if a deferred constraint does not hold."""
         if not self._temporary.are_used and rows.skips_last_statement():
@@ -593,83 +468,18 @@ class Session(DefiningSession):
         else:
             self._run_deferred(rows)
 
-    def _run_alone(self, function: Callable[[RowTransaction], T], writes: bool, repetition: Repetition) -> T:
-        state, settings = self.transaction_state, self.settings
-        if writes and settings.values.get("default_transaction_read_only") == "on":
-            raise ReadOnlyTransaction
-        if self.commits is not None:
-            self.commits.begin()
-        tries, notice_count, whole = None, len(self.notices), partial(self._run_whole, function, writes)
-        holds, self.has_row_work = self.is_repeated and self.has_row_work, False
-        while True:
-            # A single statement that is retried after each conflict satisfies "read committed" at either level.
-            transaction = KeyTransaction(
-                self._database.store,
-                None,
-                ("serializable" if holds or settings.default_isolation == "serializable" else "snapshot"),
-            )
-            rows, holder = self._all_rows_of(transaction), transaction.holder
-            holder.pid, holder.session = self.backend.number, self.advisory_holder.owner
-            state.stored_version = rows.catalog.stored_version
-            if settings.default_isolation != "serializable" and self.identity.may_write:
-                rows.begin_locking_tables()
-            state.pending_builds.clear()
-            state.is_autocommit = self.call_stack.is_enclosed = True
-            is_committed = False
-            try:
-                result = self._run_holding(whole, rows) if holds else self._run_behind_locks(whole, rows)
-                is_deferred = self.commits is not None and self.commits.take(
-                    transaction, is_all=not (state.pending_builds or self._temporary.are_used)
-                )
-                if not is_deferred:
-                    with charged_to(None):  # a commit must not fail halfway
-                        transaction.commit()
-                is_committed = True
-            except RetryableConflict as conflict:
-                transaction.rollback()
-                repetition.drop()
-                tries = tries or Tries(RETRY_TIMEOUT_S, settings.lock_timeout_s)
-                tries.wait(conflict, transaction)
-                del self.notices[notice_count:]
-                holds = self.has_row_work
-                continue
-            except IntegrityViolation:
-                try:
-                    if not holder.locks_tables or repetition.count >= MAX_REPEATS or transaction.has_read_for_good():
-                        raise
-                finally:
-                    transaction.rollback()
-                repetition.drop()
-                del self.notices[notice_count:]
-                continue
-            except BaseException:
-                transaction.rollback()
-                raise
-            finally:
-                state.is_autocommit = self.call_stack.is_enclosed = False
-                if settings.after_rollback is not None:
-                    settings.end_transaction(is_committed)
-                if self.cursors:
-                    self._end_cursors(is_committed)
-                if self._temporary.are_used and not is_committed:
-                    self.note_scope()  # see _undo_temporary()
-            if not is_deferred:
-                if self._temporary.are_used:
-                    self._keep_temporary(rows.catalog)
-                if self._private:
-                    self._forget_private(rows.catalog)
-                if state.pending_builds:
-                    later, state.pending_builds = state.pending_builds, []
-                    self.build(later)
-            return result
+    def _tries(self) -> Tries:
+        return Tries(RETRY_TIMEOUT_S, self.settings.lock_timeout_s)
 
-    def _run_whole(self, function: Callable[[RowTransaction], T], writes: bool, rows: RowTransaction) -> T:
-        result = function(rows)
-        if rows._pending is not None:
-            self._run_deferred(rows)
-        if self._temporary.at_commit and (writes or rows.transaction.core.write_count):
-            self._end_temporary(rows)
-        return result
+    def _follow_commit(self, catalog: Catalog) -> None:
+        """Called after the commit of a statement's own transaction, if that may have had definitions."""
+        if self._temporary.are_used:
+            self._keep_temporary(catalog)
+        if self._private:
+            self._forget_private(catalog)
+        if later := self.transaction_state.pending_builds:
+            self.transaction_state.pending_builds = []
+            self.build(later)
 
     def _run_holding(self, function: Callable[[RowTransaction], T], rows: RowTransaction) -> T:
         """Runs a definition while it keeps writers out. A definition reads whole tables, so under steady writes it
@@ -686,33 +496,6 @@ class Session(DefiningSession):
         """Computes an expression of a routine as a statement of its own, as far as its STABLE functions can tell."""
         with self.context(rows):
             return since(self.call_stack, StatementStart.of(rows), compute)
-
-    def _context(self, rows: RowTransaction) -> statement_context.StatementContext:
-        identity = self.identity
-        engine, scope = self.engine, self.scope
-        return statement_context.StatementContext(  # by position: twenty names would take three times as long
-            rows.now,
-            None,
-            scope.timezone,
-            identity.user,
-            identity.session_user,
-            identity.role,
-            self.name,
-            scope.search_path,
-            self.backend.number,
-            self._configuration(),
-            SessionSequences(self, rows),
-            SessionLocks(self, rows),
-            SessionRoutines(ref(self), rows),
-            rows.catalog,
-            engine.statistics.size_of,
-            self.cancellation,
-            (self, rows),
-            engine.functions,
-            engine.has_older_nodes,
-            get_ident(),
-            scope.styles,
-        )
 
     def execute(
         self,

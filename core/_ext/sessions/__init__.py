@@ -1,0 +1,1 @@
+"""What a session does around each statement of the general path."""

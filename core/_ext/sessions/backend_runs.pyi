@@ -1,0 +1,53 @@
+"""Shows a statement of the general path to other sessions while it runs, and counts it when it has ended."""
+
+from collections.abc import Callable
+from typing import ParamSpec, TypeVar
+
+from phantomdb.core._ext.rows.statement_statistics import BackendFields
+from phantomdb.core.activity.history import History, Watched
+from phantomdb.core.activity.messages import Report
+from phantomdb.core.support.cancellation import Cancellation
+
+_P = ParamSpec("_P")
+_T = TypeVar("_T")
+
+TEXT_MAX: int
+"""The characters that are kept of a statement."""
+
+class Statement:
+    """One run of a statement."""
+
+    language: str
+    text: str
+    cancellation: Cancellation
+    request: Cancellation | None  # the cancellation that the session had before
+    started_s: float
+    clock_s: float  # the same by time.perf_counter()
+    duration_s: float
+    rows: int
+    error: str  # the code of its error
+    changes_definitions: bool
+    is_repeated: bool  # it stands for the attempts after a conflict
+    inner_definitions: set[str] | None  # the texts of those that its routines have run
+    report: Report | None  # what it has seen of other sessions
+    def __init__(self, language: str, text: str, cancellation: Cancellation, request: Cancellation | None) -> None: ...
+
+class BackendRuns(BackendFields):
+    """The base of Backend."""
+
+    last: Statement | None  # of the general path
+    is_terminated: bool  # and the session has not been told yet
+    def __init__(self, history: History, cancellation_class: type[Cancellation]) -> None: ...
+    def run(
+        self,
+        session: Watched,
+        language: str,
+        text: str,
+        function: Callable[_P, _T],
+        *arguments: _P.args,
+        **named: _P.kwargs,
+    ) -> _T:
+        """Calls `function` as a statement, or as a part of the one that runs. May raise SessionTerminated."""
+    def begin(self, session: Watched, language: str, text: str) -> Statement:
+        """Begins a statement, for a frontend that cannot use run(). The frontend must call finish()."""
+    def finish(self, session: Watched, statement: Statement) -> None: ...
