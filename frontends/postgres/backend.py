@@ -50,7 +50,16 @@ from phantomdb.frontends.postgres.messages import (
     ProtocolViolation,
     message,
 )
-from phantomdb.frontends.postgres.portals import Moved, Portal, Prepared, TextFormats, adopted, require_types
+from phantomdb.frontends.postgres.portals import (
+    ANY_NAME,
+    Moved,
+    Portal,
+    Prepared,
+    TextFormats,
+    adopted,
+    parse_key,
+    require_types,
+)
 from phantomdb.frontends.postgres.reports import Reports
 from phantomdb.frontends.sql.statements import Statement, Statements
 
@@ -70,7 +79,7 @@ _FATAL = (DatabaseClosed, FeedLost, NotLeader, SessionTerminated)
 # These programs do not run a transaction again after a conflict.
 _DEFAULTS = {"default_transaction_isolation": "read committed"}
 _ENDINGS = ("COMMIT", "END", "ROLLBACK", "ABORT")
-_INSTANT = {"SET", "RESET", "CLOSE", "LISTEN", "UNLISTEN"}
+_BATCHED = {"SET", "RESET", "CLOSE", "LISTEN", "UNLISTEN", "INSERT", "UPDATE", "DELETE", "COMMIT"}
 _COUNTED = {"SELECT", "UPDATE", "DELETE", "MERGE", "COPY", "FETCH", "MOVE"}
 
 
@@ -106,6 +115,7 @@ class Backend:
                 strict=True,
             )
         )
+        self._followed: dict[str, str] | None = None  # the settings that the client knows
         self._reports.settings()
 
     def handle(self, letter: int, body: bytes, *, is_last: bool) -> None:
@@ -188,9 +198,15 @@ class Backend:
         out.clear()
         self._output.send_if_large()
 
+    def _follow_settings(self) -> None:
+        """Tells the client and the timer of the settings that have changed."""
+        if (values := self._session.settings.values) != self._followed:
+            self._followed = values.copy()
+            self._reports.settings()
+            self.idle.read_settings()
+
     def _report_settings(self) -> bytes:
-        self._reports.settings()
-        self.idle.read_settings()
+        self._follow_settings()
         self.fast.is_ready = self._output.encoding == "utf-8"
         return self._output.take()
 
@@ -204,13 +220,14 @@ class Backend:
         schema, datatype = self._sql.subject_of(error)
         where = self._sql.context_of(error)
         self._sql.fail()
+        self._output.encoding = self._sql.encoding  # the rollback may have undone a SET
         self._output.error(error, schema=schema, datatype=datatype, where=where)
 
     def ready(self) -> None:
         """Sends ReadyForQuery."""
         session = self._session
         self._reports.notices()
-        self._reports.settings()
+        self._follow_settings()
         self.fast.follow_scope()
         if not session.in_transaction:
             self._portals.clear()
@@ -222,14 +239,13 @@ class Backend:
 
     @property
     def has_notifications(self) -> bool:
-        return self._is_idle and self._reports.has_notifications
+        return self._session.backend.listener is not None and self._is_idle and self._reports.has_notifications
 
     def rest(self) -> None:
         """Called when all complete messages have been handled."""
         if self.has_notifications:
             self._reports.notifications(waits=False)
         if self._is_idle:
-            self.idle.read_settings()
             self.idle.since_s = min(self.idle.since_s, time.monotonic())
         self.fast.is_ready = (
             self._is_idle
@@ -263,7 +279,7 @@ class Backend:
 
     def resume(self) -> None:
         """Called when the session has come from another node, which has told the client of all changed settings."""
-        self._reports.settings()
+        self._follow_settings()
         self._output.data.clear()
         self._session.notices.clear()
         self._portals.clear()
@@ -299,13 +315,14 @@ class Backend:
             self.ready()
 
     def _run_next(self, is_whole: bool) -> None:
-        """Runs the next statement of the Query. Those after it that take no time need no admission of their own."""
+        """Runs the next statement of the Query. Changes and settings after it pass the admission with it, as the steps
+        of a batch do."""
         script = self._script
-        while True:
+        for _ in range(STEPS_MAX):
             statement = script.popleft()
             self._is_last = not script
             self._run_simple(statement, is_whole)
-            if not script or script[0].word not in _INSTANT or self._incoming or self._has_waiting_portals:
+            if not script or script[0].word not in _BATCHED or self._incoming or self._has_waiting_portals:
                 return
 
     def _run_simple(self, statement: Statement, is_whole: bool) -> None:
@@ -340,28 +357,27 @@ class Backend:
             raise DuplicateStatement(f'prepared statement "{name}" already exists')
         if not name:
             self.fast.unnamed = None
-        prepared = self._host.run("prepare", partial(self._current, None if name else body, text, declared))
+        key = parse_key(body)
+        prepared = self._host.run("prepare", partial(self._current, key, text, declared))
         if name:
-            prepared.is_named = True
-            self._sql.prepared[name] = prepared
+            self._sql.prepared[name] = prepared.named()
         else:
             self.fast.unnamed = prepared
         self._output.put(PARSE_COMPLETE)
 
-    def _current(self, key: bytes | None, text: str, declared: Sequence[int]) -> Prepared:
+    def _current(self, key: bytes, text: str, declared: Sequence[int]) -> Prepared:
         """Returns _prepared(), as it is after the definitions that its run would wait for."""
         prepared = self._prepared(key, text, declared)
         return self._prepared(key, text, declared) if prepared.awaits_definitions(self._sql) else prepared
 
-    def _prepared(self, key: bytes | None, text: str, declared: Sequence[int]) -> Prepared:
-        """Returns the statement of a Parse. An unnamed one is cached under `key`, since many drivers send it again for
-        each run. A new statement shares the plan of those that differ from it only in constants; one that comes again
-        gets its own."""
-        parsed = self.fast.parsed
-        kept = None if key is None else parsed.get(key)
+    def _prepared(self, key: bytes, text: str, declared: Sequence[int]) -> Prepared:
+        """Returns the statement of a Parse. It is cached under `key`, since many drivers send it again for each
+        run. A new unnamed statement shares the plan of those that differ from it only in constants; one that comes
+        again gets its own."""
+        kept = self.fast.parsed.get(key)
         if kept is not None and not kept.constants and kept.is_as_new(self._sql):
             return kept
-        prepared = self._generalized(text, declared) if key is not None and kept is None else None
+        prepared = self._generalized(text, declared) if kept is None and not key.startswith(ANY_NAME) else None
         return self._kept(key, prepared or self._new(text, declared))
 
     def _generalized(self, text: str, declared: Sequence[int]) -> Prepared | None:
@@ -383,9 +399,9 @@ class Backend:
             raise SyntaxFailure("cannot insert multiple commands into a prepared statement")
         return Prepared(self._sql, statements[0] if statements else Statement(""), declared, text)
 
-    def _kept(self, key: bytes | None, prepared: Prepared) -> Prepared:
+    def _kept(self, key: bytes, prepared: Prepared) -> Prepared:
         parsed = self.fast.parsed
-        if key is not None and len(key) <= PARSED_BYTES_MAX:
+        if len(key) <= PARSED_BYTES_MAX:
             if len(parsed) == PARSED_MAX:
                 del parsed[next(iter(parsed))]
             parsed[key] = prepared
@@ -466,9 +482,7 @@ class Backend:
         def describe() -> bytes:
             prepared = self._statement(name)
             prepared.described(self._sql)
-            return message(b"t", UINT16.pack(len(prepared.oids)) + b"".join(map(UINT32.pack, prepared.oids))) + (
-                prepared.row_format(self._sql, TEXT_FORMAT, self._output.encoding).head
-            )
+            return prepared.shown(self._sql, self._output.encoding)
 
         self._output.put(self._host.run("describe", describe, "control"))
 

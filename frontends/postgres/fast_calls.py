@@ -19,6 +19,7 @@ from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.core.query.result import Result
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.postgres._ext.fast_queries import FastQueries, Known
+from phantomdb.frontends.postgres.bookkeeping import Bookkeeping
 from phantomdb.frontends.postgres.messages import EMPTY_QUERY, INT32, UINT16, UINT32
 from phantomdb.frontends.postgres.portals import FORMATS_MAX, Definition, Moved, Portal, Prepared
 from phantomdb.frontends.sql.statements import PreparedStatement, Shortcut, Statement, Statements
@@ -27,7 +28,6 @@ if TYPE_CHECKING:
     from phantomdb.core.frontends.interfaces import Host
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.postgres.formats import RowFormat
-    from phantomdb.frontends.sql.plan_cache import BoundStatement
     from phantomdb.frontends.sql.statements import Description
 
 TEXTS_MAX, TEXT_CHARACTERS_MAX = 1000, 4096
@@ -91,6 +91,7 @@ class FastCalls(FastQueries):
             AT_ONCE_ERRORS,
         )
         self._host, self._sql, self._answered, self._report_settings = host, sql, answered, report_settings
+        self._bookkeeping = Bookkeeping(sql, self, portals)
         self._scope: object = None
         self._by_scope: Bounded[object, _Learned] = Bounded(SCOPES_MAX)
         self._scope_numbers = count()
@@ -108,6 +109,21 @@ class FastCalls(FastQueries):
         self.follow_scope()
         return self._report_settings()
 
+    def answer_bookkeeping(self, letters: bytes, bodies: list[bytes]) -> bytes | None:
+        is_on = self._sql.session.engine.shortcuts.are_on and not self._sql.is_sharded
+        return self._bookkeeping.answer(letters, bodies) if is_on else None
+
+    def may_begin_ahead(self) -> bool:
+        """Whether a BEGIN may run together with the statement after it. The host has allowed the request for a session
+        outside a transaction, which in a cluster may need less."""
+        store = self._sql.session.engine.store
+        return not (store.is_sharded or store.term.is_remote)
+
+    def undo_begin(self) -> None:
+        if not self._host.rollback():
+            self._sql.session.rollback()  # the thread that follows tells the host
+        self.follow_scope()
+
     def learn(self, portal: Portal, tag: str) -> None:
         """Called when a portal has run, with follow_scope() before that run."""
         prepared, (formats, result_formats) = portal.prepared, portal.formats
@@ -115,7 +131,7 @@ class FastCalls(FastQueries):
         is_learned = (known := prepared.known.get(key)) is not None and known.source is description
         if is_learned or description.parameters is not prepared.types or self._sql.encoding != "utf-8":
             return
-        shortcut = self._control(description.statement, tag) or self._setting(description.statement, description.bound)
+        shortcut = self._control(description.statement, tag) or self._setting(description.statement, description)
         if shortcut is None and self._scope == self._sql.scope and description.scope in (None, self._sql.session.scope):
             shortcut = self._sql.shortcut(description, keeps_types=prepared.is_named)
         if shortcut is None:
@@ -190,9 +206,9 @@ class FastCalls(FastQueries):
         )
 
     def _setting(
-        self, statement: Statement, bound: BoundStatement | None, constants: Sequence[object] = ()
+        self, statement: Statement, description: Description | None, constants: Sequence[object] = ()
     ) -> Shortcut | None:
-        shortcut = self._sql.setting_shortcut(statement, bound, constants)
+        shortcut = self._sql.setting_shortcut(statement, description, constants)
         return shortcut and shortcut._replace(run_at_once=partial(self._set, shortcut.run))
 
     def _set(self, run: _Run, session: Session, values: Sequence[object]) -> Result | None:

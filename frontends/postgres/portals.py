@@ -8,6 +8,7 @@ Named statements are those of PREPARE, too. A named portal of a query is a curso
 from __future__ import annotations
 
 import copy
+import time
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import cached_property
@@ -28,7 +29,7 @@ from phantomdb.frontends.postgres.formats import (
     type_for,
     value_reader,
 )
-from phantomdb.frontends.postgres.messages import UINT16, ProtocolViolation, ResultTypeChanged
+from phantomdb.frontends.postgres.messages import UINT16, UINT32, ProtocolViolation, ResultTypeChanged, message
 from phantomdb.frontends.sql.statements import (
     Columns,
     Cursor,
@@ -44,6 +45,7 @@ if TYPE_CHECKING:
     from phantomdb.frontends.postgres._ext.fast_queries import Known
     from phantomdb.frontends.postgres._ext.fields import ValueReader
 
+ANY_NAME = b"*"  # stands for the name of a statement in parse_key()
 FORMATS_MAX = 16  # kept for a statement
 PLANS_MAX = 256  # whose formats a session keeps for simple queries
 
@@ -55,6 +57,12 @@ class Definition(Struct, frozen=True, array_like=True):
     oids: tuple[int, ...]
     shown: tuple[tuple[str, ...], tuple[int, ...]] | None
     created_s: float
+
+
+def parse_key(body: bytes) -> bytes:
+    """Returns the body of a Parse, with ANY_NAME in place of a name."""
+    name, zero, rest = body.partition(b"\0")
+    return ANY_NAME + zero + rest if name else body
 
 
 class Prepared(PreparedStatement):
@@ -106,6 +114,25 @@ class Prepared(PreparedStatement):
         written.oids, written.known, written._text = self.oids[:count], {}, text
         written.general, written.declared, written._all_oids = general, declared, self.oids
         return written
+
+    def named(self) -> Prepared:
+        """Returns the statement for a Parse with a name. Those of one text share what is `known`, since some drivers
+        take a new name for each run."""
+        named = object.__new__(Prepared)
+        vars(named).update(vars(self), is_named=True, created_s=time.time())
+        return named
+
+    def shown(self, sql: Statements, encoding: str) -> bytes:
+        """Returns the answer to Describe, as described() has last described it."""
+        parameters = message(b"t", UINT16.pack(len(self.oids)) + b"".join(map(UINT32.pack, self.oids)))
+        return parameters + self.row_format(sql, TEXT_FORMAT, encoding).head
+
+    def needs_no_parsing(self, sql: Statements) -> bool:
+        """Does what is_as_new() does, but returns False where that would have to bind the statement or wait."""
+        bound, session = self._description.bound, sql.session
+        if bound is None or bound.fields or bound.frames or self.constants or session.engine.store.term.locks.strong:
+            return False
+        return self._made_in == (bound.version, sql.scope) and bound.version == session.catalog.version
 
     def awaits_definitions(self, sql: Statements) -> bool:
         """Waits as PostgreSQL's Parse does. Returns whether it has to be parsed again."""

@@ -144,13 +144,17 @@ class SqlSession(KnownTexts, BaseSqlSession):
         return self._generally(text, shape, constants, self.execute_stored)
 
     def run_part(self, statement: parse.Statement) -> Result:
-        lifted = statement.constant_rows if self.session.engine.shortcuts.are_on else None
-        if lifted is None:
+        if not (statement.is_about_rows and self.session.engine.shortcuts.are_on):
             return self.run(statement)
         earlier, text = list(self.notices), self.configuration.text
         self.notices.clear()
         try:
-            result = self._insert_constants(*lifted)
+            rows = statement.constant_rows
+            result = self._execute_lifted(statement.text) if rows is None else self._insert_constants(*rows)
+        except QueryError as error:
+            if error.position is not None:
+                error.position += statement.start
+            raise
         finally:
             self.notices[:0], self.configuration.text = earlier, text
         return self.run(statement) if result is None else result
@@ -226,8 +230,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         try:
             statements = self._plans.statements(text, parameters)
             if len(statements) > 1 and not parameters:
-                for statement in statements:
-                    statement.require_syntax()  # a syntax error in one keeps all from running
+                self._plans.require_syntax(statements)
         except QueryError as error:
             self.session.backend.note_failure(self.session, "sql", text, error.code)
             raise

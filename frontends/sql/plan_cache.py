@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from phantomdb.core._ext.rows.statement_runs import ParameterOrder
+from phantomdb.core._ext.text import sql_text
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.plans import plan
 from phantomdb.core.query.fast.statements import FastStatement
@@ -105,6 +106,14 @@ class PlanCache:
                 self._texts.put(text, statements)
                 self._note_new(statements)
         return statements
+
+    def require_syntax(self, statements: Sequence[parse.Statement]) -> None:
+        """Raises the first syntax error of the statements of a text, which keeps all from running. One that shares the
+        plan of an earlier one is not parsed."""
+        for statement in statements:
+            lifted = sql_text.lift(statement.text) if statement.is_about_rows and not statement.constant_rows else None
+            if lifted is None or (template := self.templates.get(lifted[0])) is None or not template.free:
+                statement.require_syntax()
 
     def _note_new(self, statements: list[parse.Statement]) -> None:
         """Drops the trees of earlier statements. A tree is half of what a cached statement takes, and one that is

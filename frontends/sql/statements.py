@@ -218,8 +218,7 @@ class Statements:
         pool."""
         statements = list(self._plans.statements(text)) if is_kept or ";" in text.rstrip("; \n") else split(text)
         if len(statements) > 1:
-            for statement in statements:
-                statement.require_syntax()
+            self._plans.require_syntax(statements)
         return statements
 
     def generalized(self, text: str) -> GeneralText | None:
@@ -362,7 +361,8 @@ class Statements:
 
     def run_part(self, text: str, statement: Statement, *, is_last: bool) -> Result:
         """Runs one of the statements of a text without parameters."""
-        self._require_standard(statement)
+        if "?" in statement.text or ":" in statement.text:
+            self._require_standard(statement)
         self._sql.configuration.text = text
         return self._within(statement, lambda: self._sql.run_part(statement), is_last=is_last)
 
@@ -530,13 +530,14 @@ class Statements:
         return Shortcut(run, run, False, ())
 
     def setting_shortcut(
-        self, statement: Statement, bound: BoundStatement | None, constants: Sequence[object] = ()
+        self, statement: Statement, description: Description | None, constants: Sequence[object] = ()
     ) -> Shortcut | None:
         """Returns the shortcut of a statement that has just shown or changed settings, and done nothing else. Its runs
-        may change `scope`. `bound`: its plan, if it was described. `constants`: those of lift(), if they may vary."""
+        may change `scope`. `constants`: those of lift(), if they may vary."""
         if not self.session.engine.shortcuts.are_on or self.is_sharded:  # there its settings go with the session
             return None
-        if bound is None and repeated.is_plain_query(statement):
+        bound = None if description is None else description.bound
+        if description is None and repeated.is_plain_query(statement):
             with suppress(QueryError):  # the settings that it has left may hide a function of that name
                 bound = self._sql.bind(statement)
         way = repeated.of_utility(statement, constants) if bound is None else repeated.of_query(bound, constants)
@@ -660,7 +661,7 @@ def _again(
 
 def _control(statement: Statement) -> _Control:
     """Returns what a statement does to its transaction. "alone": it cannot run in one."""
-    if statement.word == "INSERT":  # its rows may never need parsing
+    if statement.is_about_rows:
         return ""
     node = statement.node
     if "TransactionStmt" in node:

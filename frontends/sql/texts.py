@@ -54,13 +54,13 @@ def run(sql: BaseSqlSession, statements: Sequence[Statement]) -> Result:
 
 
 def _kind_of(statement: Statement) -> str:
-    if statement.word == "INSERT":  # its rows may never need parsing
+    if statement.is_about_rows:
         return ""
     return statement.node["TransactionStmt"]["kind"] if statement.kind == "TransactionStmt" else ""
 
 
 def _stands_alone(statement: Statement) -> bool:
-    if statement.word == "INSERT":
+    if statement.is_about_rows:
         return False
     return (
         statement.kind == "DiscardStmt"

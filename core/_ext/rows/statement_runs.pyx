@@ -205,7 +205,6 @@ cdef class ReadRun(StatementRun):
         return self.result(self.names, self.types, found, len(found))
 
 
-@cython.auto_pickle(True)            # for copy.copy()
 cdef class QueryRun(StatementRun):
     """Runs `prepared`. It checks no time limit, and so runs under one only if it `is_brief`."""
 

@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from phantomdb.core.values.styles import Styles
 
 MAX_DEPTH = 8  # of triggers, or of functions; the session counts deeper ones against its own limit
+_OF_SESSIONS: set[tuple[type, str]] = set()  # the attributes that attempts have lacked; looking for one takes long
 
 
 class NeedsSession(GiveUp):
@@ -80,12 +81,15 @@ class Attempt(AttemptFields):
         def __getattr__(self, name: str) -> NoReturn:
             """Raises NeedsSession for an attribute of the objects that an Attempt stands for. Any other name is a
             fault."""
+            if (type(self), name) in _OF_SESSIONS:
+                raise NeedsSession(name)
             from inspect import getattr_static
 
             from phantomdb.core.tables.rows import RowTransaction
 
             others = StatementContext, RowTransaction, SessionRoutines, self.caller, self.caller._interpreter
             if not hasattr(type(self), name) and any(getattr_static(item, name, self) is not self for item in others):
+                _OF_SESSIONS.add((type(self), name))
                 raise NeedsSession(name)
             raise AttributeError(f"{type(self).__name__} has no attribute {name!r}, nor has what it stands for")
 

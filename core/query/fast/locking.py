@@ -49,6 +49,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.state import SessionState
     from phantomdb.core.storage.locks.holder import RowLock
     from phantomdb.core.tables.layout import TableLayout
+    from phantomdb.core.tables.row_triggers import Routines
 
 T = TypeVar("T")
 
@@ -156,7 +157,7 @@ class LockingChange(FastChange):
         assert isinstance(change, RowChange)
 
         def apply(
-            core: TransactionCore, parameters: Parameters, rows: RowTransaction | None, attempt: Attempt
+            core: TransactionCore, parameters: Parameters, rows: RowTransaction | None, attempt: Routines
         ) -> object:
             if (values := fits(parameters)) is None or (source := read(core, values)) is None:
                 return None

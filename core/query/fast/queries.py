@@ -7,7 +7,6 @@ vector executor, the query takes the general path.
 
 from __future__ import annotations
 
-import copy
 from typing import TYPE_CHECKING, cast
 
 from phantomdb.core import context
@@ -19,6 +18,7 @@ from phantomdb.core.plans.facts import CONTEXT, ROUTINE, VOLATILE, facts
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.fast.attempts import Attempt, QueryAttempt, needs_session
 from phantomdb.core.query.fast.parameters import fitting
+from phantomdb.core.query.fast.prepared import MOST_PASSED
 from phantomdb.core.query.fast.statements import FastStatement, Parameters
 
 if TYPE_CHECKING:
@@ -56,7 +56,9 @@ class FastQuery(QueryRun, FastStatement):
     def brief(self) -> FastQuery | None:
         if not self._can_be_brief():
             return None
-        brief = copy.copy(self)
+        assert self.fits is not None
+        brief = type(self)(self.prepared, self.tag, self.fits, self.catalog)
+        brief.language, brief.text, brief.used, brief.fences = self.language, self.text, self.used, self.fences
         brief.prepared = cast("PreparedQuery", BriefRun(self.prepared))  # run() calls only rows()
         brief.is_brief = True
         return brief
@@ -77,24 +79,33 @@ class FastSearch(FastQuery):
 
 
 class ContextQuery(FastQuery):
-    """A query that needs an Attempt as its context."""
+    """A query that needs an Attempt as its context. Only a run tells whether a user's function needs the session, so
+    after each one that gives up, twice as many are not tried."""
 
-    __slots__ = ("_traits",)
+    __slots__ = ("_passed", "_to_pass", "_traits")
 
     def __init__(self, prepared: PreparedQuery, tag: str, fits: ParameterTypes, catalog: Catalog | None = None) -> None:
         super().__init__(prepared, tag, fits, catalog)
         self._traits = facts(prepared.query.plan).traits
+        self._passed = self._to_pass = 0
 
     def run(self, session: SessionState, parameters: Parameters) -> Result | None:
         if session.call_stack.depth and self._traits & ROUTINE:
             return None  # only the session counts the depth and the volatile steps of calls
         if session.configuration is not None and session.configuration.chance is not None:
             return None  # after setseed() a second run would draw other numbers
+        if self._to_pass > 0:
+            self._to_pass -= 1
+            return None
         token = context.enter(cast("context.StatementContext", QueryAttempt(session, self.catalog)))
         try:
-            return super().run(session, parameters)
+            result = super().run(session, parameters)
         finally:
             context.leave(token)
+        if self._traits & ROUTINE:  # the first run gives up since nothing is bound yet, which counts for nothing
+            passed = 0 if result is not None else min(2 * self._passed + 1, MOST_PASSED)
+            self._passed, self._to_pass = passed, passed // 2
+        return result
 
     def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
         return None if self._traits & (ROUTINE | VOLATILE) else QueryRun.run_in(self, attempt, parameters)

@@ -61,7 +61,8 @@ class Request:
 class FastQueries:
     """`named` has instances of `prepared_class`, whose dict `known` is by the formats of Bind. `convert` calls a
     function with the session's settings. `commit_after` runs a change outside of a transaction. `send_part`
-    empties the answer so far, if run_waiting() makes a long one. After one of `refusals` the general path answers."""
+    empties the answer so far, if run_waiting() makes a long one. After one of `refusals` the general path answers.
+    Its subclass has `answer_bookkeeping()`, `may_begin_ahead()`, `undo_begin()` and `follow_settings()`."""
 
     is_ready: bool
     """Whether the session waits for a new request, and has not failed."""

@@ -3,7 +3,8 @@
     Query "SELECT a FROM t WHERE id = 7"          ->  its shape and constants  ->  a fast statement  ->  DataRow, ...
     [Parse] Bind [Describe] Execute Sync          ->  its formats and values   ---^
 
-It takes only bytes that are exactly one such request, or the steps of a batch, between which there is no Sync.
+It takes only bytes that are exactly one such request, perhaps behind a BEGIN, as JDBC sends it; or the steps of a
+batch, between which there is no Sync.
 answer_at_once() neither fails nor waits; run_waiting() may do both. Everything else is left to backend.py, and nothing
 has happened then.
 """
@@ -28,12 +29,13 @@ cdef enum:
 cdef bytes PARSE_COMPLETE = b"1\0\0\0\4", BIND_COMPLETE = b"2\0\0\0\4", SUSPENDED = b"s\0\0\0\4"
 cdef bytes IDLE = b"Z\0\0\0\5I", IN_TRANSACTION = b"Z\0\0\0\5T"
 cdef bytes DESCRIBE_PORTAL = b"D\0\0\0\6P\0", EXECUTE = b"E\0\0\0\x09\0", SYNC = b"S\0\0\0\4"
+cdef bytes FLUSH = b"H\0\0\0\4", CLOSE_PORTAL = b"C\0\0\0\6P\0", CLOSE_COMPLETE = b"3\0\0\0\4"
 
 
 @cython.final
 cdef class Known:
     cdef object run, run_at_once
-    cdef bint is_change, is_control, is_ending, needs_context
+    cdef bint is_change, is_control, is_beginning, is_ending, needs_context
     cdef tuple places
     cdef RowWriter writer
     cdef bytes head, tag
@@ -48,7 +50,7 @@ cdef class Known:
                  bytes tag not None, bint needs_context):
         self.run, self.run_at_once, self.is_change, self.places = run, run_at_once, is_change, places
         self.writer, self.head, self.tag, self.needs_context = writer, head, tag, needs_context
-        self.is_ending = tag in (b"COMMIT", b"ROLLBACK")
+        self.is_beginning, self.is_ending = tag in (b"BEGIN", b"START TRANSACTION"), tag in (b"COMMIT", b"ROLLBACK")
         self.is_control = tag not in (b"SELECT", b"INSERT 0", b"UPDATE", b"DELETE", b"MERGE")
 
 
@@ -57,7 +59,7 @@ cdef class Known:
 cdef class Request:
     cdef Known known
     cdef list given                  # the constants of a text, or the bytes of parameters
-    cdef bint is_simple
+    cdef bint is_simple, closes_portal
     cdef long long limit
     cdef object unnamed              # the unnamed statement afterwards
     cdef readonly bytearray out
@@ -136,8 +138,65 @@ cdef class FastQueries:
         self.refusals = refusals
 
     cdef bytes answer(self, bytes data):
-        cdef Request request = self.request(data) if PyBytes_GET_SIZE(data) <= AT_ONCE_BYTES_MAX else None
-        if request is None or request.known.run_at_once is None or not self.run(request, False):
+        cdef Request request
+        if not self.is_ready or PyBytes_GET_SIZE(data) > AT_ONCE_BYTES_MAX:
+            return None
+        if (request := self.request(data)) is not None:
+            return self.answer_known(request)
+        try:
+            return self.answer_other(data)
+        except UnicodeDecodeError:                           # the general path meets it again, and reports it
+            return None
+
+    cdef bytes answer_other(self, bytes data):
+        cdef bytearray letters = bytearray()
+        cdef list bodies = []
+        cdef const char *at = data
+        cdef const char *end = at + len(data)
+        cdef const char *stop
+        while at != end:
+            if (stop := end_of(at, end, at[0])) == NULL:
+                return None
+            letters.append(<unsigned char> at[0])
+            bodies.append(at[HEAD_BYTES:stop - at])
+            at = stop
+        if (count := letters.count(b"E") + letters.count(b"Q")) == 2:
+            return self.answer_behind_begin(data)
+        try:
+            answer = self.answer_bookkeeping(bytes(letters), bodies) if count == 0 or letters == b"Q" else None
+        except self.refusals:
+            return None
+        return None if answer is None else answer + (IN_TRANSACTION if self.session.in_transaction else IDLE)
+
+    cdef bytes answer_behind_begin(self, bytes data):
+        """Answers BEGIN and one more statement. If that gives up, the transaction is rolled back."""
+        cdef const char *at = data
+        cdef const char *end = at + len(data)
+        cdef Request begin, request
+        cdef bytes answer = None
+        if at[0] == c'Q':
+            at = end_of(at, end, c'Q')
+            begin = self.simple(data, at)
+        else:
+            begin = self.executed(&at, end)
+        if begin is None or not begin.known.is_beginning or self.session.in_transaction or not self.may_begin_ahead():
+            return None
+        unnamed, self.unnamed = self.unnamed, begin.unnamed
+        try:
+            request = self.request(at[:end - at])
+            if request is None or request.known.run_at_once is None or request.known.is_ending:
+                return None
+            if self.run(begin, False):
+                answer = self.answer_known(request)
+        finally:
+            if answer is None:
+                self.unnamed = unnamed
+                if self.session.in_transaction:
+                    self.undo_begin()
+        return None if answer is None else bytes(begin.out) + (IN_TRANSACTION if begin.is_simple else b"") + answer
+
+    cdef bytes answer_known(self, Request request):
+        if request.known.run_at_once is None or not self.run(request, False):
             return None
         if request.known.is_ending:
             self.portals.clear()
@@ -198,7 +257,11 @@ cdef class FastQueries:
 
     cdef Request extended(self, const char *at, const char *end):
         cdef Request request = self.executed(&at, end)
-        return request if request is not None and skip(&at, end, SYNC) and at == end else None
+        if request is None:
+            return None
+        request.closes_portal = skip(&at, end, CLOSE_PORTAL)
+        skip(&at, end, FLUSH)
+        return request if skip(&at, end, SYNC) and at == end else None
 
     cdef Request executed(self, const char **at, const char *end):
         """Reads [Parse] Bind [Describe] Execute, and moves past them."""
@@ -211,6 +274,8 @@ cdef class FastQueries:
         cdef Request request
         if is_parsed:
             parse = PyBytes_FromStringAndSize(at[0] + <int> HEAD_BYTES, stop - at[0] - HEAD_BYTES)
+            if not parse.startswith(b"\0"):                  # it has a name
+                return None
             unnamed, at[0] = self.parsed.get(parse), stop
         stop = end_of(at[0], end, c'B')
         if stop == NULL or (fields := bind_fields(at[0] + <int> HEAD_BYTES, stop)) is None or fields[0] or (
@@ -242,7 +307,7 @@ cdef class FastQueries:
         """The request for an unnamed statement that differs from earlier ones only in constants."""
         cdef Known known
         cdef Request request
-        if not self.shapes or not parse.startswith(b"\0") or len(parse) > AT_ONCE_BYTES_MAX:
+        if not self.shapes or len(parse) > AT_ONCE_BYTES_MAX:
             return None
         written, _, declared = parse[1:].partition(b"\0")
         if (lifted := self.lift(text := (<bytes> written).decode())) is None:
@@ -293,7 +358,10 @@ cdef class FastQueries:
             except self.refusals:
                 return False
         self.unnamed = request.unnamed
-        if request.limit > 0 and known.writer is not None and self.session.in_transaction:     # it may go on
+        if request.closes_portal:
+            self.portals.pop("", None)
+            append(request.out, CLOSE_COMPLETE)
+        elif request.limit > 0 and known.writer is not None and self.session.in_transaction:     # it may go on
             self.portals[""] = known.portal_of(result)
         elif self.portals:
             self.portals.pop("", None)

@@ -179,6 +179,11 @@ class Statement(Struct, dict=True):
         match = _WORD.match(self.text)
         self.word = match[0].upper() if match else ""  # the first one; "" if a parenthesis comes first
 
+    @property
+    def is_about_rows(self) -> bool:
+        """Whether its first word is that of a query or a change. Such a statement may never need parsing."""
+        return self.word in ("SELECT", "INSERT", "UPDATE", "DELETE", "WITH")
+
     @cached_property
     def _parsed(self) -> ParserText:
         try:

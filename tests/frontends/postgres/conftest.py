@@ -12,8 +12,9 @@ import psycopg
 import pytest
 
 import phantomdb
+from phantomdb.server.admission.admission import Admission
 from tests.support.postgresql.server import PostgresServer, folder_of_programs
-from tests.support.postgresql.wire import Wire, served
+from tests.support.postgresql.wire import Wire, query, served
 
 
 @pytest.fixture
@@ -26,6 +27,18 @@ def db() -> Iterator[phantomdb.Database]:
 def port(db: phantomdb.Database) -> Iterator[int]:
     with served(db) as number:
         yield number
+
+
+@pytest.fixture
+def admission() -> Iterator[Admission]:
+    with closing(Admission()) as own:
+        yield own
+
+
+@pytest.fixture
+def shortcuts(db: phantomdb.Database) -> None:
+    if not db.stats()["shortcuts"]:
+        pytest.skip("fast paths are off")
 
 
 @pytest.fixture
@@ -71,3 +84,11 @@ def postgresql(programs: Path) -> Iterator[PostgresServer]:
     server = PostgresServer(programs)
     yield server
     server.stop()
+
+
+@pytest.fixture
+def judge(postgresql: PostgresServer) -> Iterator[Wire]:
+    with closing(Wire(str(next(Path(postgresql.folder).glob(".s.PGSQL.*[0-9]"))))) as client:
+        client.start(user="judge", database="postgres")
+        client.ask(query("DROP SCHEMA public CASCADE; CREATE SCHEMA public"))
+        yield client

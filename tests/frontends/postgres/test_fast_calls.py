@@ -64,22 +64,10 @@ def values_in(answers: Iterable[Message]) -> list[object]:
 
 
 @pytest.fixture
-def admission() -> Iterator[Admission]:
-    with closing(Admission()) as own:
-        yield own
-
-
-@pytest.fixture
 def port(db: phantomdb.Database, admission: Admission) -> Iterator[int]:
     db.sql(SETUP)
     with served(db, admission=admission) as number:
         yield number
-
-
-@pytest.fixture
-def shortcuts(db: phantomdb.Database) -> None:
-    if not db.stats()["shortcuts"]:
-        pytest.skip("fast paths are off")
 
 
 @pytest.fixture
@@ -141,6 +129,9 @@ def threads_taken(admission: Admission, call: Callable[[], object]) -> int:
     [
         ("SELECT a.n + b.id FROM t a JOIN t b ON b.id > a.id WHERE a.id < {} ORDER BY b.n DESC LIMIT 5", True),
         ("SELECT count(*) FROM t WHERE EXISTS (SELECT FROM t b WHERE b.id = t.id AND b.id < {})", True),
+        ("SELECT id FROM t WHERE id::text LIKE '%_' AND id < {}", False),
+        ("SELECT length(btrim(n::text, id::text)) FROM t WHERE id < {}", False),
+        ("SELECT sum(id) OVER (ROWS 1 PRECEDING) FROM t WHERE id < {}", False),
         ("SELECT length(repeat('x', n)) FROM t WHERE id < {}", False),
         ("SELECT count(*) FROM t a, t b, t c, t d, t e, t f, t g, t h, t i WHERE a.id < {}", False),
     ],
@@ -197,11 +188,18 @@ def nested(build: str, depth: int) -> str:
         (nested("json_agg(j)", 3), False),
         (nested("json_build_array(j, j, j, j)", 9), False),
         (nested("json_build_array(json_build_array(j) ->> 0)", 12), False),
+        (nested("j::text || j::text", 3), True),
+        (nested("j::text || j::text", 12), False),
+        (nested("(SELECT concat(j, j) UNION ALL SELECT '' LIMIT 1)", 12), False),
+        (nested("(WITH w (v) AS MATERIALIZED (VALUES (concat(j, j))) SELECT v FROM w)", 12), False),
+        (nested("(SELECT v FROM unnest(ARRAY[concat(j, j)]) v)", 12), False),
     ],
-    ids=["page", "aggregates", "repeated", "escaped"],
+    ids=["page", "aggregates", "repeated", "escaped", "joined", "doubled", "union", "with", "unnest"],
 )
 @pytest.mark.usefixtures("shortcuts")
-def test_json_takes_a_thread_if_it_could_grow_long(wire: Wire, admission: Admission, text: str, is_brief: bool) -> None:
+def test_a_value_takes_a_thread_if_it_could_grow_long(
+    wire: Wire, admission: Admission, text: str, is_brief: bool
+) -> None:
     first = wire.ask(query(text))
     assert letters(first).startswith("TD") and wire.ask(query(text)) == first
     assert (threads_taken(admission, lambda: wire.ask(query(text))) == 0) == is_brief

@@ -1,10 +1,11 @@
-"""A known SELECT ... FOR UPDATE takes no thread, unless it has to wait, fail or run again."""
+"""A known statement with FOR UPDATE takes no thread, unless it has to wait, fail or run again."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from functools import partial
 from typing import Any
 
 import psycopg
@@ -202,3 +203,85 @@ def test_no_job_is_done_twice(knowing: Callable[[str], Connection]) -> None:
     with ThreadPoolExecutor(4) as threads:
         shares = list(threads.map(work, [knowing(SKIPPING) for _ in range(4)]))
     assert sorted(job for share in shares for job in share) == list(range(1, 41))
+
+
+# -------------------------------------------------------------------- changes, and statements outside a transaction
+
+TAKING = f"UPDATE job SET done = true WHERE id IN ({SKIPPING}) RETURNING id"
+
+
+@pytest.fixture
+def worker(connect: Callable[..., Connection], monkeypatch: pytest.MonkeyPatch) -> Callable[..., Connection]:
+    """Gives a connection in autocommit whose next run of the text is tried without a thread."""
+    tries, may_lock = list[object](), locking._may_lock
+    monkeypatch.setattr(locking, "_may_lock", lambda session: not tries.append(session) and may_lock(session))
+
+    def connected(text: str) -> Connection:
+        connection = connect(prepare_threshold=None)
+        tries.clear()
+        until(lambda: not taken(connection, text, 0) and len(tries) > 3)
+        return connection
+
+    return connected
+
+
+@pytest.mark.parametrize("text", [TAKING, SKIPPING])
+@pytest.mark.parametrize(
+    "obstacle",
+    [
+        "SELECT FROM job WHERE id = 1 FOR KEY SHARE",
+        "UPDATE job SET done = false WHERE id = 1",
+        "INSERT INTO part VALUES (101)",
+    ],
+)
+def test_a_statement_alone_skips_the_rows_of_others(
+    db: phantomdb.Database,
+    worker: Callable[..., Connection],
+    connect: Callable[..., Connection],
+    text: str,
+    obstacle: str,
+) -> None:
+    db.sql("ALTER TABLE job ADD code int UNIQUE; UPDATE job SET code = 100 + id")
+    db.sql("CREATE TABLE part (code int REFERENCES job (code))")
+    one = worker(text)
+    connect(autocommit=False).execute(obstacle)
+    assert sorted(taken(one, text, 2)) == [2, 3]
+
+
+@pytest.mark.parametrize("text", [TAKING, SKIPPING])
+@pytest.mark.parametrize("level", ["read committed", "serializable"])
+def test_a_statement_alone_waits_for_a_locked_table(
+    worker: Callable[..., Connection], connect: Callable[..., Connection], text: str, level: str
+) -> None:
+    one = worker(text)
+    one.execute(f"SET lock_timeout = 10; SET default_transaction_isolation = '{level}'")
+    connect(autocommit=False).execute("LOCK job IN EXCLUSIVE MODE")
+    with pytest.raises(psycopg.errors.LockNotAvailable):
+        taken(one, text, 1)
+
+
+def test_a_change_alone_takes_real_locks_for_rows_that_it_does_not_write(
+    db: phantomdb.Database, worker: Callable[..., Connection]
+) -> None:
+    one = worker(text := f"UPDATE job SET done = true WHERE id = (SELECT max(id) FROM ({SKIPPING}) few) RETURNING id")
+    before = db.stats()["slow_paths"]["sql_row_locks"]
+    assert taken(one, text, 2) == [2]
+    assert db.stats()["slow_paths"]["sql_row_locks"] == before + 1
+
+
+def test_a_change_holds_its_rows_for_update(
+    worker: Callable[..., Connection], connect: Callable[..., Connection]
+) -> None:
+    one = worker(TAKING)
+    with one.transaction():
+        assert sorted(taken(one, TAKING, 2)) == [1, 2]
+        assert free(connect()) == [3, 4, 5, 6, 7]
+
+
+def test_no_job_is_taken_twice(db: phantomdb.Database, worker: Callable[..., Connection]) -> None:
+    db.sql("INSERT INTO job SELECT generate_series(41, 200), false")
+    takers = [partial(taken, worker(TAKING), TAKING, 2) for _ in range(3)]
+    takers.append(lambda: [job for (job,) in db.sql(TAKING % 1)])
+    with ThreadPoolExecutor(4) as threads:
+        shares = list(threads.map(lambda take: [job for jobs in iter(take, []) for job in jobs], takers))
+    assert sorted(job for share in shares for job in share) == list(range(1, 201))

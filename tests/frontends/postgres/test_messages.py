@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterator
 from contextlib import closing
-from pathlib import Path
 from typing import Any
 
 import pytest
 
-from tests.support.postgresql.server import PostgresServer
 from tests.support.postgresql.wire import (
     COPY_DONE,
     FLUSH,
@@ -479,14 +476,6 @@ def transcript(client: Wire, name: str) -> list[list[tuple[Any, ...]]]:
         ]
         for request in SCRIPTS[name]
     ]
-
-
-@pytest.fixture
-def judge(postgresql: PostgresServer) -> Iterator[Wire]:
-    with closing(Wire(str(next(Path(postgresql.folder).glob(".s.PGSQL.*[0-9]"))))) as client:
-        client.start(user="judge", database="postgres")
-        client.ask(query("DROP SCHEMA public CASCADE; CREATE SCHEMA public"))
-        yield client
 
 
 @pytest.mark.slow

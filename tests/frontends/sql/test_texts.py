@@ -121,3 +121,24 @@ def test_only_a_full_write_set_lets_a_text_commit_its_statements_one_by_one(
     with pytest.raises(LimitExceeded):
         sql.execute("INSERT INTO t VALUES (3); INSERT INTO t VALUES (4)")
     assert kept(sql) == [1, 2]
+
+
+def test_statements_that_differ_in_constants_share_a_plan(sql: SqlSession, monkeypatch: pytest.MonkeyPatch) -> None:
+    def text(number: int) -> str:
+        return f"INSERT INTO t VALUES ({number}); UPDATE t SET a = -a WHERE a = {number}"
+
+    for number in (1, 2, 3):
+        sql.execute(text(number))
+    with monkeypatch.context() as patch:
+        if sql.session.engine.shortcuts.are_on:
+            patch.delattr(Statement, "node")  # nothing is parsed any more
+        sql.execute(text(4))
+    assert kept(sql) == [-4, -3, -2, -1]
+
+
+def test_an_error_of_a_shared_plan_has_its_position_in_the_whole_text(sql: SqlSession) -> None:
+    for number in (1, 20, 300, 4000):
+        with pytest.raises(QueryError) as raised:
+            sql.execute(text := f"INSERT INTO t VALUES ({number}); DELETE FROM t WHERE a = {number} AND missing")
+        assert raised.value.position == text.index("missing") + 1
+    assert kept(sql) == []

@@ -1,0 +1,149 @@
+"""Short statements with ordinary features, and in the messages of several drivers, beside the installed PostgreSQL.
+
+    python asv_bench/round_trips.py [--only TEXT]
+
+Each line has the server's processor time for one use, without syncs: the median of some turns. The client pauses after
+each answer, as a program does that works with it. The drivers' messages are written out here; none of them runs.
+"""
+
+from __future__ import annotations
+
+import argparse
+import statistics
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+from contextlib import ExitStack, closing, suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from pgbench import Server, children_of, phantomdb, postgres
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from tests.support.postgresql.wire import SYNC, Wire, bind, close, describe, execute, letters, parse, query
+
+TURNS, USES, PAUSE_S = 11, 40, 0.0001
+TABLES = """
+CREATE TABLE member (id int PRIMARY KEY, mail text, visits int, team int, profile jsonb, seen timestamptz);
+INSERT INTO member SELECT n, 'mail ' || n, 0, 1, '{"plan": "free"}', now() FROM generate_series(1, 5000) n;
+CREATE INDEX ON member (lower(mail));
+CREATE TABLE note (id serial PRIMARY KEY, member int REFERENCES member, body text, changed timestamptz);
+INSERT INTO note (member, body) SELECT id, 'note' FROM member, generate_series(1, 3); CREATE INDEX ON note (member);
+CREATE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.changed = now(); RETURN NEW; END';
+CREATE TRIGGER touch BEFORE UPDATE ON note FOR EACH ROW EXECUTE FUNCTION touch();
+CREATE FUNCTION mail_of(int) RETURNS text LANGUAGE plpgsql STABLE
+    AS 'BEGIN RETURN (SELECT mail FROM member WHERE id = $1); END';
+CREATE ROLE tenant; GRANT ALL ON member TO tenant; ALTER TABLE member ENABLE ROW LEVEL SECURITY;
+CREATE POLICY own ON member USING (team = current_setting('app.team')::int);
+ANALYZE"""
+BY_KEY = "FROM member WHERE id = $1"
+READ, WRITE = f"SELECT mail, visits {BY_KEY}", "UPDATE member SET visits = visits + 1 WHERE id = $1"
+JOIN = "SELECT mail, body FROM member m JOIN note ON member = m.id WHERE m.id = $1"
+
+
+class Use(NamedTuple):
+    """`requests` gives the messages for a key. `first` are sent once for each connection."""
+
+    requests: Callable[[bytes], list[bytes]]
+    first: bytes = SYNC
+
+
+def run(name: str, *values: bytes) -> bytes:
+    return bind(*values, name=name) + execute()
+
+
+def prepared(*texts: str, settings: str = "") -> Use:
+    """Prepared statements, each in a request of its own."""
+    named = {f"s{number}": text for number, text in enumerate(texts)}
+    first = [parse(setting) + run("") for setting in settings.split(";")] + [parse(named[name], name) for name in named]
+    return Use(
+        lambda key: [run(name, *[key] * ("$1" in text)) + SYNC for name, text in named.items()], b"".join(first) + SYNC
+    )
+
+
+NAMED = parse(READ, "read") + parse(WRITE, "write") + parse("BEGIN", "begin") + parse("COMMIT", "commit") + SYNC
+LINES = {
+    "a read by key": prepared(READ),
+    "a change in a transaction": prepared("BEGIN", WRITE, "COMMIT"),
+    "a join under statement_timeout": prepared(JOIN, settings="SET statement_timeout = '30s'"),
+    "lower() and concatenation": prepared("SELECT id FROM member WHERE lower(mail) = lower('Mail ' || $1)"),
+    "now() minus an interval": prepared(f"SELECT id {BY_KEY} AND seen > now() - interval '1 day'"),
+    "jsonb_agg()": prepared("SELECT jsonb_agg(jsonb_build_object('id', id)) FROM note WHERE member = $1"),
+    "a window": prepared("SELECT id, count(*) OVER () FROM note WHERE member = $1"),
+    "unnest()": prepared("SELECT mail FROM member JOIN unnest(ARRAY[$1::int, 7]) given ON id = given"),
+    "a change with a trigger": prepared("UPDATE note SET body = 'new' WHERE id = $1"),
+    "a change under a policy": prepared(WRITE, settings="SET ROLE tenant; SET app.team = 1"),
+    "a role and a tenant for each transaction": prepared(
+        "BEGIN", "SET LOCAL ROLE tenant", "SELECT set_config('app.team', '1', true)", READ, "COMMIT"
+    ),
+    "LIKE": prepared(f"SELECT id {BY_KEY} AND mail LIKE 'm%'"),
+    "a function with a query": prepared("SELECT mail_of($1)"),
+    "a change in WITH": prepared(f"WITH changed AS ({WRITE} RETURNING id) TABLE changed"),
+    "an advisory lock": prepared("BEGIN", "SELECT pg_advisory_xact_lock($1::int)", "COMMIT"),
+    "nextval()": prepared("SELECT nextval('note_id_seq')"),
+    "JDBC: BEGIN with the first statement": Use(
+        lambda key: [run("begin") + run("write", key) + SYNC, run("commit") + SYNC], NAMED
+    ),
+    "lib/pq: Parse before each run": Use(lambda key: [parse(READ) + describe("S") + SYNC, run("", key) + SYNC]),
+    "PDO: a name for each run": Use(
+        lambda key: [parse(READ, name := f"s{int(key)}") + SYNC, run(name, key) + SYNC, query(f"DEALLOCATE {name}")]
+    ),
+    "sqlx: Close, and a lone Sync": Use(lambda key: [run("read", key) + close("P") + SYNC, SYNC], NAMED),
+    "a pipeline of three reads": Use(lambda key: [3 * run("read", key) + SYNC], NAMED),
+    "ten changes in one text": Use(
+        lambda key: [query(";".join(WRITE.replace("$1", f"{int(key)}{digit}") for digit in range(10)))]
+    ),
+}
+
+
+def processor_ns(process: int) -> int:
+    """Of the living threads of a process and of its children. Ticks would be too coarse."""
+    total = 0
+    for path in Path(f"/proc/{process}/task").glob("*/schedstat"):
+        with suppress(OSError):  # the thread has ended
+            total += int(path.read_text().split()[0])
+    return total + sum(map(processor_ns, children_of(process)))
+
+
+def connected(stack: ExitStack, server: Server, first: bytes) -> Wire:
+    target = dict(pair.split("=") for pair in server.target.split())
+    client = stack.enter_context(closing(Wire(int(target["port"]))))
+    client.start(user=target["user"], database=target["dbname"])
+    ask(client, first)
+    return client
+
+
+def ask(client: Wire, request: bytes) -> None:
+    answers = client.ask(request)
+    assert letters(answers).endswith("Z") and "E" not in letters(answers), answers
+    time.sleep(PAUSE_S)
+
+
+def turn(server: Server, client: Wire, use: Use, number: int) -> float:
+    before = processor_ns(server.process)
+    for key in range(number * USES, (number + 1) * USES):
+        for request in use.requests(b"%d" % (key + 1)):
+            ask(client, request)
+    return (processor_ns(server.process) - before) / USES / 1000
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--only", default="", help="the lines that have this text")
+    options = parser.parse_args()
+    with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
+        servers = [start(stack, Path(folder, start.__name__), False) for start in (phantomdb, postgres)]
+        for server in servers:
+            connected(stack, server, query(TABLES))
+        print("| processor, µs | PhantomDB | PostgreSQL | ratio |\n|---|---|---|---|")
+        for name, use in LINES.items():
+            if options.only in name:
+                peers = [(server, connected(stack, server, use.first)) for server in servers]
+                turns = [[turn(*peer, use, number) for peer in peers] for number in range(TURNS)]
+                ours, theirs = map(statistics.median, zip(*turns, strict=True))
+                print(f"| {name} | {ours:.0f} | {theirs:.0f} | {ours / theirs:.1f} |", flush=True)
+
+
+if __name__ == "__main__":
+    main()
