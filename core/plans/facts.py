@@ -42,8 +42,7 @@ COMMON = 1 << 19  # it reads a query of WITH
 BATCHES = 1 << 24  # it calls a Python function that wants many rows at a time
 SCORES = 1 << 25  # it has `<@>`
 SCANS = 1 << 26  # it reads a table
-GROUPS = 1 << 27  # it has GROUP BY, DISTINCT, a window or a set operation
-JOINED_GROUPS = 1 << 28  # ... in a side of a join, or in a subquery that may become one
+JOINS = 1 << 27  # it has a join, or a subquery that may become one
 
 SHARED_SETS, SHARED_COLUMNS_MAX = 4096, 64
 _NONE: frozenset[int] = frozenset()
@@ -210,7 +209,7 @@ def _of_subquery(subquery: plan.Subquery) -> Facts:
     plan_facts = facts(subquery.plan)
     columns, traits = plan_facts.columns, plan_facts.traits | SUBQUERY
     if subquery.kind is not plan.SubqueryKind.SCALAR:
-        traits = _joined(traits) | ROWS
+        traits |= ROWS | JOINS
     for left in subquery.left:
         other = facts(left)
         columns, traits = columns | other.columns, traits | other.traits
@@ -258,7 +257,7 @@ def _of_project(node: plan.Project) -> Facts:
 def _of_aggregate(node: plan.Aggregate) -> Facts:
     below = _above(node.input, [item.expression for item in (*node.keys, *node.aggregates)])
     created = below.created.union([column.id for column in outputs(node)])
-    return Facts(below.columns - created, below.traits | GROUPS, created)
+    return Facts(below.columns - created, below.traits, created)
 
 
 def _of_sort(node: plan.Sort) -> Facts:
@@ -297,12 +296,8 @@ def _of_join(node: plan.Join) -> Facts:
     left, right = facts(node.left), facts(node.right)
     on = NOTHING if node.condition is None else facts(node.condition)
     created = left.created | right.created
-    traits = _joined(left.traits | right.traits) | on.traits
+    traits = left.traits | right.traits | on.traits | JOINS
     return Facts((left.columns | right.columns | on.columns) - created, traits, created)
-
-
-def _joined(traits: int) -> int:
-    return traits | JOINED_GROUPS if traits & GROUPS else traits
 
 
 def _of_parts(part: Any) -> Facts:
@@ -341,9 +336,6 @@ _TRAITS = {
     plan.GivenRows: ELSEWHERE | PARAMETER,
     plan.TableFunction: ELSEWHERE,
     plan.SetCall: SET_CALL,
-    plan.Distinct: GROUPS,
-    plan.Window: GROUPS,
-    plan.SetOperation: GROUPS,
     plan.Lock: LOCKS | RECORD,
 }
 _RULES: dict[type, Callable[[Any], Facts]] = {

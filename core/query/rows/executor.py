@@ -36,6 +36,7 @@ from phantomdb.core.plans.facts import (
     BATCHES,
     CONTEXT,
     EFFECTS,
+    JOINS,
     LOCKS,
     MODIFIES,
     RECORD,
@@ -87,6 +88,7 @@ DELEGATED_COST = 20_000.0  # above it, a report inside a plan with effects is a 
 _IN_ORDER = EFFECTS | LOCKS | MODIFIES  # what depends on the rows that are read, and on their order
 _REPORTS = (plan.Aggregate, plan.Distinct, plan.Window, plan.Limit)
 MOST_ALTERNATIVES = 32  # second ways to run a node in one query, which could otherwise double with each nesting
+MOST_STACKED = 64  # times in one query that a join gets the conditions of more than one join around it
 FILTER_FRACTION = 0.3  # of the rows, assumed for a condition without statistics
 
 
@@ -239,7 +241,7 @@ class _Preparer:
         self._subqueries: list[plan.Subquery] = []  # kept, so that their ids are not reused
         self._nested: list[plan.Query] = []  # likewise
         self._common = CommonTables(self)
-        self._alternatives = 0
+        self._alternatives = self._stacked = 0
 
     # ---------------------------------------------------------------- shared by all modules
 
@@ -334,13 +336,22 @@ class _Preparer:
         key = (id(node), wanted, self.is_repeated, len(hints), *map(id, hints), *map(id, conditions))
         if key not in self._under:
             try:
-                self._under[key] = self.node(push_into(node, conditions), wanted), (node, *hints, *conditions)
+                self._under[key] = self._narrowed(node, conditions, wanted), (node, *hints, *conditions)
             except NotForRows:
                 self._under[key] = None, (node, *hints, *conditions)
         physical, _ = self._under[key]
         if physical is None:
             raise NotForRows
         return physical
+
+    def _narrowed(self, node: plan.Node, conditions: list[plan.Expression], wanted: Preference | None) -> PhysicalNode:
+        """A join plans each side with and without its conditions, so one that lies within n others would be planned for
+        all 2^n subsets of theirs. After MOST_STACKED such plans, a side that depends on an outer row takes no more."""
+        if conditions and facts(node).columns and facts(node).traits & JOINS:
+            self._stacked += 1
+            if self._stacked > MOST_STACKED:
+                return self.filtered(self.under(node, [], wanted), conditions)
+        return self.node(push_into(node, conditions), wanted)
 
     def node(self, node: plan.Node, wanted: Preference | None = None) -> PhysicalNode:
         """The cheapest physical node for `node`. Raises NotForRows if this executor cannot run it."""

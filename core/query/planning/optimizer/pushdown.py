@@ -19,13 +19,12 @@ from msgspec.structs import replace
 
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import Conditions, conjunction, conjuncts, filtered, rejects_nulls
-from phantomdb.core.plans.facts import EFFECTS, JOINED_GROUPS, LOCKS, ROUTINE, ROWS, SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.facts import EFFECTS, LOCKS, ROUTINE, ROWS, SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import substitute, walk, with_parts
 from phantomdb.core.query.planning.optimizer.walks import with_plan
 
 Down = Callable[[plan.Node, Conditions], plan.Node]
 Meanings = dict[int, plan.Expression]  # of the outputs of a node, by their ids, in terms of its input
-_GROUPING = (plan.Aggregate, plan.Distinct, plan.Window, plan.SetOperation)
 
 
 def push_filters(query: plan.Query) -> plan.Query:
@@ -33,14 +32,9 @@ def push_filters(query: plan.Query) -> plan.Query:
 
 
 def push_into(node: plan.Node, parts: Conditions) -> plan.Node:
-    """An optimized `node` with additional conditions. It skips the parts of the plan that none of them reaches.
-
-    They stay above groups that join other groups: a join plans its sides with and without them, which would double the
-    work at each level."""
+    """An optimized `node` with additional conditions. It skips the parts of the plan that none of them reaches."""
     if not parts:
         return node
-    if node.__class__ in _GROUPING and facts(node).traits & JOINED_GROUPS:
-        return filtered(node, parts)
     through = _THROUGH.get(node.__class__)
     return filtered(node, parts) if through is None else through(node, parts, push_into)
 

@@ -2,10 +2,12 @@
 
 import random
 import re
+from unittest import mock
 
 import pytest
 
 import phantomdb
+from phantomdb.core.query.rows import scans
 
 TABLES = """
 CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
@@ -63,6 +65,9 @@ PAGES = [
     "SELECT * FROM (SELECT day, created FROM post ORDER BY 1, 2) v ORDER BY 1, 2 LIMIT 20",
     "SELECT id, n FROM post LEFT JOIN (SELECT post, count(*) n FROM comment GROUP BY 1) c ON post = id WHERE id = 12",
     f"SELECT id, n FROM post p LEFT JOIN (SELECT post, count(*) n FROM comment GROUP BY 1) c ON post = id {NEWEST}",
+    """SELECT id, n FROM author JOIN (SELECT author, sum(n) n FROM post
+        JOIN (SELECT post, count(*) n FROM comment GROUP BY 1) c ON post = id GROUP BY 1) p ON author = id
+        WHERE id = 7""",
     "SELECT post, count(*) FROM comment GROUP BY 1 HAVING post < 30 AND count(*) > 2 ORDER BY 1",
     "SELECT DISTINCT ON (day) day, id FROM post ORDER BY day, created LIMIT 5",
     f"SELECT id, (SELECT count(*) FROM comment WHERE post = p.id) FROM post p {NEWEST}",
@@ -187,3 +192,20 @@ def test_a_rare_value_is_found_by_its_index_although_the_statistics_know_only_an
         db.sql("CREATE TABLE job (id int PRIMARY KEY, state text, note text); CREATE INDEX ON job (state)")
         db.sql("INSERT INTO job SELECT n, 'done', '' FROM generate_series(1, 3000) n; ANALYZE")
         assert "job_state_idx" in "\n".join(line for (line,) in db.sql(f"EXPLAIN {query}", ["new"]))
+
+
+@pytest.mark.parametrize(
+    "level",
+    [
+        "SELECT v.day, v.author FROM post p JOIN ({}) v ON v.day = p.day",
+        "SELECT v.day, v.author FROM post p LEFT JOIN ({}) v ON v.day = p.day",
+        "SELECT v.day, v.author FROM post p JOIN ({}) v ON v.day = p.day GROUP BY 1, 2",
+    ],
+)
+def test_planning_does_not_double_with_each_level_of_joined_views(db, level):
+    query = "SELECT day, author FROM post"
+    for _ in range(14):
+        query = level.format(query)
+    with mock.patch.object(scans, "scan", wraps=scans.scan) as scan:
+        answer(db, f"EXPLAIN {query}", "row")
+    assert scan.call_count < 500
