@@ -97,6 +97,7 @@ class Operation(StrEnum):
     ARRAY_AGGREGATE = auto()
     INTERPOLATED_PERCENTILE = auto()
     NEIGHBOUR = auto()  # lag() and lead()
+    FRAME_VALUE = auto()  # first_value(), last_value() and nth_value()
     RANK = auto()  # row_number(), rank() and dense_rank(), which no later row changes
     NTILE = auto()
     SERIES = auto()

@@ -207,6 +207,7 @@ _window(
     _first_value,
     "first_value({0}{nulls}){tail}",
     "the value of the frame's first row",
+    operation=Operation.FRAME_VALUE,
 )
 _window(
     "last_value",
@@ -215,6 +216,7 @@ _window(
     _last_value,
     "last_value({0}{nulls}){tail}",
     "the value of the frame's last row",
+    operation=Operation.FRAME_VALUE,
 )
 _window(
     "nth_value",
@@ -225,4 +227,5 @@ _window(
         "nth_value({0}, {count}{nulls}){tail}", InvalidArgumentForNthValue.code, InvalidArgumentForNthValue.advice
     ),
     "the value of the frame's n-th row",
+    operation=Operation.FRAME_VALUE,
 )

@@ -27,17 +27,22 @@ class SortRows(Collector):
         self, source: Operator, keys: Iterable[tuple[RowExpression, _Compared, bool, bool]], saved: Iterable[int]
     ) -> None: ...
 
-class WindowRows(Collector):
-    """Rows with window function values. `compute` gets the values of `expressions` for each row, and returns (row
-    number, values for `positions`) in output order."""
+class WindowRows(Operator):
+    """Rows with window function values. compute(inputs, is_all) gets the values of `expressions` for each row, and
+    returns (row number, values for `positions`) in output order. The first row that fails one of `tests` ends them.
+
+    With `first_count` it reads only that many rows at first, and twice as many each time that more are needed. Unless
+    these are all, `compute` leaves out the last rows, whose values later ones may change."""
 
     def __init__(
         self,
         source: Operator,
         expressions: Iterable[RowExpression],
-        compute: Callable[[list[tuple[Any, ...]]], list[tuple[int, tuple[object, ...]]]],
+        compute: Callable[[list[tuple[Any, ...]], bool], list[tuple[int, tuple[object, ...]]]],
         saved: Iterable[int],
         positions: Iterable[int],
+        first_count: int,
+        tests: Iterable[RowExpression],
     ) -> None: ...
 
 class Accumulator:

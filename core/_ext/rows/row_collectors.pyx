@@ -5,8 +5,6 @@ through a key function first (values/ordering.py), so that a dictionary and list
 mean.
 """
 cimport cython
-from operator import itemgetter
-
 from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE
 
 from .row_expressions cimport RowExpression
@@ -79,56 +77,95 @@ cdef class SortRows(Collector):
         self.directions = [(item[2], item[3]) for item in items]
 
     cdef list collected(self, Execution execution):
-        cdef list rows = [], row, frame = execution.frame
+        """Sorts the rows' numbers by one list of values for each key: a list for each row would keep the garbage
+        collector busy."""
+        cdef list rows = [], columns = [[] for _ in self.expressions], frame = execution.frame, values, order, nulls
         cdef object value, function
-        cdef set with_nulls = set()
         cdef Py_ssize_t count = PyTuple_GET_SIZE(self.expressions), i
         while pull(self.source, execution):
-            row = []
             for i in range(count):
                 value = (<RowExpression> PyTuple_GET_ITEM(self.expressions, i)).value(frame)
-                if value is None:
-                    with_nulls.add(i)
-                else:
-                    function = <object> PyTuple_GET_ITEM(self.functions, i)
-                    if function is not None:
-                        value = function(value)
-                row.append(value)
-            row.append(pick(frame, self.saved))
-            rows.append(row)
+                function = <object> PyTuple_GET_ITEM(self.functions, i)
+                (<list> columns[i]).append(value if value is None or function is None else function(value))
+            rows.append(pick(frame, self.saved))
+        if len(rows) < 2:
+            return rows
+        order = [i for i in range(len(rows))]
         for i in range(count - 1, -1, -1):
             is_descending, nulls_first = self.directions[i]
-            if i in with_nulls:
-                null = (0,) if nulls_first != is_descending else (2,)
-                for row in rows:
-                    row[i] = null if row[i] is None else (1, row[i])
-            rows.sort(key=itemgetter(i), reverse=is_descending)
-        return [(<list> row)[count] for row in rows]
+            values = columns[i]
+            nulls = [number for number in order if values[<Py_ssize_t> number] is None]
+            if nulls:
+                order = [number for number in order if values[<Py_ssize_t> number] is not None]
+            order.sort(key=values.__getitem__, reverse=is_descending)
+            if nulls:
+                order = nulls + order if nulls_first else order + nulls
+        return [rows[i] for i in order]
 
 
 # -------------------------------------------------------------------- windows
 
 @cython.final
-cdef class WindowRows(Collector):
-    """Rows with window function values. `compute` gets the values of `expressions` for each row, and returns (row
-    number, values for `positions`) in output order."""
+cdef class WindowRows(Operator):
+    """Rows with window function values. compute(inputs, is_all) gets the values of `expressions` for each row, and
+    returns (row number, values for `positions`) in output order. The first row that fails one of `tests` ends them.
 
+    With `first_count` it reads only that many rows at first, and twice as many each time that more are needed. Unless
+    these are all, `compute` leaves out the last rows, whose values later ones may change."""
+
+    cdef Operator source
     cdef tuple expressions
-    cdef tuple own                   # positions of what the rows have already
     cdef object compute
+    cdef tuple saved                 # positions of what the rows have already
+    cdef tuple positions
+    cdef Py_ssize_t first_count      # 0: all
+    cdef tuple tests
+    cdef list buffered
+    cdef list inputs
+    cdef list results
+    cdef Py_ssize_t result_next
+    cdef bint is_all
 
-    def __init__(self, Operator source not None, expressions, compute, saved, positions):
+    def __init__(self, Operator source not None, expressions, compute, saved, positions, first_count, tests):
         self.source, self.expressions, self.compute = source, tuple(expressions), compute
-        self.own = tuple(saved)
-        self.saved = (*self.own, *positions)
+        self.saved, self.positions = tuple(saved), tuple(positions)
+        self.first_count, self.tests = first_count, tuple(tests)
 
-    cdef list collected(self, Execution execution):
-        cdef list rows = [], inputs = [], frame = execution.frame
+    cdef int start(self, Execution execution) except -1:
+        self.buffered, self.inputs, self.results, self.result_next, self.is_all = [], [], [], 0, False
+        return start(self.source, execution)
+
+    cdef int next(self, Execution execution) except -1:
+        while self.result_next >= len(self.results):
+            if self.is_all:
+                return 0
+            self.read_more(execution)
+        number, values = self.results[self.result_next]
+        restore(execution.frame, self.saved, self.buffered[number])
+        restore(execution.frame, self.positions, values)
+        if not passes(self.tests, execution.frame):
+            return 0
+        self.result_next += 1
+        return 1
+
+    cdef int read_more(self, Execution execution) except -1:
+        cdef list frame = execution.frame
         cdef RowExpression expression
-        while pull(self.source, execution):
-            inputs.append(tuple([expression.value(frame) for expression in self.expressions]))
-            rows.append(pick(frame, self.own))
-        return [rows[number] + values for number, values in self.compute(inputs)]
+        cdef Py_ssize_t count = len(self.buffered), most = 2 * count or self.first_count
+        if count:                    # a join goes on with the outer row that it has left in the frame
+            restore(frame, self.saved, self.buffered[count - 1])
+        while most == 0 or len(self.buffered) < most:
+            if not pull(self.source, execution):
+                self.is_all = True
+                break
+            self.inputs.append(tuple([expression.value(frame) for expression in self.expressions]))
+            self.buffered.append(pick(frame, self.saved))
+        self.results = self.compute(self.inputs, self.is_all)
+        return 0
+
+    cdef int finish(self) except -1:
+        self.buffered = self.inputs = self.results = None
+        return self.source.finish()
 
 
 # -------------------------------------------------------------------- groups
@@ -307,7 +344,7 @@ cdef class DistinctRows(Operator):
             for expression, function in self.keys:
                 value = (<RowExpression> expression).value(execution.frame)
                 values.append(value if value is None or function is None else as_key(function(value)))
-            key = tuple(values)
+            key = values[0] if len(values) == 1 else tuple(values)
             if key not in self.seen:
                 self.seen.add(key)
                 return 1

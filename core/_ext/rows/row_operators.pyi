@@ -107,7 +107,8 @@ class ComputeRows(Operator):
 
 class LimitRows(Operator):
     """Skips `offset` rows, then produces at most `count`; either may be None. number(value, is_count) converts their
-    values to an int, or to None for NULL."""
+    values to an int, or to None for NULL. `ties`: it also produces the next rows for which this has the same value
+    as for the last of those."""
 
     def __init__(
         self,
@@ -115,6 +116,7 @@ class LimitRows(Operator):
         count: RowExpression | None,
         offset: RowExpression | None,
         number: Callable[[int | None, bool], int | None],
+        ties: RowExpression | None = None,
     ) -> None: ...
 
 class NestedLoop(Operator):

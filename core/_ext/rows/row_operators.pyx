@@ -460,7 +460,8 @@ cdef class ComputeRows(Operator):
 @cython.final
 cdef class LimitRows(Operator):
     """Skips `offset` rows, then produces at most `count`; either may be None. number(value, is_count) converts their
-    values to an int, or to None for NULL."""
+    values to an int, or to None for NULL. `ties`: it also produces the next rows for which this has the same value
+    as for the last of those."""
 
     cdef Operator source
     cdef RowExpression count
@@ -468,9 +469,12 @@ cdef class LimitRows(Operator):
     cdef object number
     cdef Py_ssize_t remaining        # -1: any number
     cdef Py_ssize_t skipped
+    cdef RowExpression ties
+    cdef object tied                 # the value of `ties` for the last counted row; None: no further row can have it
 
-    def __init__(self, Operator source not None, RowExpression count, RowExpression offset, number):
-        self.source, self.count, self.offset, self.number = source, count, offset, number
+    def __init__(self, Operator source not None, RowExpression count, RowExpression offset, number,
+                 RowExpression ties=None):
+        self.source, self.count, self.offset, self.number, self.ties = source, count, offset, number, ties
 
     cdef Py_ssize_t number_of(self, RowExpression expression, Execution execution, bint is_count) except -2:
         """-1: NULL."""
@@ -480,7 +484,7 @@ cdef class LimitRows(Operator):
         return -1 if number is None else number
 
     cdef int start(self, Execution execution) except -1:
-        self.remaining, self.skipped = -1, 0
+        self.remaining, self.skipped, self.tied = -1, 0, None
         if self.offset is not None:
             self.skipped = max(self.number_of(self.offset, execution, False), 0)
         if self.count is not None:
@@ -494,6 +498,9 @@ cdef class LimitRows(Operator):
 
     cdef int next(self, Execution execution) except -1:
         if self.remaining == 0:
+            if self.tied is not None and pull(self.source, execution) and self.ties.value(execution.frame) == self.tied:
+                return 1
+            self.tied = None
             return 0
         while pull(self.source, execution):
             if self.skipped:
@@ -501,6 +508,8 @@ cdef class LimitRows(Operator):
                 continue
             if self.remaining > 0:
                 self.remaining -= 1
+                if self.remaining == 0 and self.ties is not None:
+                    self.tied = self.ties.value(execution.frame)
             return 1
         self.remaining = 0
         return 0

@@ -416,7 +416,7 @@ class _Preparer:
             case plan.Window():
                 from phantomdb.core.query.rows import windows
 
-                return windows.window(self, node)
+                return windows.window(self, node, [], wanted)
             case plan.Values():
                 return self.values(node)
             case plan.TableFunction():
@@ -533,6 +533,10 @@ class _Preparer:
             return functions.virtual_table(self, node, conditions)
         if isinstance(node, plan.CommonScan) and not self._is_beside_writes:
             return self.common_scan(node, conditions, wanted)
+        if isinstance(node, plan.Window) and not self._has_effects:
+            from phantomdb.core.query.rows import windows
+
+            return windows.window(self, node, conditions, wanted)
         outer_hints = self.hints
         if isinstance(node, plan.Limit) and node.is_barrier:
             from phantomdb.core.query.planning.hints import with_hints

@@ -63,7 +63,8 @@ def set_operation(preparer: Preparer, node: plan.SetOperation, wanted: Preferenc
         if is_union:
             return both if node.is_all else DistinctRows(both, assembly.keys(node.columns))
         values = [*assembly.expressions(node.columns), ColumnValue(stop - 1)]
-        return WindowRows(both, values, _remaining(node), assembly.unique_slots(node.columns), ())
+        remaining = _remaining(node)
+        return WindowRows(both, values, lambda rows, _: remaining(rows), assembly.unique_slots(node.columns), (), 0, ())
 
     rows, cost = sum(side.rows for side in sides), sum(side.cost for side in sides)
     name = f"{node.kind.value.capitalize()}{' All' if node.is_all else ''}"

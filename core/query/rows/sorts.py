@@ -9,12 +9,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 from operator import attrgetter
-from typing import Any
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.rows.row_collectors import DistinctRows, SortRows, WindowRows
-from phantomdb.core._ext.rows.row_expressions import Constant
+from phantomdb.core._ext.rows.row_collectors import DistinctRows, SortRows
+from phantomdb.core._ext.rows.row_expressions import Constant, RowFunction
 from phantomdb.core._ext.rows.row_operators import LimitRows, Operator
 from phantomdb.core.errors.statements import InvalidLimit, InvalidOffset
 from phantomdb.core.plans import plan
@@ -23,7 +22,6 @@ from phantomdb.core.query.planning.optimizer.effects import after_sort
 from phantomdb.core.query.rows.common import once_for_a_run
 from phantomdb.core.query.rows.groups import Collect, by_groups
 from phantomdb.core.query.rows.parts import (
-    ROW_COST,
     SKIP_COST,
     SORT_COST,
     Assembly,
@@ -50,7 +48,7 @@ def sort(preparer: Preparer, node: plan.Sort, row_count: float | None) -> Physic
 
 def needed_rows(keys: Sequence[plan.SortKey], wanted: Preference | None) -> float | None:
     """How many rows of a sort by these keys the nodes above read; None: all, as when they want another order."""
-    return wanted.row_count if wanted is not None and _order(keys)[: len(wanted.order)] == wanted.order else None
+    return wanted.row_count if wanted is not None and order_of(keys)[: len(wanted.order)] == wanted.order else None
 
 
 def _calls_last(node: plan.Node) -> plan.Project | None:
@@ -66,7 +64,7 @@ def _calls_last(node: plan.Node) -> plan.Project | None:
 
 
 def _sort(preparer: Preparer, node: plan.Sort, row_count: float | None) -> PhysicalNode:
-    order = _order(node.keys)
+    order = order_of(node.keys)
     is_by_columns = len(order) == len(node.keys)
     below = preparer.node(node.input, Preference(order, row_count) if is_by_columns else None)
     if is_by_columns and below.has_order(order):
@@ -101,7 +99,7 @@ def sorted_by(
     return min(physical, other, key=lambda one: one.cost_of(row_count))
 
 
-def _order(keys: Sequence[plan.SortKey]) -> tuple[OrderKey, ...]:
+def order_of(keys: Sequence[plan.SortKey]) -> tuple[OrderKey, ...]:
     """The keys up to the first that is no column."""
     order: list[OrderKey] = []
     for key in keys:
@@ -133,7 +131,7 @@ def _sorting(preparer: Preparer, keys: Sequence[plan.SortKey], below: PhysicalNo
         below.cost + below.rows * (SORT_COST + cost_of_all(subplans)),
         [below, *subplans],
         lambda: {"Sort Key": keys},
-        _order(keys),
+        order_of(keys),
         below.fixed,
     )
     return physical, collect
@@ -142,21 +140,17 @@ def _sorting(preparer: Preparer, keys: Sequence[plan.SortKey], below: PhysicalNo
 def limit(preparer: Preparer, node: plan.Limit) -> PhysicalNode:
     if (late := _calls_last(node)) is not None:
         return preparer.node(late)
-    wanted_count = _estimated_count(node.count)
-    skipped = 0.0 if node.offset is None else _estimated_count(node.offset)
+    wanted_count = estimated_count(node.count)
+    skipped = 0.0 if node.offset is None else estimated_count(node.offset)
     most = None if wanted_count is None or skipped is None else wanted_count + skipped
     if most is not None and _may_be_ranked(node.input):
         below = _ranked(preparer, node, most)
-    elif node.with_ties:
-        below = preparer.node(node.input)
     elif isinstance(node.input, plan.Sort):
         below = _sort(preparer, node.input, most)
     else:
         below = preparer.node(node.input, Preference((), most))
     if node.offset is None and _is_zero(node.count):
         return no_rows(below)
-    if node.with_ties:
-        return _with_ties(below, node)
     details: dict[str, Detail] = {
         name: [expression]
         for name, expression in (("Count", node.count), ("Offset", node.offset))
@@ -167,14 +161,14 @@ def limit(preparer: Preparer, node: plan.Limit) -> PhysicalNode:
         operator = assembly.operator(below)
         count = None if node.count is None else assembly.expression(node.count)
         offset = None if node.offset is None else assembly.expression(node.offset)
-        return LimitRows(operator, count, offset, checked_number)
+        return LimitRows(operator, count, offset, checked_number, _ties(assembly, node))
 
     rows = below.rows if most is None else min(below.rows, most)
     subplans = preparer.subplans([expression for expression in (node.count, node.offset) if expression is not None])
     saved = min(skipped, below.rows) * (1 - SKIP_COST) if skipped and below.skips else 0.0
     cost, start_cost = (below.cost_of(count) + cost_of_all(subplans) - saved for count in (most, skipped))
     physical = PhysicalNode(
-        "Limit",
+        "Limit With Ties" if node.with_ties else "Limit",
         make,
         below.columns,
         rows,
@@ -188,39 +182,14 @@ def limit(preparer: Preparer, node: plan.Limit) -> PhysicalNode:
     return once_for_a_run(node, physical) if below.has_locks and not facts(node).columns else physical
 
 
-def _with_ties(below: PhysicalNode, node: plan.Limit) -> PhysicalNode:
-    """Plans FETCH FIRST WITH TIES."""
-    assert isinstance(node.input, plan.Sort) and node.count is not None
-    keys = [key.expression for key in node.input.keys]
-    expressions = [*keys, node.count, *([] if node.offset is None else [node.offset])]
-    key = row_key([expression.type for expression in keys])
-
-    def first(rows: list[tuple[Any, ...]]) -> list[tuple[int, tuple[object, ...]]]:
-        if not rows:
-            return []
-        bounds = rows[0][len(keys) :]
-        count = checked_number(bounds[0], True)
-        start = checked_number(bounds[1], False) or 0 if len(bounds) > 1 else 0
-        stop = len(rows) if count is None else min(len(rows), start + count)
-        while start < stop < len(rows) and key(rows[stop]) == key(rows[stop - 1]):
-            stop += 1
-        return [(index, ()) for index in range(start, stop)]
-
-    def make(assembly: Assembly) -> Operator:
-        operator = assembly.operator(below)
-        return WindowRows(operator, assembly.expressions(expressions), first, assembly.unique_slots(below.columns), ())
-
-    return PhysicalNode(
-        "Limit With Ties",
-        make,
-        below.columns,
-        below.rows,
-        below.cost + below.rows * ROW_COST,
-        [below],
-        lambda: {"Count": [node.count]} if node.count is not None else {},
-        below.order,
-        below.fixed,
-    )
+def _ties(assembly: Assembly, node: plan.Limit) -> RowFunction | None:
+    """What FETCH FIRST WITH TIES compares."""
+    if not node.with_ties:
+        return None
+    assert isinstance(node.input, plan.Sort)
+    values = assembly.expressions([key.expression for key in node.input.keys])
+    compared = row_key([key.expression.type for key in node.input.keys])
+    return RowFunction(lambda frame: compared([value(frame) for value in values]))
 
 
 def _is_zero(count: plan.Expression | None) -> bool:
@@ -263,7 +232,7 @@ def _may_be_ranked(node: plan.Node) -> bool:
     return first.expression.type.kind is Kind.FLOAT and (first.is_descending or not first.nulls_first)
 
 
-def _estimated_count(expression: plan.Expression | None) -> float | None:
+def estimated_count(expression: plan.Expression | None) -> float | None:
     """The value of LIMIT or OFFSET; one that only a run knows is assumed to be small."""
     while isinstance(expression, plan.Cast):
         expression = expression.argument

@@ -1,305 +1,164 @@
 """Window functions of the row executor, for few rows, such as those of a page, for which DuckDB takes milliseconds.
 
-All input is read before the first output. Rows are sorted in the order of the window, one partition after another. Pure
-window functions come from functions/windows.py; an aggregate adds the rows of its frame by its definition.
+    Window                 reads all its input, and sorts it for each call
+    Incremental Window     gets its input in the order of all calls, and reads about as far as its own rows are read
+
+The second serves a LIMIT, and a bound on a rank such as `WHERE rn <= 20`, which ends the rows (a run condition).
 """
 
 from __future__ import annotations
 
-from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Iterator, Sequence
-from typing import Any, TypeVar
+from collections.abc import Sequence
 
-from phantomdb.core import context
 from phantomdb.core._ext.rows.row_collectors import WindowRows
 from phantomdb.core._ext.rows.row_operators import Operator
-from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.functions.frames import Shift, require_offset, shift_of
-from phantomdb.core.functions.registry import FunctionKind, resolve
+from phantomdb.core.functions.properties import RANGE_COMPARISONS, Operation
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts
-from phantomdb.core.plans.plan import BoundKind, FrameUnit
-from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST, Assembly, NotForRows, PhysicalNode, Preparer
-from phantomdb.core.query.rows.sorted_aggregates import StateMaker, sorted_aggregate, state_maker
-from phantomdb.core.values.ordering import Key, sort_key
+from phantomdb.core.plans.conditions import Conditions
+from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts
+from phantomdb.core.query.rows.estimates import distinct_count
+from phantomdb.core.query.rows.parts import (
+    ROW_COST,
+    SORT_COST,
+    Assembly,
+    Detail,
+    OrderKey,
+    PhysicalNode,
+    Preference,
+    Preparer,
+    cost_of_all,
+)
+from phantomdb.core.query.rows.sorts import estimated_count, order_of, sorted_by
+from phantomdb.core.query.rows.window_calls import Rows, WindowFunction
+from phantomdb.core.values import BOOL
 
 MOVED_COST = 0.05  # for each row of a frame that does not only grow, at each row
-CHECKED_ROWS = 100_000  # of frames, between two checks for cancellation
-
-Positions = TypeVar("Positions", bound=Sequence[int])  # of the rows in a frame
-Rows = list[tuple[Any, ...]]
-_UNBOUNDED = (BoundKind.UNBOUNDED_PRECEDING, BoundKind.UNBOUNDED_FOLLOWING)
 
 
-def window(preparer: Preparer, node: plan.Window) -> PhysicalNode:
-    """Plans window functions. Raises NotForRows for IGNORE NULLS."""
-    below = preparer.node(node.input)
-    calls = [_Call(item.expression) for item in node.items]
-    columns = tuple([item.column for item in node.items])
-    expressions = [expression for call in calls for expression in call.expressions]
-
-    def compute(rows: Rows) -> list[tuple[int, tuple[object, ...]]]:
-        order: list[int] = []
-        values: list[list[object]] = []
-        first = 0
-        for call in calls:
-            stop = first + len(call.expressions)
-            order, column = call.of([row[first:stop] for row in rows])
-            values.append(column)
-            first = stop
-        return [(number, tuple([column[number] for column in values])) for number in order]
-
-    def make(assembly: Assembly) -> Operator:
-        operator = assembly.operator(below)
-        compiled = assembly.expressions(expressions)
-        saved = assembly.unique_slots(below.columns)
-        base = assembly.block(columns)
-        return WindowRows(operator, compiled, compute, saved, range(base, base + len(columns)))
-
-    subplans = preparer.subplans(expressions)
-    moved = sum([call.is_moved for call in calls]) * MOVED_COST * below.rows
-    cost = below.cost + below.rows * (
-        SORT_COST * len(calls) + ROW_COST * len(expressions) + moved + sum([subplan.cost for subplan in subplans])
-    )
-    return PhysicalNode(
-        "Window",
-        make,
-        (*below.columns, *columns),
-        below.rows,
-        cost,
-        [below, *subplans],
-        lambda: {"Items": [item.expression for item in node.items]},
-    )
+def window(preparer: Preparer, node: plan.Window, conditions: Conditions, wanted: Preference | None) -> PhysicalNode:
+    """Plans window functions under the conditions above them. Raises NotForRows for IGNORE NULLS."""
+    ways = _Window(preparer, node, conditions)
+    whole = ways.over(preparer.node(node.input))
+    early = ways.incremental(whole, wanted or Preference(()))
+    physicals = [preparer.filtered(one, conditions) for one in (whole, early) if one is not None]
+    return min(physicals, key=lambda physical: physical.cost_for(wanted))
 
 
-class _Call:
-    """One window function. `expressions` are the values it needs from each row: arguments, FILTER, partition, order and
-    the bounds of the frame."""
+class _Window:
+    def __init__(self, preparer: Preparer, node: plan.Window, conditions: Conditions) -> None:
+        self._preparer, self._node, self._conditions = preparer, node, conditions
+        self._functions = [WindowFunction(item.expression) for item in node.items]
+        self._calls = {
+            item.column.id: item.expression for item in node.items if isinstance(item.expression, plan.WindowCall)
+        }
+        # the columns whose values never fall in the window's order
+        self._ranks = {
+            number
+            for number, one in self._calls.items()
+            if one.call.operation is Operation.RANK and not one.partition_by
+        }
 
-    def __init__(self, expression: plan.Expression) -> None:
-        assert isinstance(expression, plan.WindowCall)
-        call, frame = expression.call, expression.frame
-        if expression.ignore_nulls:
-            raise NotForRows
-        try:
-            overload = resolve(call.name, [argument.type for argument in call.arguments]).overload
-        except QueryError:
-            raise NotForRows from None
-        self.removes = (
-            plan.called_routine(call) is not None
-            and frame is not None
-            and frame.start is not BoundKind.UNBOUNDED_PRECEDING
-            and not any(
-                facts(part).traits & (VOLATILE | SUBQUERY) for part in (*call.arguments, call.condition) if part
-            )
-        )
-        self.python = state_maker(overload, call, is_moving=self.removes)
-        self.is_pure = overload.kind is FunctionKind.WINDOW
-        self.can_continue = overload.can_continue
-        if call.is_distinct or call.order_by:
-            self.python, self.can_continue = sorted_aggregate(self.python, call, is_distinct=call.is_distinct), False
-        arguments = [*call.arguments, *[key.expression for key in call.order_by]]
-        self.unit = FrameUnit.RANGE if frame is None else frame.unit
-        self.start = BoundKind.UNBOUNDED_PRECEDING if frame is None else frame.start
-        self.stop = BoundKind.CURRENT_ROW if frame is None else frame.stop
-        offsets = (
-            []
-            if frame is None
-            else [offset for offset in (frame.start_offset, frame.stop_offset) if offset is not None]
-        )
-        self.exclude = "" if frame is None else frame.exclude
-        self.shift = (
-            shift_of(expression.order_by[0].expression.type) if offsets and self.unit is FrameUnit.RANGE else None
-        )
-        self.count = len(arguments)
-        self.has_condition = call.condition is not None
-        keys = [*[plan.SortKey(part) for part in expression.partition_by], *expression.order_by]
-        self.partition_count = len(expression.partition_by)
-        self.keys: list[tuple[Key, bool, bool]] = [
-            (sort_key(key.expression.type), key.is_descending, key.nulls_first) for key in keys
-        ]
-        self.expressions = [
-            *arguments,
-            *([call.condition] if call.condition is not None else []),
-            *[key.expression for key in keys],
-            *offsets,
-        ]
-        self.is_moved = not self.is_pure and bool(
-            self.start is not BoundKind.UNBOUNDED_PRECEDING or self.exclude or not self.can_continue
+    def incremental(self, whole: PhysicalNode, wanted: Preference) -> PhysicalNode | None:
+        """The way that gives its first rows early; None: there is none, or it would not pay."""
+        preparer, node = self._preparer, self._node
+        bounds = [bound for part in self._conditions if (bound := _upper_bound(part, self._ranks)) is not None]
+        last = min([estimated_count(bound.arguments[1]) or 1.0 for bound in bounds], default=None)
+        row_count = last or wanted.row_count
+        if row_count is None or any(function.awaited_keys == [] for function in self._functions):
+            return None
+        # the values of the first rows are computed again whenever more are read
+        if any(facts(call).traits & (ROUTINE | VOLATILE) for call in self._calls.values()):
+            return None
+        if (order := self._order(wanted)) is None or not preparer.tries_another(node, whole, row_count):
+            return None
+        first_count = row_count + 1 + max([self._awaited(function, whole.rows) for function in self._functions])
+        unsorted = preparer.node(node.input, Preference(order, first_count))
+        below = sorted_by(preparer, node.input, unsorted, order, first_count)
+        if below is None or below.start_cost >= below.cost or first_count >= below.rows:
+            return None
+        physical = self.over(below, int(first_count), bounds)
+        physical.order, physical.fixed = below.order, below.fixed
+        if wanted.order and wanted.order[0][0] in self._ranks:
+            physical.order = ((wanted.order[0][0], False, None),)
+        physical.start_cost = below.cost_of(first_count) + self._cost(first_count, first_count)
+        if last is not None:
+            physical.rows, physical.cost = min(last, physical.rows), physical.start_cost
+        return physical
+
+    def _order(self, wanted: Preference) -> tuple[OrderKey, ...] | None:
+        """The order of the input that serves all calls, if there is one. Partitions may come in either direction."""
+        directions, orders = {key[0]: key for key in wanted.order}, []
+        for call in self._calls.values():
+            partition = order_of([plan.SortKey(part) for part in call.partition_by])
+            orders.append((*[directions.get(key[0], key) for key in partition], *order_of(call.order_by)))
+            if len(orders[-1]) < len(call.partition_by) + len(call.order_by):
+                return None
+        longest = max(orders, key=len)
+        return longest if all(order == longest[: len(order)] for order in orders) else None
+
+    def _awaited(self, function: WindowFunction, row_count: float) -> float:
+        """About how many later rows must be read before the value of one is known."""
+        if function.awaited_keys is None:
+            return function.awaited_rows
+        counts = [distinct_count(self._preparer, self._node.input, key.expression) for key in function.awaited_keys]
+        return row_count / max([count or 1.0 for count in counts])
+
+    def _cost(self, row_count: float, frame_rows: float) -> float:
+        return row_count * sum(
+            SORT_COST
+            + ROW_COST * len(function.expressions)
+            + MOVED_COST * function.is_moved * frame_rows
+            + cost_of_all(self._preparer.subplans(function.expressions))
+            for function in self._functions
         )
 
-    def of(self, rows: Rows) -> tuple[list[int], list[object]]:
-        """(numbers of the rows in the order of the window, the value of each row by number)"""
-        first = self.count + self.has_condition
-        keys: list[list[object]] = [
-            [None if row[position] is None else key(row[position]) for row in rows]
-            for position, (key, _, _) in enumerate(self.keys, first)
-        ]
-        order = list(range(len(rows)))
-        for values, (_, is_descending, nulls_first) in zip(reversed(keys), reversed(self.keys), strict=True):
-            present = [number for number in order if values[number] is not None]
-            value_of: Callable[[int], Any] = values.__getitem__
-            present.sort(key=value_of, reverse=is_descending)
-            nulls = [number for number in order if values[number] is None]
-            order = nulls + present if nulls_first else present + nulls
-        results: list[object] = [None] * len(rows)
-        begin = 0
-        partition = keys[: self.partition_count]
-        for position in range(1, len(order) + 1):
-            if position == len(order) or any(values[order[position]] != values[order[begin]] for values in partition):
-                self._partition(rows, order[begin:position], keys[self.partition_count :], results)
-                begin = position
-        return order, results
+    def over(self, below: PhysicalNode, first_count: int = 0, bounds: Sequence[plan.Expression] = ()) -> PhysicalNode:
+        """The node above this input. With `first_count`, the input is sorted, and that many rows are read at first."""
+        functions = self._functions
+        columns = tuple([item.column for item in self._node.items])
+        expressions = [expression for function in functions for expression in function.expressions]
 
-    def _partition(self, rows: Rows, order: list[int], keys: Sequence[list[object]], results: list[object]) -> None:
-        groups, group = [], 0  # the number of each row's group of peers
-        for position, number in enumerate(order):
-            if position and any(values[number] != values[order[position - 1]] for values in keys):
-                group += 1
-            groups.append(group)
-        frames = self._frames(rows, order, groups, keys)
-        arguments = [rows[number][: self.count] for number in order]
-        if self.is_pure:
-            values = self.python(arguments, groups, frames)
-        else:
-            is_included = [not self.has_condition or rows[number][self.count] is True for number in order]
-            values = (
-                _folded(self.python, arguments, is_included, frames, self.removes)
-                if self.can_continue and not self.exclude
-                else _each_folded(self.python, arguments, is_included, frames)
-            )
-        for number, value in zip(order, values, strict=True):
-            results[number] = value
+        def compute(rows: Rows, is_all: bool) -> list[tuple[int, tuple[object, ...]]]:
+            order: list[int] = []
+            values: list[list[object]] = []
+            first, known = 0, len(rows)
+            for function in functions:
+                stop = first + len(function.expressions)
+                own = [row[first:stop] for row in rows]
+                order, column = function.of(own, is_sorted=first_count > 0)
+                values.append(column)
+                first, known = stop, known if is_all else min(known, function.known_count(own))
+            return [(number, tuple([column[number] for column in values])) for number in order[:known]]
 
-    def _frames(
-        self, rows: Rows, order: list[int], groups: list[int], keys: Sequence[list[object]]
-    ) -> Sequence[Sequence[int]]:
-        """The positions in the frame of each row of a partition."""
-        frames = (
-            self._whole_frames(rows, order, groups)
-            if self.shift is None
-            else self._ranges(self.shift, rows, order, groups, keys[0])
+        def make(assembly: Assembly) -> Operator:
+            operator = assembly.operator(below)
+            compiled = assembly.expressions(expressions)
+            saved = assembly.unique_slots(below.columns)
+            assembly.block(columns)
+            tests = assembly.expressions(bounds)
+            return WindowRows(operator, compiled, compute, saved, assembly.slots_of(columns), first_count, tests)
+
+        details: dict[str, Detail] = {"Items": list(self._calls.values())}
+        if bounds:
+            details["Run Condition"] = bounds
+        return PhysicalNode(
+            "Incremental Window" if first_count else "Window",
+            make,
+            (*below.columns, *columns),
+            below.rows,
+            below.cost + self._cost(below.rows, first_count or below.rows),
+            [below, *self._preparer.subplans(expressions)],
+            lambda: details,
         )
-        if not self.exclude:
-            return frames
-        left_out = _EXCLUDED[self.exclude]
-        return [
-            [other for other in frame if not left_out(other == position, groups[other] == groups[position])]
-            for position, frame in enumerate(_checked(frames))
-        ]
-
-    def _ranges(self, shift: Shift, rows: Rows, order: list[int], groups: list[int], keys: list[object]) -> list[range]:
-        """Frames of RANGE with an offset, whose bounds are the row's value minus or plus the offset."""
-        is_descending = self.keys[-1][1]
-        present = [position for position, number in enumerate(order) if keys[number] is not None]
-        first, stop = (present[0], present[-1] + 1) if present else (0, 0)
-        size, sign = len(order), -1 if is_descending else 1
-        at = self.count + self.has_condition
-        column = at + self.partition_count
-        compared = [shift.key(rows[number][column]) for number in order[first:stop]]
-        if is_descending:
-            compared.reverse()  # bisect needs ascending order
-        frames = []
-        for position, number in enumerate(order):
-            offsets, bounds = list(rows[number][at + len(self.keys) :]), []
-            for bound, is_stop in ((self.start, False), (self.stop, True)):
-                if bound in _UNBOUNDED:
-                    bounds.append(size if bound is BoundKind.UNBOUNDED_FOLLOWING else 0)
-                    continue
-                moved = None if bound is BoundKind.CURRENT_ROW else offsets.pop(0)
-                if bound is not BoundKind.CURRENT_ROW:
-                    require_offset(moved)
-                if moved is None or keys[number] is None:  # the frame ends with the peers
-                    bounds.append(
-                        bisect_right(groups, groups[position]) if is_stop else bisect_left(groups, groups[position])
-                    )
-                    continue
-                direction = sign if bound is BoundKind.FOLLOWING else -sign
-                limit = shift.limit(rows[number][column], moved, direction, is_stop != is_descending)
-                if is_descending:
-                    bounds.append(stop - (bisect_left if is_stop else bisect_right)(compared, limit))
-                else:
-                    bounds.append(first + (bisect_right if is_stop else bisect_left)(compared, limit))
-            frames.append(range(bounds[0], max(bounds)))
-        return frames
-
-    def _whole_frames(self, rows: Rows, order: list[int], groups: list[int]) -> list[range]:
-        size, starts = len(order), [0]  # the first position of each group
-        starts += [position for position in range(1, size) if groups[position] != groups[position - 1]]
-        starts.append(size)
-        is_by_rows = self.unit is FrameUnit.ROWS
-        frames = []
-        for position, number in enumerate(order):
-            offsets = list(rows[number][self.count + self.has_condition + len(self.keys) :])
-            bounds = []
-            for bound, is_stop in ((self.start, False), (self.stop, True)):
-                if bound in _UNBOUNDED:
-                    bounds.append(size if bound is BoundKind.UNBOUNDED_FOLLOWING else 0)
-                    continue
-                moved = 0
-                if bound is not BoundKind.CURRENT_ROW:
-                    moved = int(require_offset(offsets.pop(0))) * (1 if bound is BoundKind.FOLLOWING else -1)
-                at = (position if is_by_rows else groups[position]) + moved + is_stop
-                bounds.append(max(0, min(at, size)) if is_by_rows else starts[max(0, min(at, len(starts) - 1))])
-            frames.append(range(bounds[0], max(bounds)))
-        return frames
 
 
-_EXCLUDED: dict[str, Callable[[bool, bool], bool]] = {  # (is it the row itself, is it a peer) -> is it excluded
-    "current row": lambda is_same, _: is_same,
-    "group": lambda _, is_peer: is_peer,
-    "ties": lambda is_same, is_peer: is_peer and not is_same,
-}
-
-
-def _checked(frames: Sequence[Positions]) -> Iterator[Positions]:
-    """The frames, with checks for cancellation: together they may have as many rows as the square of the partition."""
-    check, count = context.current().check, 0
-    for frame in frames:
-        count += len(frame)
-        if count > CHECKED_ROWS:
-            check()
-            count = 0
-        yield frame
-
-
-def _each_folded(
-    make: StateMaker, arguments: Rows, is_included: Sequence[bool], frames: Sequence[Sequence[int]]
-) -> list[object]:
-    """An aggregate over the frame of each row, computed from scratch unless the row before has the same frame."""
-    results: list[object] = []
-    for number, frame in enumerate(_checked(frames)):
-        if number and frame == frames[number - 1]:
-            results.append(results[-1])
-            continue
-        state = make()
-        for position in frame:
-            if is_included[position]:
-                state.add(*arguments[position])
-        results.append(state.result())
-    return results
-
-
-def _folded(
-    make: Callable[[], Any], arguments: Rows, is_included: Sequence[bool], frames: Sequence[Any], removes: bool
-) -> list[object]:
-    """An aggregate over the frame of each row. It continues as long as the frame only grows. `removes`: the state may
-    be able to give up the rows that leave the frame."""
-    results: list[object] = []
-    state, done, value = make(), range(0), None
-    for number, frame in enumerate(_checked(frames)):
-        if number and frame == done:
-            results.append(value)
-            continue
-        if removes and done.start < frame.start < done.stop <= frame.stop:
-            leaving = filter(is_included.__getitem__, range(done.start, frame.start))
-            if all(state.remove(*arguments[position]) for position in leaving):
-                done = range(frame.start, done.stop)
-        if frame.start != done.start or frame.stop < done.stop:
-            state, done = make(), range(frame.start, frame.start)
-        for position in range(done.stop, frame.stop):
-            if is_included[position]:
-                state.add(*arguments[position])
-        value, done = state.result(), frame
-        results.append(value)
-    return results
+def _upper_bound(condition: plan.Expression, ranks: set[int]) -> plan.Call | None:
+    """`rank <= value` for one of these columns, if the condition implies that."""
+    if not isinstance(condition, plan.Call) or condition.operation not in RANGE_COMPARISONS:
+        return None
+    left, right = condition.arguments
+    for rank, operator, value in ((left, condition.operation, right), (right, condition.overload.commutator, left)):
+        is_constant = not facts(value).columns and not facts(value).traits & (ROUTINE | SUBQUERY | VOLATILE)
+        if isinstance(rank, plan.Column) and rank.id in ranks and is_constant and operator in ("<", "<=", "="):
+            return plan.Call(BOOL, "<=", (rank, value))
+    return None

@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import FIELD, MODIFIES, NULL, OR, SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.facts import COMMON, FIELD, MODIFIES, NULL, OR, SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import apart_from_changes
+from phantomdb.core.query.planning.optimizer.common import copy_common_tables
 from phantomdb.core.query.planning.optimizer.constants import fold_branches
 from phantomdb.core.query.planning.optimizer.effects import place_effects
 from phantomdb.core.query.planning.optimizer.fields import read_fields
@@ -24,6 +25,7 @@ ALWAYS = 0
 
 # In their order, each with the traits without which a query is spared it.
 RULES: tuple[tuple[Rule, int], ...] = (
+    (copy_common_tables, COMMON),  # each scan of a NOT MATERIALIZED table gets its own query
     (fold_nulls, NULL),  # f(x, NULL) becomes NULL
     (fold_branches, OR),  # 1 = 0 OR x becomes x
     (make_lists, OR),  # x = 1 OR x = 2 becomes x IN (1, 2)

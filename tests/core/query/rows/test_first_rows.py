@@ -82,6 +82,33 @@ PAGES = [
     f"WITH all_posts AS ({WITH_AUTHOR} ORDER BY p.id) SELECT * FROM all_posts LIMIT 20",
     """SELECT a.id, p.posts FROM author a LEFT JOIN LATERAL (SELECT array_agg(id ORDER BY id) AS posts
         FROM (SELECT id FROM post WHERE author = a.id ORDER BY id LIMIT 3) three) p ON true ORDER BY a.id LIMIT 20""",
+    *[
+        f"SELECT id, {call} FROM post ORDER BY {order} LIMIT 20"
+        for call, order in (
+            ("row_number() OVER (ORDER BY id)", "id"),
+            ("row_number() OVER (ORDER BY created DESC)", "2"),
+            ("lead(day, 3) OVER (ORDER BY id), lag(day, -5) OVER (ORDER BY id)", "id"),
+            ("sum(id) OVER (ORDER BY day), rank() OVER (ORDER BY day)", "day, id"),
+            ("count(*) OVER (ORDER BY score DESC)", "score DESC, id"),
+            ("count(*) OVER (PARTITION BY tag)", "tag, id"),
+            ("last_value(created) OVER (ORDER BY id ROWS BETWEEN 2 PRECEDING AND 4 FOLLOWING)", "id"),
+            ("ntile(3) OVER (PARTITION BY day ORDER BY created)", "day DESC, created"),
+        )
+    ],
+    *[
+        f"SELECT * FROM (SELECT id, {rank}() OVER (ORDER BY {key}) n FROM post) p WHERE {bound} ORDER BY id"
+        for rank, key in (("row_number", "created"), ("rank", "day DESC"), ("dense_rank", "price"))
+        for bound in ("n <= 20", "9 = n", "n BETWEEN 5 AND 12 AND id % 2 = 0")
+    ],
+    # the window reads on in the middle of an outer row's partners
+    """SELECT * FROM (SELECT a.id, p.id, sum(p.id + a.id) OVER (ORDER BY a.id) n FROM author a
+        JOIN post p ON p.author = a.id) w WHERE n % 5 = 0 ORDER BY 1, 2 LIMIT 9""",
+    *[
+        f"SELECT * FROM (SELECT id FROM post ORDER BY {key} FETCH FIRST 3 ROWS WITH TIES) p ORDER BY id"
+        for key in ("day DESC", "score DESC", "price OFFSET 7", "tag", "day, topic % 2")
+    ],
+    """WITH w AS NOT MATERIALIZED (SELECT * FROM post), v AS NOT MATERIALIZED (SELECT id, day FROM w)
+        SELECT b.id FROM v a JOIN v b ON b.day = a.id WHERE a.id = (SELECT day FROM w WHERE id = 99) ORDER BY 1""",
     # the sort starts again for each topic, in the middle of a group
     """SELECT t.id, p.id FROM topic t, LATERAL (SELECT id FROM post WHERE day > t.id ORDER BY day, created LIMIT 3) p
         WHERE t.id < 4 ORDER BY 1, 2""",
@@ -209,3 +236,19 @@ def test_planning_does_not_double_with_each_level_of_joined_views(db, level):
     with mock.patch.object(scans, "scan", wraps=scans.scan) as scan:
         answer(db, f"EXPLAIN {query}", "row")
     assert scan.call_count < 500
+
+
+@pytest.mark.parametrize(
+    "source", ["SELECT random() AS x FROM topic", "UPDATE topic SET name = name RETURNING id AS x"]
+)
+def test_a_query_with_effects_runs_once_although_it_is_not_materialized(db, source):
+    query = f"WITH w AS NOT MATERIALIZED ({source}) SELECT count(*) FROM w a JOIN w b USING (x)"
+    assert db.sql(query).fetchall() == [(10,)]
+
+
+@pytest.mark.parametrize(
+    ("bound", "count"), [("n > 7990", 10), ("7990 < n", 10), ("n <= 3 OR n = 99", 4), ("m = 1", 1001)]
+)
+def test_only_an_upper_bound_on_a_rank_without_partitions_ends_a_window(db, bound, count):
+    ranks = "row_number() OVER (ORDER BY day) n, row_number() OVER (PARTITION BY day) m"
+    assert answer(db, f"SELECT count(*) FROM (SELECT {ranks} FROM post) p WHERE {bound}", "row") == [(count,)]
