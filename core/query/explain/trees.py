@@ -30,6 +30,8 @@ if TYPE_CHECKING:
     from phantomdb.core.query.vector.sources import Way
     from phantomdb.core.tables.rows import TableStore
 
+_JOIN_NAME = re.compile(r"(?:SubPlan \d+: )*(?:(?:Nested Loop|Hash Join|Join) \((\w+)|(Full) Join)")
+
 
 class ExplainedNode(Struct):
     """One node of the output. `time_ms`: of all loops, including the inputs."""
@@ -42,6 +44,15 @@ class ExplainedNode(Struct):
     loops: int = 1
     time_ms: float = 0.0
     has_fragments: bool = False  # of the root of a query
+
+    @property
+    def join_type(self) -> str | None:
+        """The kind of a join in PostgreSQL's spelling. Our nodes have it in their names, DuckDB's as a detail."""
+        if "Join Type" in self.details:
+            return self.details["Join Type"].replace("_", " ").title()
+        if (match := _JOIN_NAME.match(self.name)) is None:
+            return None
+        return (match[1] or match[2]).title().replace("Cross", "Inner")
 
 
 # -------------------------------------------------------------------- the row executor

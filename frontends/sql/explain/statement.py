@@ -250,6 +250,8 @@ def _shown_metric(name: str, value: object) -> str:
 
 def _as_json(shown: ExplainedNode) -> dict[str, object]:
     node: dict[str, object] = {"Node Type": shown.name, **shown.details}
+    if shown.join_type is not None:
+        node["Join Type"] = shown.join_type
     if shown.estimated_rows is not None:
         node["Plan Rows"] = round(shown.estimated_rows)
     if shown.actual_rows is not None:

@@ -185,3 +185,11 @@ def test_analyze_converts_parameters_as_the_statement_does() -> None:
         db.sql("CREATE TABLE t (span interval, data bytea, wide numeric)")
         db.sql("EXPLAIN ANALYZE INSERT INTO t VALUES (?, ?, ?)", [timedelta(1), bytearray(b"a"), 1 << 70])
         assert db.sql("SELECT span::text, data, wide FROM t").fetchall() == [("1 day", b"a", 1 << 70)]
+
+
+@pytest.mark.parametrize("executor", ["row", "vector"])
+@pytest.mark.parametrize("kind", ["Inner", "Left", "Full"])
+def test_json_has_the_type_of_a_join(database, executor, kind):
+    database.sql(f"SET phantomdb.executor = '{executor}'")
+    [([found],)] = database.sql(f"EXPLAIN (FORMAT JSON) SELECT * FROM t x {kind} JOIN t y ON x.b = y.b")
+    assert "Join Type" not in found["Plan"] and found["Plan"]["Plans"][0]["Join Type"] == kind
