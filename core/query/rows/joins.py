@@ -16,10 +16,13 @@ from contextlib import suppress
 
 from phantomdb.core._ext.rows.row_collectors import AppendRows, HashJoin
 from phantomdb.core._ext.rows.row_operators import ANTI, INNER, LEFT, SEMI, NestedLoop, Operator
-from phantomdb.core.functions.properties import Operation
+from phantomdb.core.functions.properties import RANGE_COMPARISONS, Operation
+from phantomdb.core.indexes.implication import is_told_by_equality
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.facts import LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.rewrite import substitute
+from phantomdb.core.query.planning.barriers import is_leakproof
 from phantomdb.core.query.planning.optimizer.pushdown import push_into
 from phantomdb.core.query.rows.ahead import ahead, first_rows
 from phantomdb.core.query.rows.common import once_for_a_run
@@ -33,7 +36,9 @@ OTHER_STARTS = 2  # tables that are tried as the first one, if the whole join co
 START_FACTOR = 20.0
 LEAST_COST = 4.0  # a nested loop that costs no more is not compared with a hash join
 RISK_FACTOR = 10.0  # a loop that is chosen for its first rows may cost this many times a hash join if all are read
+IMPLIED_COST = 4000.0  # of the side of a hash join, from which it is planned again with implied conditions
 _KINDS = {INNER: "inner", LEFT: "left", SEMI: "semi", ANTI: "anti"}
+_CARRIED = RANGE_COMPARISONS | {Operation.IN, Operation.EQUAL_ANY}
 Conditions = list[plan.Expression]
 
 
@@ -264,7 +269,9 @@ def _hashed(
             tested.append(condition)
     if not pairs:
         return None
-    inner = preparer.under(right, pushed)
+    inner = whole = preparer.under(right, pushed)
+    if whole.cost > IMPLIED_COST and (implied := _implied(left, pairs)) and preparer.tries_another(right, whole):
+        inner = min(whole, preparer.under(right, [*pushed, *implied]), key=lambda one: one.cost + one.once)
 
     def make(assembly: Assembly) -> Operator:
         before, after = assembly.operator(left), assembly.operator(inner)
@@ -283,8 +290,24 @@ def _hashed(
     building = inner.cost + 2 * inner.rows * ROW_COST
     costs = left.cost + building + left.rows * ROW_COST, left.start_cost + building
     counts = [count for _, other in pairs if (count := distinct_count(preparer, right, other)) is not None]
-    rows = max(1.0, left.rows * inner.rows / max(counts or (1.0, left.rows, inner.rows)))
+    rows = max(1.0, left.rows * whole.rows / max(counts or (1.0, left.rows, whole.rows)))
     return _physical(left, inner, make, mode, costs, rows, f"Hash Join ({_KINDS[mode]})", conditions)
+
+
+def _implied(left: PhysicalNode, pairs: Sequence[tuple[plan.Expression, plan.Expression]]) -> Conditions:
+    """The comparisons that the partners of the left rows must meet: `a.id < 50 AND b.a = a.id` implies `b.a < 50`."""
+    partners = {
+        one.id: other
+        for one, other in pairs
+        if isinstance(one, plan.Column) and isinstance(other, plan.Column) and one.type == other.type
+        if is_told_by_equality(one.type)
+    }
+    return [
+        substitute(condition, lambda part, _: partners[part.id] if isinstance(part, plan.Column) else None)
+        for condition in left.conditions
+        if isinstance(condition, plan.Call) and condition.operation in _CARRIED and is_leakproof(condition)
+        if facts(condition).columns and facts(condition).columns <= partners.keys()
+    ]
 
 
 def _pair(
@@ -333,6 +356,8 @@ def _physical(
     else:
         rows = max(rows, left.rows) if mode == LEFT else rows
         columns, cost = (*columns, *inner.columns), cost + rows * ROW_COST
-    return PhysicalNode(
+    physical = PhysicalNode(
         name, make, columns, rows, cost, [left, inner], details, left.order, left.fixed, start_cost=start_cost
     )
+    physical.conditions = left.conditions
+    return physical

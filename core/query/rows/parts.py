@@ -109,12 +109,14 @@ class PhysicalNode:
     node gives rows as it gets them.
 
     `pair_cost` is what the vector executor would spend on comparing all pairs of rows, where this node has an index for
-    a condition that no hash join answers. `loops`: how often each input but the first runs."""
+    a condition that no hash join answers. `loops`: how often each input but the first runs. `conditions`: some that all
+    its rows are known to meet."""
 
     __slots__ = (
         "asks_all_groups",
         "asks_groups",
         "columns",
+        "conditions",
         "cost",
         "details",
         "fixed",
@@ -167,6 +169,7 @@ class PhysicalNode:
             self.asks_all_groups |= physical.asks_all_groups
             self.needs_other_groups |= physical.needs_other_groups
         self.asks_groups = False
+        self.conditions: Sequence[plan.Expression] = ()
         self.operator: Operator | None = None  # the operator created last
 
     def cost_of(self, row_count: float | None) -> float:

@@ -115,7 +115,8 @@ def scan(
     table_scan = _Scan(preparer, node, conditions, wanted, hints)
     physical = _cheapest(table_scan, wanted)
     if conditions and table_scan.access.is_everything and table_scan.trips is None:
-        return lookup(preparer, node, conditions, physical, wanted) or physical
+        physical = lookup(preparer, node, conditions, physical, wanted) or physical
+    physical.conditions = conditions
     return physical
 
 

@@ -252,3 +252,14 @@ def test_a_query_with_effects_runs_once_although_it_is_not_materialized(db, sour
 def test_only_an_upper_bound_on_a_rank_without_partitions_ends_a_window(db, bound, count):
     ranks = "row_number() OVER (ORDER BY day) n, row_number() OVER (PARTITION BY day) m"
     assert answer(db, f"SELECT count(*) FROM (SELECT {ranks} FROM post) p WHERE {bound}", "row") == [(count,)]
+
+
+@pytest.mark.parametrize("condition", ["a.id = 7", "a.id < 9", "a.id IN (3, 1999)"])
+@pytest.mark.parametrize("kind", ["INNER", "LEFT"])
+def test_a_comparison_of_a_join_key_also_narrows_a_side_without_an_index(db, kind, condition):
+    db.sql(
+        "CREATE TABLE IF NOT EXISTS vote AS SELECT n, nullif(n % 1500, 0) AS author FROM generate_series(1, 15000) n"
+    )
+    query = f"SELECT a.id, v.n FROM author a {kind} JOIN vote v ON v.author = a.id WHERE {condition} ORDER BY 1, 2"
+    assert db.sql(query).fetchall() == answer(db, query, "vector")
+    assert rows_scanned(db, query) < 100
