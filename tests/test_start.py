@@ -58,7 +58,9 @@ STATEMENT = {
     "core.query.fast": "attempts control dependencies parameters plans prepared queries statements",
     "core.query.live": "queries",
     "core.query.planning": "known_fields optimizer",
-    "core.query.planning.optimizer": "constants effects fields keys lists nulls pruning pushdown subqueries walks",
+    "core.query.planning.optimizer": (
+        "common constants effects fields keys lists nulls pruning pushdown subqueries walks"
+    ),
     "core.query.rows": "ahead common executor parts",
     "core.query.sessions": """
         call_stack definitions earlier_view identity routines services session settings state transaction_state""",

@@ -88,7 +88,7 @@ DELEGATED_COST = 20_000.0  # above it, a report inside a plan with effects is a 
 _IN_ORDER = EFFECTS | LOCKS | MODIFIES  # what depends on the rows that are read, and on their order
 _REPORTS = (plan.Aggregate, plan.Distinct, plan.Window, plan.Limit)
 MOST_ALTERNATIVES = 32  # second ways to run a node in one query, which could otherwise double with each nesting
-MOST_STACKED = 64  # times in one query that a join gets the conditions of more than one join around it
+MOST_STACKED = 32  # times in one query that a join gets the conditions of more than one join around it
 FILTER_FRACTION = 0.3  # of the rows, assumed for a condition without statistics
 
 
