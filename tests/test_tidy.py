@@ -148,7 +148,7 @@ def layers(path: Path, text: str) -> Iterator[Problem]:
     storage knows no rows."""
     if not is_cython(path):
         return
-    rooms = r"(?:storage|values|rows|text|text_search|wire)\b"
+    rooms = r"(?:storage|values|rows|sessions|text|text_search|wire)\b"
     below = path.parent.parts[path.parts.index("_ext") + 1 :] if "_ext" in path.parts else ()
     up = rf"\.{{{max(len(below), 1) + 1}}}"  # the dots that lead to _ext
     outside = up if below[:1] == ("storage",) else rf"{up}(?:\.|(?!{rooms}))"

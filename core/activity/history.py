@@ -7,8 +7,8 @@ import threading
 from collections import Counter
 from typing import TYPE_CHECKING, Protocol
 
-from phantomdb.core._ext.rows.statement_statistics import HistoryFields, StatementStatistics, unclaimed
 from phantomdb.core._ext.sessions.backend_runs import TEXT_MAX, Statement
+from phantomdb.core._ext.sessions.statement_statistics import HistoryFields, StatementStatistics, unclaimed
 
 if TYPE_CHECKING:
     from phantomdb.core.activity.messages import TrafficTotals

@@ -10,7 +10,7 @@ from typing import TypeVar
 
 from msgspec import Struct
 
-from phantomdb.core._ext.rows.statement_statistics import unclaimed
+from phantomdb.core._ext.sessions.statement_statistics import unclaimed
 
 T = TypeVar("T")
 

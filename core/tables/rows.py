@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 from msgspec import Struct
 
 from phantomdb.core import context
-from phantomdb.core._ext.rows.session_fields import RowsFields
+from phantomdb.core._ext.sessions.session_fields import RowsFields
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core._ext.values.giving_up import GiveUp

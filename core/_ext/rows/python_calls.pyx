@@ -11,7 +11,7 @@ from cpython.sequence cimport PySequence_Fast_ITEMS
 from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE
 
 from .row_expressions cimport RowExpression
-from .session_fields cimport CallStackFields, RowsFields, SessionFields, TransactionFields
+from ..sessions.session_fields cimport CallStackFields, RowsFields, SessionFields, TransactionFields
 
 from functools import partial
 

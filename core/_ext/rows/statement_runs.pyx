@@ -25,8 +25,8 @@ from .row_expressions cimport RowExpression
 from .row_expressions import computed_rows
 from .row_reader cimport RowReader, is_current
 from .row_reader import STALE as _STALE
-from .session_fields cimport AttemptFields, RowsFields, SessionFields, SettingsFields, TransactionFields
-from .statement_statistics cimport monotonic_s
+from ..sessions.session_fields cimport AttemptFields, RowsFields, SessionFields, SettingsFields, TransactionFields
+from ..sessions.statement_statistics cimport monotonic_s
 from .writes import LoneChanges
 
 cdef object _computed_rows = computed_rows, _stale = _STALE

@@ -1,1 +1,1 @@
-"""What a session does around each statement of the general path."""
+"""The state of a session that each statement reads, and what the session does around a statement."""

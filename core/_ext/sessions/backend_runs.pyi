@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import ParamSpec, TypeVar
 
-from phantomdb.core._ext.rows.statement_statistics import BackendFields
+from phantomdb.core._ext.sessions.statement_statistics import BackendFields
 from phantomdb.core.activity.history import History, Watched
 from phantomdb.core.activity.messages import Report
 from phantomdb.core.support.cancellation import Cancellation

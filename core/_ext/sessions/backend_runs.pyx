@@ -5,8 +5,8 @@ BackendRuns is the base of Backend (core/activity/backends.py).
 from cpython.pythread cimport PyThread_get_thread_ident
 from cpython.time cimport perf_counter, time
 
-from ..rows.statement_statistics cimport BackendFields, HistoryFields, StatementStatistics
-from ..rows.statement_statistics import unclaimed as _unclaimed
+from .statement_statistics cimport BackendFields, HistoryFields, StatementStatistics
+from .statement_statistics import unclaimed as _unclaimed
 
 cdef enum:
     KEPT_CHARACTERS = 4096

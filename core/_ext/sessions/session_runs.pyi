@@ -4,7 +4,7 @@ from collections.abc import Callable
 from types import ModuleType
 from typing import TypeVar
 
-from phantomdb.core._ext.rows.session_fields import SessionFields
+from phantomdb.core._ext.sessions.session_fields import SessionFields
 from phantomdb.core.context import StatementContext
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import IntegrityViolation, QueryError, ReadOnlyTransaction

@@ -11,7 +11,7 @@ from cpython.pythread cimport PyThread_get_thread_ident
 from cpython.weakref cimport PyWeakref_NewRef
 from libc.stdint cimport uint64_t
 
-from ..rows.session_fields cimport CallStackFields, RowsFields, SessionFields, SettingsFields, TransactionFields
+from .session_fields cimport CallStackFields, RowsFields, SessionFields, SettingsFields, TransactionFields
 from ..storage.budget import charged_to
 from ..storage.transactions.write_set cimport write_set_mark
 from .statement_fields cimport CancellationFields, RepetitionFields

@@ -13,7 +13,7 @@ import datetime
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, NoReturn, cast
 
-from phantomdb.core._ext.rows.session_fields import AttemptFields
+from phantomdb.core._ext.sessions.session_fields import AttemptFields
 from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.context import StatementContext
 from phantomdb.core.functions.properties import Operation

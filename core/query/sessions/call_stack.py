@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Hashable
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.rows.session_fields import CallStackFields
+from phantomdb.core._ext.sessions.session_fields import CallStackFields
 from phantomdb.core.errors.statements import StatementTooComplex
 
 if TYPE_CHECKING:

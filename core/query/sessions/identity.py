@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol
 from msgspec.structs import replace
 
 from phantomdb.core import context
-from phantomdb.core._ext.rows.session_fields import IdentityFields
+from phantomdb.core._ext.sessions.session_fields import IdentityFields
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, TEMPORARY_SCHEMA, USER_SCHEMA
 from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidParameterValue
 from phantomdb.core.roles import BUILT_IN, OWNER, AnyRole, Role

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
 
-from phantomdb.core._ext.rows.session_fields import SettingsFields
+from phantomdb.core._ext.sessions.session_fields import SettingsFields
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.core.support.old_members import old_members

@@ -15,7 +15,7 @@ from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Protocol
 
-from phantomdb.core._ext.rows.session_fields import SessionFields
+from phantomdb.core._ext.sessions.session_fields import SessionFields
 from phantomdb.core.activity.backends import Backend, Backends
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.context import Configuration, StatementContext

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, NoReturn, Protocol
 
 from msgspec import Struct
 
-from phantomdb.core._ext.rows.session_fields import TransactionFields
+from phantomdb.core._ext.sessions.session_fields import TransactionFields
 from phantomdb.core.errors import RetryableConflict, TransactionClosed
 from phantomdb.core.errors.statements import (
     InvalidSavepoint,

@@ -1,5 +1,5 @@
 # A connection whose requests the server's loop answers itself where it can.
-from phantomdb.core._ext.rows.session_fields cimport RowsFields, SessionFields
+from phantomdb.core._ext.sessions.session_fields cimport RowsFields, SessionFields
 from .sending cimport Sender
 
 cdef class HostFields:

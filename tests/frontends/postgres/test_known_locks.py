@@ -260,6 +260,21 @@ def test_a_statement_alone_waits_for_a_locked_table(
         taken(one, text, 1)
 
 
+@pytest.mark.parametrize("text", [TAKING, SKIPPING, NEXT])
+def test_a_statement_alone_never_gives_a_row_that_has_just_changed(
+    db: phantomdb.Database, worker: Callable[..., Connection], monkeypatch: pytest.MonkeyPatch, text: str
+) -> None:
+    one, could_lock = worker(text), locking.could_lock
+
+    def late(*given: Any) -> bool:
+        with ThreadPoolExecutor() as threads:
+            threads.submit(db.sql, "UPDATE job SET done = true WHERE id = 1").result(PATIENCE_S)
+        return could_lock(*given)
+
+    monkeypatch.setattr(locking, "could_lock", late)
+    assert taken(one, text, 1) == [2]
+
+
 def test_a_change_alone_takes_real_locks_for_rows_that_it_does_not_write(
     db: phantomdb.Database, worker: Callable[..., Connection]
 ) -> None:

@@ -10,7 +10,7 @@ import pytest
 
 import phantomdb
 import phantomdb.dbapi
-from phantomdb.core._ext.rows.session_fields import RowsFields
+from phantomdb.core._ext.sessions.session_fields import RowsFields
 from phantomdb.core.access.rows import GuardedRows
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import UndefinedColumn

@@ -13,6 +13,7 @@ import pytest
 import phantomdb
 from phantomdb import dbapi
 from phantomdb.core import context
+from phantomdb.core.query.fast.attempts import QueryAttempt
 from phantomdb.core.query.sessions.session import Session
 
 FUNCTION = "CREATE OR REPLACE FUNCTION f(x integer) RETURNS integer LANGUAGE plpgsql AS $$ BEGIN {}; END $$"
@@ -36,8 +37,18 @@ def test_queries_of_functions_and_time_need_no_session(
 ) -> None:
     connection.execute(FUNCTION.format("IF x > 0 THEN x := x + 1; END IF; RETURN x"))
     thrice(connection, text, 1)
-    monkeypatch.delattr(Session, "context")
+    monkeypatch.delattr(Session, "run")
     assert thrice(connection, text, 1) == [2, 2, 2]
+
+
+def test_a_function_that_needs_the_session_is_seldom_tried_without(
+    connection: dbapi.Connection, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    connection.execute(FUNCTION.format("RAISE NOTICE 'called'; RETURN x"))
+    tries, call = list[object](), QueryAttempt.call
+    monkeypatch.setattr(QueryAttempt, "call", lambda *given: tries.append(given) or call(*given))
+    assert [connection.execute("SELECT f(?)", [n]).fetchall() for n in range(100)] == [[(n,)] for n in range(100)]
+    assert len(tries) < 20
 
 
 def test_a_replaced_function_is_called(connection: dbapi.Connection) -> None:

@@ -20,8 +20,8 @@ from ..storage.status cimport raise_status
 from ..storage.transactions.transaction cimport (TRANSACTION_OPEN, TransactionCore, TransactionKeySpace, is_holding,
                                                  is_pessimistic)
 from ..storage.transactions.write_set cimport write_set_mark
-from .row_reader cimport ROWS_PREFIX, remember
-from .writes import fence as _fence
+from ..rows.row_reader cimport ROWS_PREFIX, remember
+from ..rows.writes import fence as _fence
 
 cdef enum:
     CATALOG_PREFIX = 0x63            # core/catalog/keys.py has the same
