@@ -3,7 +3,7 @@
     client --> any node --> console, /health, /metrics ...: answered here
                         '-> reads with the header Phantom-Read: nearest, too
                         '-> statements outside transactions, too, once tables are sharded
-                        '-> SQL, or a write of documents, that names one hash slot --> the leader of its group
+                        '-> SQL, a mutation or a write of documents that names one hash slot --> the leader of its group
                         '-> the next page of a result --> the node that has it
                         '-> all else, when another node leads --> the leader, with the same headers, key and body
 
@@ -23,7 +23,7 @@ import re
 import socket
 import ssl
 import time
-from collections.abc import AsyncIterator, Coroutine, Iterable
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -31,13 +31,15 @@ from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
+from starlette.requests import ClientDisconnect
+
 from phantomdb.core.errors import CommitUnknown, PhantomError
 from phantomdb.server import failures
 from phantomdb.server.cluster.succession import Succession, within
-from phantomdb.server.service import MAX_STALENESS_S, TERM
+from phantomdb.server.cluster.upstream import CONNECT_S, Upstreams
+from phantomdb.server.service import MAX_STALENESS_S, PATIENCE_S, TERM
 
 if TYPE_CHECKING:
-    import httpcore
     from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
     from phantomdb.core.storage.term import Term
@@ -56,11 +58,8 @@ REPEATABLE = re.compile(r"/transactions(/[^/]+/(commit|rollback))?")
 SEARCH_S = 2.5  # how long a request tries to reach a leader that is known
 GRACE_S, TRANSFER_GRACE_S = 0.5, 2.0  # for the answer of a leader that has stepped down
 PAUSE_S = 0.02
-CONNECT_S = 2.0
 SILENT_S = 3.0  # between two looks whether consensus still reaches the leader of a group that has a request
 BODY_BYTES_KEPT = 1 << 20  # buffered, to resend it when the leader has changed
-IDLE_CONNECTIONS_MAX = 100
-IDLE_S = 2.0  # below the 5 s after which a leader may close a connection to make room
 # Hop-by-hop headers, and those that this node adds itself.
 _OF_CONNECTION = {
     b"connection",
@@ -99,7 +98,7 @@ def _offer(member: Member, hash_slot: int, only_reads: bool) -> None:
 class Relay:
     def __init__(self, app: ASGIApp, host: DatabaseHost) -> None:
         self._app, self._host = app, host
-        self._pool: httpcore.AsyncConnectionPool | None = None
+        self._upstreams = Upstreams(self._trusting)
         self._tls: ssl.SSLContext | None = None
         self._succession = Succession()
         self._trusted_ns = 0  # mtime of the trusted certificate
@@ -116,18 +115,19 @@ class Relay:
             return
         try:
             await self._route(member, scope, receive, send)
+        except ClientDisconnect:
+            pass
         except PhantomError as error:
             if scope["type"] == "websocket":
                 await send({"type": "websocket.close", "code": SERVICE_RESTART})
             else:
-                await failures.answer(error)(scope, receive, send)
+                await scope["state"].get("failed", failures.answer)(error)(scope, receive, send)
 
     async def _send_of_lifespan(self, send: Send, message: Message) -> None:
         """Closes the connections before the server hears of the end, after which it cancels all tasks."""
         if message["type"] != "lifespan.startup.complete":
             await self._succession.close()
-            if self._pool is not None:
-                await self._pool.aclose()
+            self._upstreams.close()
         await send(message)
 
     async def _route(self, member: Member, scope: Scope, receive: Receive, send: Send) -> None:
@@ -181,7 +181,7 @@ class Relay:
                 await send(message)
 
         if body.is_buffered and PASSED_ON not in dict(scope["headers"]):
-            scope["state"]["offer"] = partial(_offer, member)  # for routes/sql.py and routes/documents.py
+            scope["state"]["offer"] = partial(_offer, member)  # for the routes of STATEMENTS
         while True:
             may_repeat = time.monotonic() < deadline
             try:
@@ -202,18 +202,11 @@ class Relay:
         """Returns False if the request has to run here after all. Raises CommitUnknown."""
         attempt = _Attempt(member.identity.locations[elsewhere.node].http, 0, None, TO_ROWS)
 
-        async def ask() -> None:
-            asking = asyncio.ensure_future(self._ask(attempt, scope, body, send))
-            try:
-                while elsewhere.node in member.node.connected and not asking.done():
-                    await asyncio.wait((asking,), timeout=SILENT_S)
-            finally:
-                asking.cancel()
-                await asyncio.wait((asking,))
-            if not asking.cancelled():
-                asking.result()
-
-        if not await _unless_gone(ask(), body) or attempt.is_answered:
+        if (ticket := scope["state"].get("ticket")) is not None:
+            ticket.close()  # or two nodes could each have all of a user's tickets, and wait for one of the other
+        asking = self._ask(attempt, scope, body, send)
+        await _unless_gone(asking, body, lambda: elsewhere.node in member.node.connected)
+        if attempt.is_answered:
             return True
         if attempt.is_sent and not elsewhere.only_reads:
             raise CommitUnknown("the leader of the statement's rows was lost before it answered")
@@ -283,47 +276,37 @@ class Relay:
 
     async def _ask(self, attempt: _Attempt, scope: Scope, body: _Body, send: Send) -> None:
         """Notes in `attempt` how far it came."""
-        import httpcore
-
-        if self._pool is None:
-            self._pool = httpcore.AsyncConnectionPool(
-                self._trusting(),
-                max_connections=None,
-                max_keepalive_connections=IDLE_CONNECTIONS_MAX,
-                keepalive_expiry=IDLE_S,
-            )
-        target, query = urlsplit(attempt.url), scope["query_string"]
-        url = httpcore.URL(
-            scheme=target.scheme,
-            host=target.hostname or "",
-            port=target.port,
-            target=scope["raw_path"] + (b"?" + query if query else b""),
-        )
-        if target.scheme == "https":
-            self._trusting()
-        with suppress(httpcore.NetworkError, httpcore.ProtocolError, httpcore.ConnectTimeout):
-            async with self._pool.stream(
-                scope["method"],
-                url,
-                headers=[*_passed(scope["headers"]), (PASSED_ON, attempt.mark or _mark(attempt.term))],
-                content=body.parts(),
-                extensions={"timeout": {"connect": CONNECT_S}, "trace": attempt.trace},
-            ) as answer:
-                # Older versions say not_leader even after a part of the request has taken effect.
-                refusal = await answer.aread() if answer.status == UNAVAILABLE and attempt.after is not None else None
-                if answer.status == NotMe.status or (refusal is not None and _NOT_LEADER.match(refusal)):
-                    attempt.is_sent = False
-                    return
-                headers = [one for one in _passed(answer.headers) if not one[0].startswith(b"access-control-")]
-                scope["state"]["is_endless"] = any(value.startswith(b"text/event-stream") for _, value in headers)
-                attempt.is_answered = True
-                await send({"type": "http.response.start", "status": answer.status, "headers": headers})
-                if refusal is None:
-                    async for part in answer.aiter_stream():
-                        await send({"type": "http.response.body", "body": part, "more_body": True})
-                attempt.is_whole = True
-        if attempt.is_whole:  # only now: the answer's end cancels this task, which would leave the connection unclosed
-            await send({"type": "http.response.body", "body": refusal or b""})
+        target = scope["raw_path"] + (b"?" + query if (query := scope["query_string"]) else b"")
+        headers = [*_passed(scope["headers"]), (PASSED_ON, attempt.mark or _mark(attempt.term))]
+        try:
+            upstream = await self._upstreams.take(attempt.url)
+        except OSError:
+            return
+        try:
+            attempt.is_sent = True
+            await upstream.send(scope["method"], target, headers, body.parts())
+            status, headers = await upstream.head()
+            part, has_more = b"", True
+            while has_more and status in (NotMe.status, UNAVAILABLE):
+                more, has_more = await upstream.read()
+                part += more
+            # Older versions say not_leader even after a part of the request has taken effect.
+            if status == NotMe.status or (attempt.after is not None and _NOT_LEADER.match(part)):
+                attempt.is_sent = False
+                return
+            headers = [one for one in _passed(headers) if not one[0].startswith(b"access-control-")]
+            scope["state"]["is_endless"] = any(value.startswith(b"text/event-stream") for _, value in headers)
+            attempt.is_answered = True
+            await send({"type": "http.response.start", "status": status, "headers": headers})
+            while not attempt.is_whole:
+                if has_more:
+                    part, has_more = await upstream.read()
+                await send({"type": "http.response.body", "body": part, "more_body": has_more})
+                attempt.is_whole = not has_more
+        except ConnectionResetError:
+            pass
+        finally:
+            upstream.release()
 
     # ---------------------------------------------------------------- WebSockets
 
@@ -409,18 +392,38 @@ class Relay:
             )
 
 
-async def _unless_gone(request: Coroutine[object, object, None], body: _Body) -> bool:
-    """Awaits a request, and returns whether it has ended. It is cancelled when the client has left."""
-    work, gone = asyncio.ensure_future(request), asyncio.ensure_future(body.left())
+async def _unless_gone(
+    request: Coroutine[object, object, None], body: _Body, is_reached: Callable[[], bool] = lambda: True
+) -> None:
+    """Awaits a request. It is cancelled when the other node is no longer reached, and with ClientDisconnect when the
+    client has left. Most requests end before anything has to watch for that."""
+    watching: list[asyncio.Task[bool]] = []
+
+    async def has_left() -> bool:
+        while True:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(SILENT_S):
+                    await body.left()
+                limit.reschedule(0)
+                return True
+            if not is_reached():
+                limit.reschedule(0)
+                return False
+
+    loop, limit = asyncio.get_running_loop(), asyncio.timeout(None)
+    patience = loop.call_later(PATIENCE_S, lambda: watching.append(loop.create_task(has_left())))
     try:
-        await asyncio.wait((work, gone), return_when=asyncio.FIRST_COMPLETED)
+        async with limit:
+            await request
+    except TimeoutError:
+        if not limit.expired():
+            raise
+        if watching[0].result():
+            raise ClientDisconnect from None
     finally:
-        gone.cancel()
-        work.cancel()
-        await asyncio.wait((work, gone))
-    if not work.cancelled():
-        work.result()
-    return not work.cancelled()
+        patience.cancel()
+        for task in watching:
+            task.cancel()
 
 
 def _holder(member: Member, scope: Scope) -> int | None:
@@ -465,9 +468,6 @@ class _Attempt:
     is_sent: bool = False  # the leader may act on the request
     is_answered: bool = False  # the client has the beginning of an answer
     is_whole: bool = False
-
-    async def trace(self, event: str, _info: object) -> None:
-        self.is_sent = self.is_sent or event.endswith("send_request_headers.started")
 
 
 async def _attempt(member: Member) -> _Attempt:
@@ -526,8 +526,11 @@ class _Body:
         return self._is_whole.is_set() and not self.is_used_up
 
     async def _next(self) -> bytes:
+        """Raises ClientDisconnect, so that a body that was cut short never passes for a whole one."""
         message: Message = await self._receive()
-        if message["type"] != "http.request" or not message.get("more_body", False):
+        if message["type"] != "http.request":
+            raise ClientDisconnect
+        if not message.get("more_body", False):
             self._is_whole.set()
         data: bytes = message.get("body", b"")
         return data

@@ -9,11 +9,13 @@ from functools import partial
 from types import SimpleNamespace
 from typing import Any, cast
 
-import httpcore
 import httpx
 import pytest
+from starlette.requests import ClientDisconnect
 
 from phantomdb.server.cluster import relay
+from phantomdb.server.service import Service
+from phantomdb.server.users.tickets import Ticket
 from tests.support.cluster.servers import Nearby, eventually
 from tests.support.cluster.tenants import HERE, TABLES, http_of, number_of, sharded_nodes, tenants_at
 
@@ -48,24 +50,35 @@ def test_sql_runs_at_the_leader_of_its_rows(cluster: tuple[list[Nearby], httpx.C
         assert post(client, INSERT, [org, None])["error"]["code"] == "not_null_violation"
 
 
-def test_the_link_is_given_back_however_long_that_takes(
+def test_a_body_that_is_cut_short_is_not_passed_on_as_whole() -> None:
+    messages = iter([{"type": "http.request", "body": b"1\n", "more_body": True}, {"type": "http.disconnect"}])
+
+    async def receive() -> Any:
+        return next(messages)
+
+    with pytest.raises(ClientDisconnect):
+        asyncio.run(relay._Body(receive).begin())
+
+
+@pytest.mark.parametrize("has_left", [False, True])
+def test_a_request_ends_with_its_client_or_its_node(monkeypatch: pytest.MonkeyPatch, has_left: bool) -> None:
+    monkeypatch.setattr(relay, "SILENT_S", 60 if has_left else 0.01)
+    body: Any = SimpleNamespace(left=partial(asyncio.sleep, 0 if has_left else 3600))
+    with pytest.raises(ClientDisconnect) if has_left else ExitStack():
+        asyncio.run(asyncio.wait_for(relay._unless_gone(asyncio.sleep(3600), body, lambda: has_left), 60))
+
+
+def test_a_user_keeps_no_ticket_at_the_first_node(
     cluster: tuple[list[Nearby], httpx.Client], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def with_slow_close(pool: httpcore.AsyncConnectionPool, request: httpcore.Request) -> httpcore.Response:
-        """Only this test's responses: that of the test before may still be open."""
-        response = await handle(pool, request)
-        monkeypatch.setattr(response, "aclose", partial(slowly, response))
-        return response
+    async def ticket(service: Service, _caller: object) -> Ticket:
+        events.append("open")
+        return Ticket(service.allowances.of("ada"), partial(events.append, "close"), 1 << 30)
 
-    async def slowly(response: httpcore.Response) -> None:
-        await asyncio.sleep(0.05)
-        await httpcore.Response.aclose(response)
-        closed.append(response.status)
-
-    (nodes, client), handle, closed = cluster, httpcore.AsyncConnectionPool.handle_async_request, list[int]()
-    monkeypatch.setattr(httpcore.AsyncConnectionPool, "handle_async_request", with_slow_close)
+    (nodes, client), events = cluster, list[str]()
+    monkeypatch.setattr(Service, "ticket", ticket)
     post(client, WHERE, {"org": next(tenants_at(nodes[1]))})
-    assert eventually(lambda: closed) == [200]
+    assert events[:3] == ["open", "close", "open"]
 
 
 def test_the_pages_of_its_result_come_from_there(cluster: tuple[list[Nearby], httpx.Client]) -> None:
@@ -113,6 +126,6 @@ def test_the_links_are_closed_before_the_server_hears_of_its_end() -> None:
             await send({"type": f"lifespan.{step}.complete"})
 
     stopping: Any = relay.Relay(application, cast("Any", None))
-    stopping._pool = SimpleNamespace(aclose=partial(note, "closed"))
+    stopping._upstreams = SimpleNamespace(close=partial(events.append, "closed"))
     asyncio.run(stopping({"type": "lifespan"}, None, lambda message: note(message["type"])))
     assert events == ["lifespan.startup.complete", "closed", "lifespan.shutdown.complete"]
