@@ -49,6 +49,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
 SHOWN_BYTES = 500  # of a response in its repr
+ROUTED_VALUES_MAX = 200  # in a mutation's variables; with more, one trip more hardly counts
 
 
 class GraphqlResult(msgspec.Struct, eq=False):
@@ -247,6 +248,28 @@ class GraphqlSession:
             return None
         counter.note(session, began_s, 0)
         return GraphqlResult(b'{"data":' + data + b"}")
+
+    def hash_slot_of(
+        self,
+        text: str | None,
+        variables: Mapping[str, object] | None = None,
+        operation_name: str | None = None,
+        extensions: Mapping[str, object] | None = None,
+    ) -> int | None:
+        """Returns the hash slot that a mutation names (routes.py), without parsing, compiling or waiting. None: it
+        names none, is no mutation, is large, or has not run here with the present catalog."""
+        from phantomdb.core.query.planning.routes import FunctionBodies
+        from phantomdb.frontends.graphql.routes import hash_slot_of
+
+        engine, cached = self.session.engine, self._cache.latest(self.session, self.limits)
+        if cached is None or cached.schema.catalog.version < engine.tables.catalogs.local().version:
+            return None
+        try:
+            document = self._cache.text_of(text, extensions, self.limits, self.stored, may_parse=False)
+            request = _known_mutation(cached, document, variables or {}, operation_name)
+            return request and hash_slot_of(request, cached.schema.catalog, engine.shared(FunctionBodies))
+        except (GraphQLError, PhantomError, RecursionError):  # its run reports it
+            return None
 
     def _begin(
         self,
@@ -488,6 +511,30 @@ def _known_brief(
         return None
     request = operation.compiled_request(variables)
     return None if request is None else (operation, request)
+
+
+def _known_mutation(
+    cached: CachedSchema, text: str, variables: Mapping[str, object], operation_name: str | None
+) -> Request | None:
+    """The request for a small mutation, if it needs no parsing and no compiling. May raise RequestError."""
+    if len(text) > TEXT_CHARACTERS_MAX or (parsed := cached.parsed(text)) is None:
+        return None
+    operation, variables = select_operation(parsed.operations, operation_name), {**variables, **parsed.variables}
+    return operation.compiled_request(variables) if operation.is_mutation and _are_few(variables) else None
+
+
+def _are_few(variables: dict[str, object]) -> bool:
+    """Whether a server's loop has the time to check these variables."""
+    values: list[object] = [variables]
+    characters = 0
+    for value in values:
+        if isinstance(value, str):
+            characters += len(value)
+        elif isinstance(value, dict | list):
+            if len(values) + len(value) > ROUTED_VALUES_MAX:
+                return False
+            values += value.values() if isinstance(value, dict) else value
+    return characters <= TEXT_CHARACTERS_MAX
 
 
 class _Data(msgspec.Struct):

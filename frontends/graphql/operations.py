@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from graphql import (
     ArgumentNode,
@@ -66,6 +66,9 @@ from phantomdb.frontends.graphql.planning.slots import with_slots
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.schema.enums import lenient
 
+if TYPE_CHECKING:
+    from phantomdb.core.query.planning.routes import Route
+
 CACHED_STRUCTURES = 100  # of one operation
 NODE_BYTES, FIELD_BYTES = 600, 4000  # about what a node of a syntax tree takes, and a compiled field
 _RULES = tuple(map(lenient, RULES))
@@ -75,13 +78,14 @@ class CompiledOperation:
     """The root `fields` to run, and the `members` of the object `data`, which write a row with the value of each
     field. `is_simple`: it only reads tables, has few fields, and calls no function of Python."""
 
-    __slots__ = ("brief", "fields", "is_simple", "members", "shape")
+    __slots__ = ("brief", "fields", "is_simple", "members", "routes", "shape")
 
     def __init__(
         self, fields: list[Any], members: list[tuple[str, int, int, JsonShape, bool]], is_simple: bool = False
     ) -> None:
         self.fields, self.members, self.shape, self.is_simple = fields, members, ObjectShape(members), is_simple
         self.brief: dict[Hashable, BriefOperation | None] = {}  # by the guard_key() of sessions that have run it
+        self.routes: dict[str, tuple[Route | None, float]] = {}  # of its calls, by field, and until when (routes.py)
 
 
 class Request(NamedTuple):

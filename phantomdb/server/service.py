@@ -401,7 +401,11 @@ class RequestSession:
             or not service.callers.knows(self._caller)
         ):
             return None
-        began_s = time.monotonic()
+        return self.in_loop(work)
+
+    def in_loop(self, work: SessionFunction[T | None]) -> T | None:
+        """try_at_once() without its conditions, for work whose result is only a hint: this node may be behind."""
+        began_s, ticket = time.monotonic(), open_ticket()
         forbid_disk_reads(True)
         thread.may_wait = False
         try:

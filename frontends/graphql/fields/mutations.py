@@ -162,12 +162,13 @@ class CompiledMutation(Struct, frozen=True):
     target: plan.Query | None
     returned: plan.Query | None
 
-    def run(self, run: Run) -> Any:
-        session = run.session
+    def arguments(self, variables: VariableValues) -> Arguments:
         mutation_type = self.schema.graphql.mutation_type
         assert mutation_type is not None
-        definition = mutation_type.fields[self.nodes[0].name.value]
-        arguments = get_argument_values(definition, self.nodes[0], run.variables)
+        return get_argument_values(mutation_type.fields[self.nodes[0].name.value], self.nodes[0], variables)
+
+    def run(self, run: Run) -> Any:
+        session, arguments = run.session, self.arguments(run.variables)
         writer = MutationWriter(run, self.schema)
         rows: list[Any] = []
         if self.target is not None:

@@ -373,13 +373,18 @@ def _values(entity: Entity, inputs: Arguments) -> Values:
     grants = entity.grants
     for name, item in (entity.attributes if grants is None else {**grants.inserted, **grants.updated}).items():
         if name in inputs:
-            value, scalar = inputs[name], scalar_of(item.type).type
-            if value is not None and item.type == JSON_TEXT:
-                value = json_of_document(value)
-            elif value is not None and not entity.is_collection:
-                value = caster(scalar if item.type.element is None else array(scalar), item.type)(value)
-            values[item.column, item.path] = value
+            values[item.column, item.path] = stored_value(entity, item, inputs[name])
     return values
+
+
+def stored_value(entity: Entity, item: Attribute, value: object) -> object:
+    """An attribute's value in a request, as its column or document stores it."""
+    if value is not None and item.type == JSON_TEXT:
+        return json_of_document(value)
+    if value is None or entity.is_collection:
+        return value
+    scalar = scalar_of(item.type).type
+    return caster(scalar if item.type.element is None else array(scalar), item.type)(value)
 
 
 def _changed(entity: Entity, values: Values) -> Callable[[Row | None], list[object]]:

@@ -76,6 +76,10 @@ def routes(service: Service) -> Iterable[BaseRoute]:
             operation = await _read(service, request)
             if isinstance(operation, list):
                 return await batch(request, operation)
+            offer = request.scope["state"].get("offer") if request.method == "POST" else None
+            if offer is not None and (hash_slot := requests.hash_slot_of(caller, operation)) is not None:
+                request.state.failed = partial(_failed, media_type=media_type)  # for the errors of the relay
+                offer(hash_slot, False)  # to the relay of a sharded cluster, which raises if another node answers
             begun = await requests.begin(
                 partial(service.run, request), caller, operation, may_change=request.method == "POST"
             )

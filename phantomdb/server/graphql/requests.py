@@ -23,9 +23,11 @@ from phantomdb.aio_readers import items
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.frontends import frontend
 from phantomdb.core.roles import Role
+from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.tables.subscription import Subscription
 from phantomdb.server.failures import RequestError, code_of, encodable
 from phantomdb.server.graphql.reruns import Reruns
+from phantomdb.server.service import RequestSession
 from phantomdb.server.users.tickets import open_ticket
 
 if TYPE_CHECKING:
@@ -102,6 +104,14 @@ class GraphqlRequests:
             introspection=options.graphql_introspection,
             persisted_only=self._stored is not None and not is_admins_key,
         )
+
+    def hash_slot_of(self, caller: Caller, request: GraphqlRequest) -> int | None:
+        """The hash slot that a mutation names, as far as the event loop can tell at once."""
+        if not self._has_run or (request.query is not None and "mutation" not in request.query):
+            return None
+        arguments = request.query, request.variables, request.operation_name, request.extensions
+        request_session = RequestSession(self._service, caller, None, Cancellation())
+        return request_session.in_loop(lambda session: self._graphql(session, caller).hash_slot_of(*arguments))
 
     async def begin(
         self,

@@ -187,7 +187,8 @@ def test_the_trips_of_graphql(cluster: Cluster, http: httpx.Client, trips: Trips
         lambda: f"updateTask({row % 13}, inc: {{n: 1}})",
         lambda: f"deleteTask({row % next(old)})",
     ):
-        assert trips(lambda field=mutation: run(f"mutation {{ {field()} {{ id }} }}")) == ["read", "commit"]
+        assert trips(lambda field=mutation: run(f"mutation {{ {field()} {{ id }} }}")) == ["pass on"]
+    assert trips(lambda: run("mutation { updateEvent(where: {tenant: {eq: 3}}, inc: {n: 1}) { n } }")) == ["pass on"]
 
 
 class TestReceipts:
