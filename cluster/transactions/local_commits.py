@@ -6,7 +6,8 @@
 
 A round of consensus costs as much as dozens of statements. So under load a group has one batch on its way, and the next
 grows meanwhile. A round that takes longer than the quickest recent round has queued for a processor or a disk, and
-fewer rounds shorten that queue. So the next batch waits for as long as the last round has queued.
+fewer rounds shorten that queue. So the next batch waits for as long as the last round has queued. While rounds
+queue, the load is that of the whole node: small batches that never wait would keep each other small.
 
 Such a commit leaves no outcome behind, which saves a row and its later removal. So if the group's term ends first,
 only the transaction's own rows can tell what became of it.
@@ -31,7 +32,7 @@ from phantomdb.core.storage.sharding.router import NeedsGrant, NotNow
 Done = Callable[[PhantomError | None], object]  # None: it is committed; CommitUnknown: it may be
 _Waiting = tuple[SmallCommit, int, bool, Done]  # with the root's term in which it ran, and `needs_grant`
 REFUSALS = NotNow, NotLeader, RetryableConflict, *STORE_ERRORS  # after these nothing was appended
-FEW = 4  # the next batch does not wait for a batch of at most this many commits
+FEW = 4  # the next batch does not wait for the last one under a load of at most this many commits
 LINGER_MIN_S, LINGER_MAX_S = 0.001, 0.05
 QUICKEST_GROWTH = 1.01  # in each round, so that a lasting change of the network or the disks is learned
 
@@ -40,12 +41,12 @@ class _Queue:
     def __init__(self) -> None:
         self.waiting: deque[_Waiting] = deque()
         self.is_served = False
+        self.queued_s = 0.0  # by how much its last round exceeded the quickest
         self._quickest_s = inf  # of its recent rounds
 
-    def queued_s(self, round_s: float) -> float:
-        """Record the duration of a round, and return by how much it exceeded the quickest recent round."""
+    def note_round(self, round_s: float) -> None:
         self._quickest_s = min(round_s, self._quickest_s * QUICKEST_GROWTH)
-        return round_s - self._quickest_s
+        self.queued_s = round_s - self._quickest_s
 
 
 class LocalCommits:
@@ -58,6 +59,7 @@ class LocalCommits:
         self._lingering: Future[None] | None = None  # groups end it together, and so share grants and frames
         self._queues: dict[int, _Queue] = {}
         self._unserved: list[int] = []
+        self._under_way = 0  # commits of all groups that wait for their grant or their majority
 
     # ---- for one other thread --------------------------------------------------------------------
 
@@ -101,16 +103,24 @@ class LocalCommits:
     async def _round(self, group: int, queue: _Queue) -> None:
         tasks, batch = self._tasks, deque([queue.waiting.popleft() for _ in range(len(queue.waiting))])
         began, count = tasks.now(), len(batch)
+
+        def ended(majority: Future[None]) -> None:
+            self._under_way -= count
+            if majority.error is None:
+                queue.note_round(tasks.now() - began)
+
+        self._under_way += count
         if (majority := await self._begin(group, batch)) is None:
+            self._under_way -= count
             return
-        if count <= FEW:
-            majority.then(lambda _: majority.error or queue.queued_s(tasks.now() - began))
+        majority.then(ended)
+        if (self._under_way if queue.queued_s >= LINGER_MIN_S else count) <= FEW:
             return
         with suppress(PhantomError):
             await majority
-            if (queued_s := queue.queued_s(tasks.now() - began)) >= LINGER_MIN_S:
+            if queue.queued_s >= LINGER_MIN_S:
                 if self._lingering is None or self._lingering.is_done:
-                    self._lingering = tasks.sleep(min(queued_s, LINGER_MAX_S), is_exact=True)
+                    self._lingering = tasks.sleep(min(queue.queued_s, LINGER_MAX_S), is_exact=True)
                 await self._lingering
 
     async def _begin(self, group: int, batch: deque[_Waiting]) -> Future[None] | None:
