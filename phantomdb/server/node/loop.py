@@ -174,6 +174,7 @@ class NodeServer(ServerState, Rounds):
             self._accept(self._listeners[number])
         elif number == self._woken_number:
             self._woken.recv(RECEIVED_BYTES)
+            self._is_woken = False  # after the read, and before the tasks
         elif number == self.changes.woken:
             self.changes.answer_many()
         elif self.across_nodes is not None and number == self.across_nodes.woken:

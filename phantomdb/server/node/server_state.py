@@ -68,6 +68,7 @@ class ServerState:
         self._waker, self._woken = socket.socketpair()
         self._waker.setblocking(False)
         self._tasks: deque[Callable[[], object]] = deque()  # of soon()
+        self._is_woken = False  # for them, so that the commits of a batch share one wake-up
         self._loop_thread = 0
         self._listeners: dict[int, socket.socket] = {}  # by descriptor; only the loop changes it
         self._mutex = threading.Lock()  # guards the next three; in the dictionaries the oldest is first
@@ -78,7 +79,8 @@ class ServerState:
     def soon(self, task: Callable[[], object]) -> None:
         """Has the loop call `task` at the end of a round. It never blocks."""
         self._tasks.append(task)
-        if threading.get_ident() != self._loop_thread:
+        if threading.get_ident() != self._loop_thread and not self._is_woken:
+            self._is_woken = True
             self._wake()
 
     def _wake(self) -> None:
