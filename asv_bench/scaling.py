@@ -106,8 +106,8 @@ class Load:
 
 
 def processor_time(process: subprocess.Popen[str]) -> float:
-    fields = Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()
-    return sum(map(int, fields[11:13])) / os.sysconf("SC_CLK_TCK")
+    """By the clock of the process. /proc counts in steps of 10 ms, a tenth of a short query."""
+    return time.clock_gettime(~process.pid << 3 | 2)
 
 
 class Cluster:

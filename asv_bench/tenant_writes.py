@@ -19,7 +19,7 @@ from typing import Any
 
 import httpx
 import pymongo
-from scaling import Cluster, started
+from scaling import Cluster, processor_time, started
 
 from phantomdb.client.cluster import ask, nodes_at
 
@@ -31,7 +31,7 @@ MUTATION = "mutation ($org: Int!) { updateTaskByOrgAndId(org: $org, id: 1, inc: 
 
 def costs_us(cluster: Cluster, update: Callable[[int], object], count: int, clients: int) -> tuple[float, ...]:
     def used_s() -> list[float]:
-        return [time.clock_gettime(~process.pid << 3 | 2) for process in cluster.processes]
+        return list(map(processor_time, cluster.processes))
 
     def timed_s(number: int) -> float:
         began = time.perf_counter()
