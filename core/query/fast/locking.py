@@ -245,8 +245,6 @@ class _LoneAttempt(Attempt, LocksAtOnce):
 
     def take(self, lock: plan.RowLock, layout: TableLayout, key: bytes, mode: RowMode) -> bool:
         core = self.core
-        if lock.table in self.caller.engine.store.term.locks.strong:
-            raise GiveUp("the table may be locked")
         parts = row_locks(TransactionKeySpace(core, ROWS_PREFIX), layout, key, mode)
         for part in parts:
             if not could_lock(core, *part):
