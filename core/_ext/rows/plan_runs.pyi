@@ -78,5 +78,5 @@ class BriefRun:
         rows: RowTransaction | None = None,
         version: bytes | None = None,
     ) -> Any:
-        """As of PreparedRun, but None if the query must be planned first. It is None, too, after `rows_max` rows, or
-        when a search has read so many entries that it checks whether to go on."""
+        """As of PreparedRun, but None if the query must be planned first. It is None, too, after `rows_max` rows, at
+        the limit of work_limit.pyx, or when a search has read so many entries that it checks whether to go on."""

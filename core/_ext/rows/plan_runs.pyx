@@ -1,6 +1,9 @@
 """The work that each run of a prepared query repeats around its RowProgram, without Python's interpreter."""
 from libc.math cimport INFINITY
 
+from .work_limit cimport limit_work
+
+from ..values.giving_up import GiveUp as _GiveUp
 from .row_operators import TooManyRows as _TooManyRows
 
 cdef enum:
@@ -108,10 +111,13 @@ cdef class BriefRun:
         if self.to_pass:
             self.to_pass -= 1
             return None
+        cdef bint was_limited = limit_work(True)
         try:
             found = plan.run_within(self.rows_max, core, parameters, rows, version, _give_up, False, None)
-        except _TooManyRows:
+        except (_TooManyRows, _GiveUp):
             self.to_pass = self.passed = min(2 * self.passed + 1, <int> MOST_PASSED)
             return None
+        finally:
+            limit_work(was_limited)
         self.passed = 0
         return found

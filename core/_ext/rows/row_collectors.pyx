@@ -9,6 +9,7 @@ from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE
 
 from .row_expressions cimport RowExpression
 from .row_operators cimport Execution, Operator, as_key, passes, pick, pull, restore, start, values_of
+from .work_limit cimport admitted
 
 # What an aggregate does with the values of a group.
 COUNT_ROWS, COUNT, ADD, LEAST, GREATEST, GATHER, CALL = range(7)
@@ -160,7 +161,7 @@ cdef class WindowRows(Operator):
                 break
             self.inputs.append(tuple([expression.value(frame) for expression in self.expressions]))
             self.buffered.append(pick(frame, self.saved))
-        self.results = self.compute(self.inputs, self.is_all)
+        self.results = self.compute(admitted(self.inputs), self.is_all)
         return 0
 
     cdef int finish(self) except -1:
@@ -220,7 +221,8 @@ cdef class Folding:
                 return 0
             to.seen.add(seen)
         if self.kind == FOLD_CALL:
-            to.total.add(value, *[(<RowExpression> other).value(frame) for other in self.arguments[1:]])
+            others = [admitted((<RowExpression> other).value(frame)) for other in self.arguments[1:]]
+            to.total.add(admitted(value), *others)
             return 0
         if value is None:
             return 0
@@ -243,8 +245,8 @@ cdef class Folding:
         if self.kind == FOLD_ADD:
             return self.finish(of.count, of.total)
         if self.kind == FOLD_GATHER:
-            return self.finish(of.total)
-        return of.total.result() if self.kind == FOLD_CALL else of.total
+            return self.finish(admitted(of.total))
+        return admitted(of.total.result()) if self.kind == FOLD_CALL else of.total
 
 
 @cython.final

@@ -14,6 +14,8 @@ from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE, PyTuple_New, PyTu
 from libc.math cimport isfinite
 from libc.stdlib cimport calloc, free
 
+from .work_limit cimport admitted
+
 from decimal import Decimal
 
 cdef extern from "Python.h":
@@ -325,14 +327,14 @@ cdef class FunctionValue(RowExpression):
         cdef RowExpression argument
         cdef list values
         if count == 1:
-            first = self.first.value(row)
+            first = admitted(self.first.value(row))
             return None if first is None and self.is_strict else self.function(first)
         if count == 2:
-            first, second = self.first.value(row), self.second.value(row)
+            first, second = admitted(self.first.value(row)), admitted(self.second.value(row))
             return None if self.is_strict and (first is None or second is None) else self.function(first, second)
         values = []
         for argument in self.arguments:
-            values.append(argument.value(row))
+            values.append(admitted(argument.value(row)))
         if self.is_strict:
             for first in values:
                 if first is None:

@@ -1,7 +1,8 @@
 """Tells the queries whose time grows only with the rows that they read.
 
 A server's loop may run such a query itself, and give up after a few rows. Any other could hold up all clients with a
-single row: by a pattern that backtracks, or a text that doubles at each step.
+single row: by a pattern that backtracks, or a text that doubles at each step. Only a run tells how long the values
+are, so it has a limit for those too (_ext/rows/work_limit.pyx).
 """
 
 from __future__ import annotations
@@ -86,6 +87,7 @@ _OPERATIONS = {
     Operation.MAXIMUM,
     Operation.WRITE_JSON,
 }
+_PICKS = (Operation.NEIGHBOUR, Operation.MINIMUM, Operation.MAXIMUM)
 _OF_FIXED_SIZE = frozenset(
     {Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL, Kind.UUID}
 )
@@ -155,8 +157,8 @@ def _is_cheap(part: plan.Part) -> bool:
             return part.overload.is_linear
         case plan.Cast():
             return _is_cheap_cast(part)
-        case plan.WindowCall():
-            return part.frame is None  # else each row may aggregate all others
+        case plan.WindowCall():  # else each row may aggregate, or hold, all others
+            return part.frame is None and (part.type.kind in _SHORT or part.call.operation in _PICKS)
         case plan.With():
             return all(table.recursive is None for table in part.tables)
     return isinstance(part, _PARTS)

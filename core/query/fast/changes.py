@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 from phantomdb.core._ext.rows.row_changes import RowChange
 from phantomdb.core._ext.rows.row_expressions import ColumnValue, FunctionValue, ParameterTypes, RowExpression
 from phantomdb.core._ext.rows.statement_runs import KeyChange, KeyQuery, ScanChange, ValuesChange
+from phantomdb.core._ext.rows.work_limit import limited
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.errors.statements import CharacterNotInRepertoire, StatementTooComplex
 from phantomdb.core.plans import plan
@@ -173,7 +174,7 @@ class _BriefChange(FastStatement):
         self._change, self.text = change, change.text
 
     def run(self, session: SessionState, parameters: Parameters) -> Result | None:
-        return self._change.run_without_session(session, parameters)
+        return limited(self._change.run_without_session, session, parameters)
 
 
 # -------------------------------------------------------------------- VALUES

@@ -193,8 +193,9 @@ def nested(build: str, depth: int) -> str:
         (nested("(SELECT concat(j, j) UNION ALL SELECT '' LIMIT 1)", 12), False),
         (nested("(WITH w (v) AS MATERIALIZED (VALUES (concat(j, j))) SELECT v FROM w)", 12), False),
         (nested("(SELECT v FROM unnest(ARRAY[concat(j, j)]) v)", 12), False),
+        (nested("json_agg(j) OVER ()", 1), False),
     ],
-    ids=["page", "aggregates", "repeated", "escaped", "joined", "doubled", "union", "with", "unnest"],
+    ids=["page", "aggregates", "repeated", "escaped", "joined", "doubled", "union", "with", "unnest", "window"],
 )
 @pytest.mark.usefixtures("shortcuts")
 def test_a_value_takes_a_thread_if_it_could_grow_long(
@@ -203,6 +204,30 @@ def test_a_value_takes_a_thread_if_it_could_grow_long(
     first = wire.ask(query(text))
     assert letters(first).startswith("TD") and wire.ask(query(text)) == first
     assert (threads_taken(admission, lambda: wire.ask(query(text))) == 0) == is_brief
+
+
+@pytest.mark.parametrize(
+    ("value", "long"),
+    [
+        ("initcap(v)", "v = repeat('1', 200000)"),
+        ("concat(id, '', v)", "v = repeat('1', 200000)"),
+        ("d % 97", "d = 1e2000"),
+        ("string_agg(v, ',')", "v = repeat('1', 60000)"),
+        ("array_agg(v)", "v = repeat('1', 60000)"),
+        ("sum(d) OVER ()", "d = 1e2000"),
+    ],
+)
+@pytest.mark.usefixtures("shortcuts")
+def test_a_query_moves_to_a_thread_once_its_values_are_long(
+    wire: Wire, admission: Admission, value: str, long: str
+) -> None:
+    wire.ask(query("ALTER TABLE t ADD v text DEFAULT '1', ADD d numeric DEFAULT 1"))
+    text = f"SELECT count(x) > 0 FROM (SELECT {value} AS x FROM t) inside"
+    first = wire.ask(query(text))
+    until(lambda: threads_taken(admission, lambda: wire.ask(query(text))) == 0)
+    wire.ask(query(f"UPDATE t SET {long}"))
+    assert all(threads_taken(admission, lambda: wire.ask(query(text))) for _ in range(5))
+    assert letters(first) == "TDCZ" and wire.ask(query(text)) == first
 
 
 def test_statements_that_take_no_time_are_admitted_with_the_one_before(wire: Wire, admission: Admission) -> None:

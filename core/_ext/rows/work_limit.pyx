@@ -1,0 +1,81 @@
+"""Limits what the functions of a statement may cost in a thread that others wait for.
+
+A plan does not tell how long its values will be. So a run gives up at a long one, since no call can be interrupted, and
+after many shorter ones. It goes by the thread's processor time, so that a busy machine makes no run give up. That clock
+is slow to read, and most runs end before it is started.
+"""
+from libc.stdint cimport uint64_t
+
+from ..storage.platform cimport monotonic_ns
+
+from decimal import Decimal
+from time import thread_time_ns
+
+from ..values.giving_up import GiveUp
+
+cdef extern from *:
+    """
+    typedef struct { int is_on; uint64_t began_ns, deadline_ns; } WorkLimit;
+    static __thread WorkLimit phantomdb_work_limit;
+    """
+    ctypedef struct WorkLimit:
+        bint is_on
+        uint64_t began_ns            # on the monotonic clock; 0: no function has been called
+        uint64_t deadline_ns         # in processor time; 0: not started
+    WorkLimit limit "phantomdb_work_limit"
+
+cdef enum:
+    UNTIMED_NS = 2_000_000
+    TIMED_NS = 10_000_000
+    LENGTH_MAX = 100_000             # characters, bytes and elements of one value
+    DIGITS_MAX = 1000                # the time of a numeric grows as their square
+    DEPTH_MAX = 32
+
+cdef object _Decimal = Decimal
+
+
+def limited(function, *arguments):
+    cdef bint was_on = limit_work(True)
+    try:
+        return function(*arguments)
+    finally:
+        limit_work(was_on)
+
+
+cdef bint limit_work(bint is_on) noexcept:
+    cdef bint was_on = limit.is_on
+    if not was_on:
+        limit.began_ns = limit.deadline_ns = 0
+    limit.is_on = is_on
+    return was_on
+
+
+cdef object admitted(object value):
+    if limit.is_on and (length_of(value, 0) > LENGTH_MAX or is_time_over()):
+        raise GiveUp("its functions take long")
+    return value
+
+
+cdef bint is_time_over() except -1:
+    if limit.deadline_ns:
+        return <uint64_t> thread_time_ns() > limit.deadline_ns
+    if not limit.began_ns:
+        limit.began_ns = monotonic_ns()
+    elif monotonic_ns() - limit.began_ns > UNTIMED_NS:
+        limit.deadline_ns = <uint64_t> thread_time_ns() + TIMED_NS
+    return False
+
+
+cdef Py_ssize_t length_of(object value, int depth) except -1:
+    """Stops counting above LENGTH_MAX. An object counts as 1: measuring it would cost more than reading its fields."""
+    cdef Py_ssize_t length = 1
+    if isinstance(value, (str, bytes)):
+        return 1 + len(value)
+    if depth > DEPTH_MAX or (type(value) is _Decimal and abs(value.adjusted()) > DIGITS_MAX):
+        return LENGTH_MAX + 1
+    if isinstance(value, (list, tuple)):
+        for item in value:
+            length += length_of(item, depth + 1)
+            if length > LENGTH_MAX:
+                break
+    return length
