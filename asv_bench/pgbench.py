@@ -105,9 +105,10 @@ def phantomdb(stack: ExitStack, folder: Path, syncs: bool, options: Sequence[str
 
 def children_of(process: int) -> list[int]:
     children: list[int] = []
-    for path in Path(f"/proc/{process}/task").glob("*/children"):
-        with suppress(OSError):  # the thread has ended
-            children += map(int, path.read_text().split())
+    with suppress(OSError):  # the process has ended
+        for thread in Path(f"/proc/{process}/task").iterdir():
+            with suppress(OSError):  # the thread has ended
+                children += map(int, (thread / "children").read_text().split())
     return children
 
 
