@@ -11,7 +11,7 @@ PROGRAMS, TPC_H, CLICKBENCH = "Other people's programs", "SQL: TPC-H", "SQL: Cli
 BARS = [
     ("Drizzle, the best of 12", "PostgreSQL", PROGRAMS, "Drizzle", "ratio"),
     ("Django's day", "PostgreSQL", PROGRAMS, "Django", "ratio"),
-    ("SQLAlchemy, the worst of 12", "PostgreSQL", PROGRAMS, "SQLAlchemy with Alembic", "ratio"),
+    ("pg-boss, the worst of 12", "PostgreSQL", PROGRAMS, "pg-boss", "ratio"),
     ("pgbench, reads, 8 clients", "PostgreSQL", "PostgreSQL's protocol", "`-S` | prepared | 8", "ratio"),
     ("pgbench, TPC-B, 8 clients", "PostgreSQL", "PostgreSQL's protocol", "TPC-B | prepared | 8", "ratio"),
     ("a list by GraphQL over HTTP", "PostGraphile", "GraphQL", "median of the runs' ratios", "answers a second"),
