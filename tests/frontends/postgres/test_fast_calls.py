@@ -207,25 +207,25 @@ def test_a_value_takes_a_thread_if_it_could_grow_long(
 
 
 @pytest.mark.parametrize(
-    ("value", "long"),
+    ("value", "lengthen"),
     [
-        ("initcap(v)", "v = repeat('1', 200000)"),
-        ("concat(id, '', v)", "v = repeat('1', 200000)"),
-        ("d % 97", "d = 1e2000"),
-        ("string_agg(v, ',')", "v = repeat('1', 60000)"),
-        ("array_agg(v)", "v = repeat('1', 60000)"),
-        ("sum(d) OVER ()", "d = 1e2000"),
+        ("initcap(v)", "SELECT set_config('app.v', repeat('1', 200000), false)"),
+        ("concat(id, '', v)", "SELECT set_config('app.v', repeat('1', 200000), false)"),
+        ("d % 97", "UPDATE t SET d = 1e2000"),
+        ("string_agg(v, ',')", "SELECT set_config('app.v', repeat('1', 60000), false)"),
+        ("array_agg(v)", "SELECT set_config('app.v', repeat('1', 60000), false)"),
+        ("sum(d) OVER ()", "UPDATE t SET d = 1e2000"),
     ],
 )
 @pytest.mark.usefixtures("shortcuts")
 def test_a_query_moves_to_a_thread_once_its_values_are_long(
-    wire: Wire, admission: Admission, value: str, long: str
+    wire: Wire, admission: Admission, value: str, lengthen: str
 ) -> None:
-    wire.ask(query("ALTER TABLE t ADD v text DEFAULT '1', ADD d numeric DEFAULT 1"))
-    text = f"SELECT count(x) > 0 FROM (SELECT {value} AS x FROM t) inside"
+    wire.ask(query("ALTER TABLE t ADD d numeric DEFAULT 1; SET app.v = '1'"))
+    text = f"SELECT count(x) > 0 FROM (SELECT {value} AS x FROM (SELECT *, current_setting('app.v') v FROM t) a) b"
     first = wire.ask(query(text))
     until(lambda: threads_taken(admission, lambda: wire.ask(query(text))) == 0)
-    wire.ask(query(f"UPDATE t SET {long}"))
+    wire.ask(query(lengthen))
     assert all(threads_taken(admission, lambda: wire.ask(query(text))) for _ in range(5))
     assert letters(first) == "TDCZ" and wire.ask(query(text)) == first
 
