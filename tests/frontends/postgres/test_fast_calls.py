@@ -230,6 +230,20 @@ def test_a_query_moves_to_a_thread_once_its_values_are_long(
     assert letters(first) == "TDCZ" and wire.ask(query(text)) == first
 
 
+@pytest.mark.usefixtures("shortcuts")
+def test_a_trigger_that_meets_a_long_value_changes_its_row_once_in_a_thread(wire: Wire, admission: Admission) -> None:
+    wire.ask(
+        query("""SET app.v = ''; CREATE FUNCTION add() RETURNS trigger LANGUAGE plpgsql
+            AS $$ BEGIN NEW.n = OLD.n + least(length(current_setting('app.v')), 1); RETURN NEW; END $$;
+            CREATE TRIGGER add BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION add()""")
+    )
+    change = query("UPDATE t SET n = 0 WHERE id = 1")
+    until(lambda: threads_taken(admission, lambda: wire.ask(change)) == 0)
+    wire.ask(query("SELECT set_config('app.v', repeat('1', 200000), false)"))
+    assert all(threads_taken(admission, lambda: wire.ask(change)) for _ in range(5))
+    assert ask(wire, "simple", "SELECT n FROM t WHERE id = 1") == [5]
+
+
 def test_statements_that_take_no_time_are_admitted_with_the_one_before(wire: Wire, admission: Admission) -> None:
     script = query("SELECT pg_advisory_unlock_all(); CLOSE ALL; UNLISTEN *; RESET ALL; SELECT 1; SET app.id = 1")
     assert threads_taken(admission, lambda: wire.ask(script)) == 2
