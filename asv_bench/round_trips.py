@@ -100,9 +100,10 @@ LINES = {
 def processor_ns(process: int) -> int:
     """Of the living threads of a process and of its children. Ticks would be too coarse."""
     total = 0
-    for path in Path(f"/proc/{process}/task").glob("*/schedstat"):
-        with suppress(OSError):  # the thread has ended
-            total += int(path.read_text().split()[0])
+    with suppress(OSError):  # the process has ended
+        for thread in Path(f"/proc/{process}/task").iterdir():
+            with suppress(OSError):  # the thread has ended
+                total += int((thread / "schedstat").read_text().split()[0])
     return total + sum(map(processor_ns, children_of(process)))
 
 
