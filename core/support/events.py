@@ -12,7 +12,6 @@ from typing import Protocol
 from phantomdb.core.support.system import IS_PORTABLE
 
 READABLE, WRITABLE = select.POLLIN, select.POLLOUT  # epoll has the same numbers
-ENDED = select.POLLHUP | select.POLLERR
 _ONE = (1).to_bytes(8, "little")
 _PIPE_BYTES = 1 << 16
 

@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from phantomdb.core.support import events, system
-from phantomdb.core.support.events import ENDED, READABLE, WRITABLE, Poller, Waker
+from phantomdb.core.support.events import READABLE, WRITABLE, Poller, Waker
 from phantomdb.protocol import sockets
 from tests.support.paths import environment
 
@@ -52,7 +52,7 @@ def test_a_poller_reports_an_end_and_forgets_what_was_closed(poller: Poller) -> 
     poller.register(ours.fileno(), READABLE)
     theirs.close()
     ((_, event),) = poller.poll(PATIENCE_S)
-    assert event & ENDED
+    assert event & (select.POLLHUP | select.POLLERR)
     ours.close()
     assert poller.poll(0) == []
 
