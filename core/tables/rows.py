@@ -145,12 +145,17 @@ class TableStore:
         return KeySpace(self.store.engine, ROWS_PREFIX)
 
 
+def locks_entries(layout: TableLayout, mode: RowMode) -> bool:
+    """Whether row_locks() has more than the row's key, and so reads the row."""
+    return mode in _ABOUT_KEYS and bool(layout.referable_indexes)
+
+
 def row_locks(space: TransactionKeySpace, layout: TableLayout, key: bytes, mode: RowMode) -> list[RowLock]:
     """The locks that stand for one on the row at a whole key. The two modes that are about keys also take the row's
     entries in the unique indexes that a foreign key can use: there a child looks for its parent, and a change of
     these columns is a delete."""
     locks, indexes = [(_ROWS + key, mode)], layout.referable_indexes
-    if indexes and mode in _ABOUT_KEYS and (record := space.get(key)) is not None:
+    if locks_entries(layout, mode) and (record := space.get(key)) is not None:
         row, row_key = layout.decode(key, record), key[len(layout.keys.prefix) :]
         locks += [(_ROWS + entry, mode) for index in indexes for entry in index.entries(row, row_key)]
     return locks

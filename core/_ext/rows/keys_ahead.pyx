@@ -16,8 +16,7 @@ from .documents.index cimport entries_count, entry_at
 from .row_format cimport differ
 from .write_rules cimport IndexRule, ReferenceRule
 
-cdef enum:
-    BATCH_ROWS = 2048
+BATCH_ROWS = 2048
 
 
 cdef bint is_sharded(RowWriter writer) except -1:
@@ -101,16 +100,16 @@ def serials_ahead(RowWriter writer not None):
     return writer.numbers
 
 
-cdef bint prepare_for(RowWriter writer, Operation operation, list rows) except -1:
+cdef bint prepare_for(RowWriter writer, Operation operation, list rows, bint upserts) except -1:
     """Returns whether later rows may gain by it too."""
     cdef bint has_serials = takes_serials(writer, operation)
     if has_serials:
         rows = writer.rules.take_ahead(writer.core, serials_ahead(writer), operation.positions, rows)
         operation = writer.rules.inserting(tuple(range(writer.format.count)))
-    return (writer.core.engine.has_rules and fetch_for(writer, operation, rows)) or has_serials
+    return (writer.core.engine.has_rules and fetch_for(writer, operation, rows, upserts)) or has_serials
 
 
-cdef bint fetch_for(RowWriter real, Operation operation, list rows) except -1:
+cdef bint fetch_for(RowWriter real, Operation operation, list rows, bint upserts) except -1:
     """Returns whether they need anything of groups."""
     cdef RowWriter writer = RowWriter.__new__(RowWriter)
     cdef list keys = [], ranges = []
@@ -131,10 +130,21 @@ cdef bint fetch_for(RowWriter real, Operation operation, list rows) except -1:
     finally:
         writer.end(&work)
     routing.prefetch(keys, real.core.snapshot_ts, ranges)
+    if upserts and len(rows) > 1:
+        routing.prefetch(conflicting_rows(writer, operation, keys), real.core.snapshot_ts)
     for reference in operation.parents:
         if (<ReferenceRule> reference).asks_python:
             reference.fetch_further(real.core, keys)
     return bool(keys or ranges) or is_sharded(writer)
+
+
+cdef list conflicting_rows(RowWriter writer, Operation operation, list keys):
+    """The keys of the rows that own those of `keys` which are unique entries of the writer's table."""
+    cdef bytes prefix = writer.format.prefix
+    cdef tuple indexes = tuple([prefix[:1] + index.layout.keys.prefix for index in operation.indexes])
+    cdef object read = routing_of(writer.core.engine).read
+    cdef list row_keys = [read(key, writer.core.snapshot_ts) for key in keys if key.startswith(indexes)]
+    return [prefix + row_key for row_key in row_keys if row_key]
 
 
 cdef bint needs_keys(Operation operation) except -1:
@@ -142,21 +152,21 @@ cdef bint needs_keys(Operation operation) except -1:
         [(<IndexRule> index).is_unique for index in operation.indexes]))
 
 
-def _batch_by_batch(RowWriter writer, Operation operation, source):
+def _batch_by_batch(RowWriter writer, Operation operation, source, bint upserts):
     while rows := list(islice(source, BATCH_ROWS)):
-        is_worth_it = prepare_for(writer, operation, rows)
+        is_worth_it = prepare_for(writer, operation, rows, upserts)
         yield from rows
         if not is_worth_it:
             yield from source
 
 
-cpdef object with_keys_ahead(RowWriter writer, Operation operation, object source):
+cpdef object with_keys_ahead(RowWriter writer, Operation operation, object source, bint upserts=False):
     if not writer.core.engine.has_router or not (takes_serials(writer, operation) or (
             writer.core.engine.has_rules and (is_sharded(writer) or operation.parents or operation.children))):
         return source
     if type(source) is not list or len(<list> source) > BATCH_ROWS:
-        return _batch_by_batch(writer, operation, iter(source))
+        return _batch_by_batch(writer, operation, iter(source), upserts)
     if len(<list> source) > 1 or (operation.event == "INSERT" and writer.core.engine.has_rules
                                   and is_sharded(writer) and (operation.parents or operation.indexes)):
-        prepare_for(writer, operation, source)
+        prepare_for(writer, operation, source, upserts)
     return source

@@ -8,8 +8,15 @@ from phantomdb.core._ext.rows.row_operators import Operator
 @final
 class ReadAhead(Operator):
     """The rows of `outer`, whose columns are at `positions`. `inner`: operators that will be started for each; they
-    must keep nothing from one start to the next, and only read. The first batch has `first_rows`."""
+    must keep nothing from one start to the next, and only read. The first batch has `first_rows`. `scans`: how many
+    of theirs may each need the rows of the one before. `is_validated`: what they read ahead counts as read."""
 
     def __init__(
-        self, outer: Operator, positions: Iterable[int], inner: Iterable[Operator], first_rows: int = 1024
+        self,
+        outer: Operator,
+        positions: Iterable[int],
+        inner: Iterable[Operator],
+        first_rows: int = 1024,
+        scans: int = 1,
+        is_validated: bool = False,
     ) -> None: ...

@@ -17,19 +17,24 @@ cdef enum:
 @cython.final
 cdef class ReadAhead(Operator):
     """The rows of `outer`, whose columns are at `positions`. `inner`: operators that will be started for each; they
-    must keep nothing from one start to the next, and only read. The first batch has `first_rows`."""
+    must keep nothing from one start to the next, and only read. The first batch has `first_rows`. `scans`: how many
+    of theirs may each need the rows of the one before. `is_validated`: what they read ahead counts as read."""
 
     cdef Operator outer
     cdef tuple positions
     cdef tuple inner
+    cdef int scans
+    cdef bint is_validated
     cdef Py_ssize_t first_rows
     cdef Py_ssize_t batch_rows       # 0: `outer` has no more
     cdef list rows
     cdef Py_ssize_t row_next
     cdef Execution execution         # during a rehearsal
 
-    def __init__(self, Operator outer not None, positions, inner, Py_ssize_t first_rows=MOST_ROWS):
-        self.outer, self.positions, self.inner = outer, tuple(positions), tuple(inner)
+    def __init__(self, Operator outer not None, positions, inner, Py_ssize_t first_rows=MOST_ROWS, int scans=1,
+                 bint is_validated=False):
+        self.is_validated = is_validated
+        self.outer, self.positions, self.inner, self.scans = outer, tuple(positions), tuple(inner), scans
         self.first_rows = max(1, min(first_rows, <Py_ssize_t> MOST_ROWS))
 
     cdef int start(self, Execution execution) except -1:
@@ -55,31 +60,31 @@ cdef class ReadAhead(Operator):
         return len(self.rows) != 0
 
     cdef int rehearse(self, Execution execution) except -1:
-        """It is not counted, measured or validated."""
-        cdef uint64_t read_count = execution.read_count
-        cdef uint64_t next_check = execution.next_check
+        """It is not measured, and mostly not validated."""
         cdef bint is_profiled = execution.is_profiled
-        cdef bint tracks_reads = execution.core is not None and execution.core.tracks_reads
-        execution.next_check, execution.is_profiled, self.execution = <uint64_t> -1, False, execution
+        cdef bint tracks_reads = execution.core is not None and execution.core.tracks_reads and not self.is_validated
+        execution.is_profiled, self.execution = False, execution
         if tracks_reads:
             execution.core.tracks_reads = False
         try:
             routing_of(execution.engine).fetching.rehearse(
-                self._read, [(row, inner) for row in self.rows for inner in self.inner], execution.snapshot)
+                self._read, [(row, inner) for row in self.rows for inner in self.inner], execution.snapshot, self.scans)
         finally:
-            execution.read_count, execution.next_check, execution.is_profiled = read_count, next_check, is_profiled
-            self.execution = None
+            execution.is_profiled, self.execution = is_profiled, None
             if tracks_reads:
                 execution.core.tracks_reads = True
         return 0
 
     def _read(self, tuple item):
+        """Its rows count only while it runs, so that a long one can still be cancelled."""
         cdef Operator inner = item[1]
+        cdef uint64_t read_count = self.execution.read_count, next_check = self.execution.next_check
         restore(self.execution.frame, self.positions, item[0])
         try:
             inner.start(self.execution)
             inner.next(self.execution)
         finally:
+            self.execution.read_count, self.execution.next_check = read_count, next_check
             inner.finish()
 
     cdef int finish(self) except -1:

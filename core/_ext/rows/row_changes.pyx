@@ -72,6 +72,7 @@ cdef class RowChange:
     cdef tuple returning             # expressions, or None
     cdef tuple returned              # positions of the stored columns that they read
     cdef readonly bint takes_numbers
+    cdef bint upserts
     cdef public object require       # RowChecks.require, for attempt(); or None
 
     cdef int prepare(self, tuple operations, object numbers, tuple returning, tuple returned) except -1:
@@ -115,7 +116,7 @@ cdef class RowChange:
             if self.operations:      # after begin(), so that what their triggers write is noticed
                 writer.announce_all(self.operations)
             if writer.core.engine.has_router:
-                source = with_keys_ahead(writer, self.operation, source)
+                source = with_keys_ahead(writer, self.operation, source, self.upserts)
             count = self.write(writer, source, tail, is_raw, results, &work)
         finally:
             writer.end(&work)
@@ -164,15 +165,13 @@ cdef class RowInsert(RowChange):
 
     def __init__(self, Operation operation not None, numbers, tuple returning=None, tuple returned=(),
                  OnConflict conflict=None):
-        self.conflict = conflict
-        self.prepare((operation,) if conflict is None or conflict.operation is None else
-                     (conflict.operation, operation), numbers, returning, returned)
+        self.conflict, self.upserts = conflict, conflict is not None and conflict.operation is not None
+        self.prepare((conflict.operation, operation) if self.upserts else (operation,), numbers, returning, returned)
 
     cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, list results,
                           Work *work) except -1:
         cdef int64_t arbiter = NO_ARBITER if self.conflict is None else self.conflict.arbiter
-        cdef bint updates = self.conflict is not None and self.conflict.operation is not None
-        cdef set touched = set() if updates and writer.free_keys is not None else None
+        cdef set touched = set() if self.upserts and writer.free_keys is not None else None
         cdef int64_t next_id = 0, id_count = 0
         cdef Py_ssize_t count = 0
         cdef object row_id = None
@@ -191,7 +190,7 @@ cdef class RowInsert(RowChange):
             if other is not None:
                 if touched is not None and other in touched:
                     raise writer.rules.changed_twice()
-                if not updates or not self.update(writer, other, row, tail, work):
+                if not self.upserts or not self.update(writer, other, row, tail, work):
                     continue
             if touched is not None:
                 touched.add(writer.row_key(work))

@@ -98,6 +98,9 @@ class LeadingEngine:
         `root_checks` are validated in the engine `root`. The parents among them are held in this engine."""
     def holds(self, key: bytes, number: int) -> bool:
         """Whether the transaction holds the key in any mode."""
+    def is_locked(self, key: bytes, mode: int, other_than: int) -> bool:
+        """Whether lock() would find another transaction in its way. `mode` is the bit that encode_locks() gives a
+        RowMode. Raises MustWait if that transaction is prepared."""
     def lock(self, checks: Checks, fresh: Holding | None) -> int:
         """Locks the keys and ranges of the reads, all or none. `fresh` as for validate_and_lock(). It returns the
         number of a transaction that is in the way; or 0, or -1 if what it has locked may have changed since the

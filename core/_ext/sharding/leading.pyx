@@ -16,7 +16,7 @@ from posix.unistd cimport write
 from ..storage.batch cimport Operation, operation_get, operation_size, varint_put
 from ..storage.sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
 from ..storage.transactions.intents cimport (Intents, intents_add, intents_check, intents_check_reads, intents_holder,
-                                             intents_cover, intents_modes, intents_new)
+                                             intents_holder_for, intents_cover, intents_modes, intents_new)
 from ..storage.cursors.cursor cimport VersionRef
 from ..storage.engine cimport DURABILITY_COMMIT, Engine
 from ..storage.replicas.entries cimport ENTRY_HEADER_BYTES, entry_localise
@@ -583,6 +583,17 @@ cdef class LeadingEngine:
         is_held = own != NULL and intents_modes(own, data, size, key_hash(data, size)) != 0
         mutex_unlock(&self.engine.commit_mutex)
         return is_held
+
+    def is_locked(self, bytes key not None, uint8_t mode, uint64_t other_than):
+        """Whether lock() would find another transaction in its way; see the stub."""
+        cdef const char *data = key
+        cdef size_t size = len(key)
+        cdef uint64_t number
+        lock(self.engine)
+        number = intents_holder_for(self.engine.intents, find_intents(self.engine, other_than), data, size, mode)
+        mutex_unlock(&self.engine.commit_mutex)
+        checked(MUST_WAIT if number == PREPARED else 0)
+        return number != 0
 
     def lock(self, Checks checks not None, Holding fresh):
         """Locks the keys and ranges of the reads, all or none; see the stub."""

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
+from itertools import islice
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from phantomdb.core import context
+from phantomdb.core._ext.rows.keys_ahead import BATCH_ROWS, with_keys_ahead
 from phantomdb.core._ext.rows.row_changes import require_unchanged, set_checks
 from phantomdb.core._ext.rows.row_expressions import RowExpression, computed_rows
 from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
@@ -62,6 +65,8 @@ class RowMerge:
                 else since(caller[0].call_stack, start, partial(compute, *arguments))
             )
 
+        if core.engine.routing is not None and not self._has_late_calls:  # the source has computed all else
+            source = self._with_keys_ahead(writer, iter(source), tail)
         for row in source:
             row_key, whole = row[0], (*row, *tail)
             clause = computed(self._clause_for, whole)
@@ -89,6 +94,18 @@ class RowMerge:
         if unfinished is None:
             finish(writer)
         return count
+
+    def _with_keys_ahead(self, writer: RowWriter, source: Iterator[Row], tail: Row) -> Iterator[Row]:
+        """Yields the rows. What their clauses will ask of other nodes is fetched for a batch at a time."""
+        while batch := list(islice(source, BATCH_ROWS)):
+            changes: defaultdict[Operation, list[Row]] = defaultdict(list)
+            for row in batch:
+                if (clause := self._clause_for(whole := (*row, *tail))) and clause.operation is not None:
+                    (values,) = computed_rows((whole,), clause.values)
+                    changes[clause.operation].append((*values, row[0], None))
+            for operation, its_rows in changes.items():
+                with_keys_ahead(writer, operation, its_rows)
+            yield from batch
 
     def _clause_for(self, row: tuple[object, ...]) -> Clause | None:
         for clause in self._clauses:

@@ -184,11 +184,15 @@ class _Cutter:
         columns = tuple(dict.fromkeys(outputs(node)))
         row_plan = executor.prepare(query_of(node, columns), self._catalog, self._engine, is_forced=True)
         rows = ASSUMED_ROWS if row_plan is None else round(row_plan.estimated_rows)
-        if (row_plan is not None and row_plan.needs_other_groups) or not self._reduces(node, rows):
+        if (row_plan is not None and self._loses_index(row_plan)) or not self._reduces(node, rows):
             return None
         self.cost += 0.0 if row_plan is None else row_plan.cost
         self.taken.append(node)
         return given_rows("", columns, self._first_parameter + len(self.taken) - 1, rows)
+
+    def _loses_index(self, row_plan: executor.RowPlan) -> bool:
+        """Whether the plan has an index that a group cannot read, and the statement would really use that."""
+        return row_plan.needs_other_groups and not (self._is_large and row_plan.cost > executor.MOST_COST)
 
     def _reduces(self, node: plan.Node, row_count: int) -> bool:
         """Whether the node's rows are likely to be less than what it reads."""

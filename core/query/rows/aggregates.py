@@ -30,6 +30,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import COMMON, ELSEWHERE, LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import renumbered
 from phantomdb.core.query.planning.optimizer.pushdown import push_into
+from phantomdb.core.query.rows.ahead import ahead, without_effects
 from phantomdb.core.query.rows.groups import Collect, by_groups
 from phantomdb.core.query.rows.parts import (
     ROW_COST,
@@ -111,6 +112,7 @@ def _grouping(preparer: Preparer, node: plan.Aggregate, below: PhysicalNode) -> 
             )
             for call, kind, distinct, finish in folds
         ]
+        operator = ahead(assembly, below, operator, without_effects(subplans, expressions))
         base = assembly.block(columns)
         return AggregateRows(operator, keys, aggregates, range(base, base + len(columns)))
 
@@ -118,7 +120,8 @@ def _grouping(preparer: Preparer, node: plan.Aggregate, below: PhysicalNode) -> 
         shown: dict[str, Detail] = {"Group Key": [item.expression for item in node.keys]} if node.keys else {}
         return {**shown, "Aggregates": [item.expression for item in node.aggregates]}
 
-    subplans = preparer.subplans([item.expression for item in (*node.keys, *node.aggregates)])
+    expressions = [item.expression for item in (*node.keys, *node.aggregates)]
+    subplans = preparer.subplans(expressions)
     cost = SORT_COST + ROW_COST * len(folds) + cost_of_all(subplans)
     rows = max(1.0, below.rows * GROUPED_FRACTION) if node.keys else 1.0
     cost = below.cost + below.rows * cost
@@ -177,7 +180,7 @@ def _finish_floats(make: Callable[[], Any]) -> Callable[[list[float]], object]:
 
 def _edge(node: plan.Aggregate) -> plan.Aggregate | None:
     """The same aggregate over the first row in order, for a single min or max of a column; else None."""
-    if node.keys or len(node.aggregates) != 1:
+    if node.keys or len(node.aggregates) != 1 or facts(node).traits & LOCKS:
         return None
     call = node.aggregates[0].expression
     if not isinstance(call, plan.AggregateCall) or call.operation not in _EXTREMES or call.condition is not None:

@@ -171,5 +171,5 @@ def earlier_scan(
 
     physical.make, physical.skips = make, False
     physical.inputs = [*physical.inputs, *preparer.subplans(expressions)]
-    physical.asks_groups &= not operands
+    physical.is_plain_scan &= not operands
     return preparer.filtered(physical, above)

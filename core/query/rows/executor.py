@@ -40,7 +40,6 @@ from phantomdb.core.plans.facts import (
     LOCKS,
     MODIFIES,
     RECORD,
-    ROUTINE,
     SCORES,
     SUBQUERY,
     VOLATILE,
@@ -51,7 +50,7 @@ from phantomdb.core.plans.rewrite import reading_names, walk
 from phantomdb.core.query.planning.optimizer import optimize
 from phantomdb.core.query.planning.optimizer.constants import constant_truth
 from phantomdb.core.query.planning.optimizer.pushdown import push_into
-from phantomdb.core.query.rows.ahead import ahead, first_rows
+from phantomdb.core.query.rows.ahead import ahead, first_rows, without_effects
 from phantomdb.core.query.rows.common import CommonTables, with_dependencies
 from phantomdb.core.query.rows.parts import (
     GOOD_COST,
@@ -563,7 +562,7 @@ class _Preparer:
 
         def make(assembly: Assembly) -> Operator:
             operator, tests = assembly.operator(below), assembly.expressions(conditions)
-            return FilterRows(ahead(assembly, below, operator, _rehearsed(subplans, conditions)), tests)
+            return FilterRows(ahead(assembly, below, operator, without_effects(subplans, conditions)), tests)
 
         subplans = self.subplans(conditions)
         cost = below.cost + below.rows * (ROW_COST * len(conditions) + cost_of_all(subplans))
@@ -610,7 +609,7 @@ class _Preparer:
                 assembly,
                 below,
                 operator,
-                _rehearsed(subplans, [item.expression for item in computed]),
+                without_effects(subplans, [item.expression for item in computed]),
                 first_rows(wanted),
             )
             slots.update(new_slots)
@@ -654,12 +653,6 @@ class _Preparer:
 
 
 # -------------------------------------------------------------------- parts
-
-
-def _rehearsed(subplans: Sequence[PhysicalNode], expressions: Sequence[plan.Expression]) -> Sequence[PhysicalNode]:
-    """The subplans of the expressions, if these have no effects."""
-    has_effects = subplans and any(facts(one).traits & (VOLATILE | ROUTINE | LOCKS) for one in expressions)
-    return () if has_effects else subplans
 
 
 def _expressions(node: plan.Node) -> Iterator[plan.Expression]:

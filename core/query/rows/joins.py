@@ -24,7 +24,7 @@ from phantomdb.core.plans.facts import LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import substitute
 from phantomdb.core.query.planning.barriers import is_leakproof
 from phantomdb.core.query.planning.optimizer.pushdown import push_into
-from phantomdb.core.query.rows.ahead import ahead, first_rows
+from phantomdb.core.query.rows.ahead import ahead, first_rows, without_effects
 from phantomdb.core.query.rows.common import once_for_a_run
 from phantomdb.core.query.rows.estimates import distinct_count
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, Detail, NotForRows, PhysicalNode, Preference, Preparer
@@ -236,7 +236,7 @@ def _nested(
     def make(assembly: Assembly) -> Operator:
         before, after = assembly.operator(left), assembly.operator(inner)
         if not facts(right).traits & (VOLATILE | ROUTINE | LOCKS):
-            before = ahead(assembly, left, before, [inner], batch_rows)
+            before = ahead(assembly, left, before, without_effects([inner], conditions), batch_rows)
         return NestedLoop(before, after, mode, (), assembly.unique_slots(inner.columns) if mode == LEFT else ())
 
     costs = left.cost + left.rows * (inner.cost if one is None else inner.cost_of(1.0)), left.start_cost

@@ -101,9 +101,10 @@ class PhysicalNode:
     """A way to run a node of a plan. `columns`: its outputs; `order`: the order of its rows, as (column, is
     descending, NULLs first or None if there are none); `fixed`: columns with the same value in all rows; `once`: the
     part of the cost that arises only once if the node runs for each outer row; `skips`: it can skip rows without
-    reading them; `asks_groups`: see ahead.py; `rejected`: the rows that its scans drop by plain comparisons;
-    `has_locks`: asking it for a row may lock one; `asks_all_groups`: one of its scans does; `needs_other_groups`: one
-    uses an index that a group cannot read by itself.
+    reading them; `rejected`: the rows that its scans drop by plain comparisons; `is_plain_scan`: it only reads a
+    table, and keeps nothing; `asking_scans`: how many of its scans ask groups for other rows at each start (ahead.py);
+    `locks_lazily`: asking it for a row may lock one that the statement would not; `asks_all_groups`: one of its scans
+    does; `needs_other_groups`: one uses an index that a group cannot read by itself.
 
     `cost` is that of all its rows. `start_cost` is the part that arises before the first row: all of it, unless the
     node gives rows as it gets them.
@@ -113,15 +114,16 @@ class PhysicalNode:
     its rows are known to meet."""
 
     __slots__ = (
+        "asking_scans",
         "asks_all_groups",
-        "asks_groups",
         "columns",
         "conditions",
         "cost",
         "details",
         "fixed",
-        "has_locks",
         "inputs",
+        "is_plain_scan",
+        "locks_lazily",
         "make",
         "name",
         "needs_other_groups",
@@ -156,7 +158,8 @@ class PhysicalNode:
         self.inputs, self.details, self.order, self.fixed, self.skips = inputs, details, order, fixed, skips
         self.once: float = once
         self.rejected: float = 0.0
-        self.has_locks: bool = False
+        self.locks_lazily: bool = False
+        self.asking_scans: int = 0
         self.asks_all_groups: bool = False
         self.needs_other_groups: bool = False
         self.pair_cost: float = 0.0
@@ -165,10 +168,11 @@ class PhysicalNode:
                 self.pair_cost += physical.pair_cost * (1.0 if physical is inputs[0] else loops)
             self.once += physical.once
             self.rejected += physical.rejected
-            self.has_locks |= physical.has_locks
+            self.locks_lazily |= physical.locks_lazily
+            self.asking_scans += physical.asking_scans
             self.asks_all_groups |= physical.asks_all_groups
             self.needs_other_groups |= physical.needs_other_groups
-        self.asks_groups = False
+        self.is_plain_scan = False
         self.conditions: Sequence[plan.Expression] = ()
         self.operator: Operator | None = None  # the operator created last
 
@@ -217,6 +221,7 @@ class Preparer(Protocol):
 
     catalog: Catalog
     engine: QueryEngine
+    query: plan.Query
     is_forced: bool
     may_give_up: bool
     is_repeated: bool

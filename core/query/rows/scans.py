@@ -470,11 +470,12 @@ class _Scan:
         if self.trips is not None:
             physical.asks_all_groups |= not self.trips.is_in_one(access)
             physical.needs_other_groups |= self.trips.needs_other_groups(access)
-        physical.asks_groups = self._may_rehearse() and any(
-            facts(condition).columns - {column.id for column in self.columns}
-            for condition in self.conditions
-            if condition not in access.rest
-        )
+            physical.asking_scans += any(
+                facts(condition).columns - {column.id for column in self.columns}
+                for condition in self.conditions
+                if condition not in access.rest
+            )
+        physical.is_plain_scan = not any(facts(one).traits & (ROUTINE | VOLATILE) for one in self._tested)
         return physical
 
     def pair_cost(self, each: float) -> float:

@@ -17,7 +17,7 @@ from phantomdb.core._ext.rows.row_expressions import Constant, RowFunction
 from phantomdb.core._ext.rows.row_operators import LimitRows, Operator
 from phantomdb.core.errors.statements import InvalidLimit, InvalidOffset
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, facts
+from phantomdb.core.plans.facts import LOCKS, ROUTINE, SUBQUERY, facts
 from phantomdb.core.query.planning.optimizer.effects import after_sort
 from phantomdb.core.query.rows.common import once_for_a_run
 from phantomdb.core.query.rows.groups import Collect, by_groups
@@ -179,7 +179,7 @@ def limit(preparer: Preparer, node: plan.Limit) -> PhysicalNode:
         below.fixed,
         start_cost=start_cost,
     )
-    return once_for_a_run(node, physical) if below.has_locks and not facts(node).columns else physical
+    return once_for_a_run(node, physical) if facts(node.input).traits & LOCKS and not facts(node).columns else physical
 
 
 def _ties(assembly: Assembly, node: plan.Limit) -> RowFunction | None:

@@ -125,6 +125,18 @@ class LockHolder(Owner, eq=False, kw_only=True):
         self.rows[key, mode] = next(serials)
         return True
 
+    def try_rows(self, locks: list[RowLock], *, in_all_groups: bool) -> bool:
+        """Takes many locks that it does not hold yet through the router, all or none, and never waits."""
+        routing = self.core.engine.routing
+        assert routing is not None
+        number = routing.lock_keys(self.core, self.enter(), locks, in_all_groups=in_all_groups)
+        if number == 0:
+            self.rows = self.rows or {}
+            self.rows.update(zip(locks, serials, strict=False))
+        elif number is not None:  # other groups may have granted theirs
+            self._give_back(locks)
+        return number == 0
+
     def holds_row(self, key: bytes, mode: RowMode) -> bool:
         """Whether lock_row() has locked the key in this very mode."""
         return self.rows is not None and (key, mode) in self.rows
@@ -148,7 +160,7 @@ class LockHolder(Owner, eq=False, kw_only=True):
         """Tries to lock a row. Returns 0, or the number of a transaction that is in the way."""
         routing = self.core.engine.routing
         if routing is not None:
-            number = routing.lock_key(self.core, self.number, key, mode, in_all_groups=in_all_groups)
+            number = routing.lock_keys(self.core, self.number, [(key, mode)], in_all_groups=in_all_groups)
             if number is not None:
                 return number
         found: int = _intents_side(self.core).lock_key(self.core, self.number, key, mode)

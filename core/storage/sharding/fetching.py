@@ -37,7 +37,7 @@ Fetchers = list[Callable[[], bytes]]
 KEPT_BYTES = 16 << 20
 ROW_BYTES = 150  # beside a row's key and value
 FIRST_ROWS = 64  # of a range that is fetched ahead, from each group
-ROUNDS = 2  # of a rehearsal: entries of an index, then their rows
+ROUNDS = 2  # of a rehearsal, for each scan: entries of an index, then their rows
 SAMPLE = 3  # the steps from the first item of a rehearsal to the last
 SINGLE_TRIPS = 16  # to one table before it may be fetched whole; then four times as many
 ROWS_PER_TRIP = 250  # how many rows cost as much as a trip
@@ -149,12 +149,13 @@ class Fetching(threading.local):
             self._miss(keys, ranges)
             again(partial(self._fetch, keys, ranges))
 
-    def rehearse(self, read: Callable[[T], object], items: Sequence[T], snapshot: int) -> None:
-        """Fetches ahead what read(item) needs first, for all items. `read` must have no effect but reads."""
+    def rehearse(self, read: Callable[[T], object], items: Sequence[T], snapshot: int, scans: int) -> None:
+        """Fetches ahead what the first `scans` of read(item) begin with, for all items. `read` must have no effect but
+        reads."""
         outer = self._wanted
         if not items or not thread.may_wait or (outer is None and self._is_at_home(read, items, snapshot)):
             return
-        for _ in range(ROUNDS):
+        for _ in range(ROUNDS * scans):
             wanted = self._wanted = outer or ([], [])
             try:
                 items = [item for item in items if self._misses(read, item)]
@@ -164,6 +165,8 @@ class Fetching(threading.local):
                 return
             if outer is not None:
                 raise Missed
+            if not any(wanted):  # they need further pages
+                return
             self.prefetch(wanted[0], snapshot, wanted[1])
 
     def _is_at_home(self, read: Callable[[T], object], items: Sequence[T], snapshot: int) -> bool:

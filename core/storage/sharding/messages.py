@@ -63,6 +63,15 @@ class Read(IntEnum):
     HOLDS = 7  # a transaction, a key -> one byte if it holds the key in any mode, else none
     SEARCH = 8  # -, the range of an index and a search (pushdown.py) -> its answer; none if the group declines
     FRAGMENT = 9  # -, the ranges of tables and indexes, and a request about a fragment of a plan -> the same
+    STATES = 10  # the asking transaction, locks -> a batch of the keys that are not free, each with its KeyState
+
+
+class KeyState(IntEnum):
+    """What a lock on a key would meet at this moment."""
+
+    FREE = 0
+    CHANGED = 1  # since the snapshot, or by a transaction that is prepared
+    LOCKED = 2
 
 
 def encode_request(kind: Read, hash_slots: int, snapshot: int, number: int, batch: bytes) -> bytes:

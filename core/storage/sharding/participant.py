@@ -33,6 +33,7 @@ from phantomdb.core.storage.sharding.messages import (
     LOCKS_READS,
     ONLY_LOCKS,
     VALIDATES_WRITES,
+    KeyState,
     Part,
     Read,
     decode_many,
@@ -172,6 +173,8 @@ class Participant:
             return self._read_many(decode_many(batch), may_block)
         if kind == Read.SEARCH or kind == Read.FRAGMENT:
             return self._pushed_down(kind, decode_many(batch), hash_slots, snapshot, may_block)
+        if kind == Read.STATES:
+            return self._states(batch, snapshot, number, may_block)
         ((start, _, stop),) = decode(batch)
         if kind == Read.HOLDER:
             return leading.holder(start, number).to_bytes(8, "little")
@@ -200,6 +203,22 @@ class Participant:
             answers.append(self.read(request, may_block))
             size += len(answers[-1])
         return join(answers)
+
+    def _states(self, locks: bytes, snapshot: int, number: int, may_block: bool) -> bytes:
+        if len(locks) > FAST_BYTES and not may_block:
+            raise WouldBlock
+        states = []
+        for key, value, _ in decode(locks):
+            if not value:
+                raise InvalidArgument("malformed request about locks")
+            try:
+                if self._leading.is_locked(key, value[-1], number):
+                    states.append((key, KeyState.LOCKED))
+                elif KeySpace(self.engine, key[0]).changed_since(snapshot, key[1:], key[1:] + b"\0"):
+                    states.append((key, KeyState.CHANGED))
+            except MustWait:
+                states.append((key, KeyState.CHANGED))
+        return encode([(key, bytes([state])) for key, state in states], 0)
 
     def _pushed_down(self, kind: int, parts: list[bytes], hash_slots: int, snapshot: int, may_block: bool) -> bytes:
         """Answers a search or a fragment, or declines with empty bytes. Both read all partitions of the store, so they

@@ -7,7 +7,7 @@ nothing and writes at the leader never comes here.
 from __future__ import annotations
 
 import weakref
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from phantomdb.core._ext.sharding.batches import (
     begin_locking,
+    decode,
     encode,
     encode_locks,
     encode_range,
@@ -30,8 +31,8 @@ from phantomdb.core.errors import InvalidArgument, RetryableConflict
 from phantomdb.core.storage.locks.modes import Mode, definition_of
 from phantomdb.core.storage.sharding.commits import Coordinated, Division, blind_work
 from phantomdb.core.storage.sharding.fetching import Fetching, Range
-from phantomdb.core.storage.sharding.messages import Part, Read, encode_request
-from phantomdb.core.storage.sharding.pages import groups_of
+from phantomdb.core.storage.sharding.messages import KeyState, Part, Read, encode_request
+from phantomdb.core.storage.sharding.pages import groups_of, read
 from phantomdb.core.storage.sharding.remote_intents import RemoteIntents
 from phantomdb.core.storage.sharding.router import (
     ALL_HASH_SLOTS,
@@ -51,6 +52,7 @@ from phantomdb.core.support.stopping import thread
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
+Locks = Sequence[tuple[bytes, int]]  # keys, each with a RowMode
 BLIND_TIMEOUT_S = 30.0
 PIECES = 32  # in what a transaction may keep in memory
 
@@ -150,13 +152,27 @@ class Routing:
 
     # ---------------------------------------------------------------- locking
 
-    def lock_key(self, core: TransactionCore, number: int, key: bytes, mode: int, *, in_all_groups: bool) -> int | None:
-        """Locks a key as row_locks.lock_key() does. Returns None if this engine has to take the lock by itself."""
+    def key_states(self, core: TransactionCore, number: int, locks: Locks) -> dict[bytes, KeyState]:
+        """Returns in one trip what these locks of the transaction would meet now. Free keys are left out."""
+
+        def ask() -> list[bytes]:
+            shares = self._division(snapshot := core.snapshot_timestamp).reads(encode_locks(locks))
+            requests = [
+                (group, encode_request(Read.STATES, hash_slots, snapshot, number, batch))
+                for group, (batch, hash_slots, _) in shares.items()
+            ]
+            return read(self.router, requests) if requests else []
+
+        return {key: KeyState(state[0]) for key, state, _ in decode(b"".join(again(ask))) if state}
+
+    def lock_keys(self, core: TransactionCore, number: int, locks: Locks, *, in_all_groups: bool) -> int | None:
+        """Locks keys as row_locks.lock_key() does: in each group all of them, or none. Returns None if this engine has
+        to take the locks by itself."""
         if not self._engine.has_rules and core.routed is None and leads(self._engine):
             return None
-        outcome = again(partial(self._lock, core, number, encode_locks([(key, mode)]), in_all_groups))
+        outcome = again(partial(self._lock, core, number, encode_locks(locks), in_all_groups))
         if outcome == 0 and core.routed is not None:
-            core.routed.unchanged.add((key, mode))
+            core.routed.unchanged.update(locks)
         return outcome and max(outcome, 0)
 
     def lock_range(self, core: TransactionCore, number: int, start: bytes, stop: bytes) -> int | None:

@@ -96,6 +96,29 @@ def test_reading_and_optimistic_transactions_ask_for_no_lock(
         assert +sent == {"locks.enter": 1, "lock": 1, "locks.release": 1}
 
 
+def test_a_query_that_waits_for_a_row_holds_those_before_it_and_no_others(client: Clients) -> None:
+    one, two, three = client(), client(), client()
+    two(MANY, "BEGIN", "UPDATE note SET n = 1 WHERE id = 10")
+    waiter = one.waiting("BEGIN", "SELECT id, n FROM note ORDER BY id FOR UPDATE")
+    assert three("SELECT id FROM note ORDER BY id FOR UPDATE SKIP LOCKED") == [(n,) for n in range(11, 25)]
+    two.passes("UPDATE note SET n = 1 WHERE id = 20", "COMMIT")
+    assert waiter.result(PATIENCE_S) == [(n, int(n in (10, 20))) for n in range(1, 25)]
+    assert three("SELECT id FROM note FOR KEY SHARE SKIP LOCKED") == []
+
+
+def test_workers_on_all_nodes_take_each_job_of_their_batches_once(client: Clients) -> None:
+    def work(worker: NodeClient) -> None:
+        while jobs := worker("BEGIN", "SELECT id FROM note WHERE n = 0 ORDER BY id LIMIT 7 FOR UPDATE SKIP LOCKED"):
+            worker(f"UPDATE note SET n = n + 1 WHERE id = ANY (ARRAY{[job for (job,) in jobs]})", "COMMIT")
+        worker("COMMIT")
+
+    workers = [client() for _ in range(4)]
+    workers[0]("INSERT INTO note SELECT n, 0 FROM generate_series(1, 300) n")
+    with ThreadPoolExecutor() as threads:
+        list(threads.map(work, workers))
+    assert workers[0]("SELECT n, count(*) FROM note GROUP BY n") == [(1, 300)]
+
+
 def test_a_statement_that_waits_in_one_group_holds_nothing_in_the_others(one: NodeClient, two: NodeClient) -> None:
     one(MANY)
     for first in range(1, 5):

@@ -9,6 +9,7 @@ import pyarrow as pa
 import pytest
 
 import phantomdb
+from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import ForeignKeyViolation, UniqueViolation
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.sharding import fetching
@@ -27,6 +28,7 @@ TABLES = """
     INSERT INTO customer SELECT i, 'e' || i, i % 20 FROM generate_series(1, 20000) i;
     INSERT INTO orders SELECT i % 10000 + 1, i, i FROM generate_series(1, 20000) i;
     INSERT INTO wanted SELECT i * 7 % 1009 * 21, 'e' || i * 3 FROM generate_series(1, 1000) i"""
+NEXT_TOWN = "(SELECT town FROM customer d WHERE d.id = c.id + 1)"
 KEYS = ", ".join(str(i * 7 % 1009) for i in range(1000))
 
 
@@ -75,6 +77,40 @@ def run_undone(database: phantomdb.Database, text: str, isolation: str = "serial
             ),
             4,
         ),
+        ("SELECT sum((SELECT town FROM customer WHERE id = w.id)) FROM wanted w", 4),
+        ("SELECT (SELECT count(*) FROM customer WHERE id = w.id OR email = w.email) FROM wanted w", 12),
+        ("SELECT ARRAY(SELECT DISTINCT total FROM orders WHERE customer = w.id ORDER BY 1) FROM wanted w", 4),
+        (f"SELECT (SELECT {NEXT_TOWN} FROM customer c WHERE id = w.id) FROM wanted w", 8),
+        (
+            (
+                "SELECT w.id, x.* FROM wanted w, LATERAL (SELECT max(c.email) FROM orders o "
+                "LEFT JOIN customer c ON c.id = o.total WHERE o.customer = w.id) x"
+            ),
+            8,
+        ),
+        ("SELECT * FROM customer WHERE id <= 1000 FOR UPDATE", 20),
+        (
+            (
+                "WITH next AS (SELECT id FROM customer ORDER BY id LIMIT 100 FOR UPDATE SKIP LOCKED) "
+                "UPDATE orders SET total = 0 FROM next WHERE customer = next.id RETURNING orders.id"
+            ),
+            24,
+        ),
+        (
+            (
+                "INSERT INTO customer SELECT -id - 1, email FROM wanted "
+                "ON CONFLICT (email) DO UPDATE SET town = 0 RETURNING *"
+            ),
+            8,
+        ),
+        (
+            (
+                "MERGE INTO customer c USING wanted w ON c.id = w.id WHEN MATCHED AND town < 9 THEN DELETE "
+                "WHEN MATCHED THEN UPDATE SET email = 'x' || w.id WHEN NOT MATCHED THEN INSERT VALUES (w.id, w.id); "
+                "SELECT * FROM customer WHERE id IN (21, 210, 21000)"
+            ),
+            32,
+        ),
         ("INSERT INTO customer SELECT 50000 - id, 'n' || id FROM wanted RETURNING id", 4),
         ("INSERT INTO customer SELECT id + 1, id FROM wanted ON CONFLICT (id) DO UPDATE SET town = 0 RETURNING *", 4),
         ("INSERT INTO orders SELECT id, -1 FROM wanted WHERE id BETWEEN 1 AND 20000 RETURNING *", 4),
@@ -90,6 +126,16 @@ def test_a_thousand_rows_take_few_requests(both: Both, monkeypatch: pytest.Monke
     assert run_undone(spread, text) == expected != []
     groups.participants[0].adopt(groups._grant())  # another snapshot: nothing is at hand
     assert 0 < requests_of(groups, lambda: run_undone(spread, text))["read"] <= most
+
+
+@pytest.mark.parametrize("nested", [NEXT_TOWN, "(SELECT town FROM customer WHERE id = 211) + c.id"])
+def test_a_subquery_that_has_run_ahead_is_validated(both: Both, nested: str) -> None:
+    spread, _, _ = both
+    with pytest.raises(RetryableConflict), spread.transaction() as transaction:
+        transaction.sql(f"SELECT (SELECT {nested} FROM customer c WHERE id = w.id) FROM wanted w WHERE id < 400")
+        transaction.kv.put(b"seen", b"")
+        spread.sql("UPDATE customer SET town = town + 1 WHERE id = 211")
+        spread.sql("UPDATE customer SET town = town - 1 WHERE id = 211")
 
 
 def test_bulk_writes_still_find_their_violations(both: Both) -> None:
