@@ -20,7 +20,7 @@ from operator import attrgetter, eq, is_
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-from phantomdb.core.catalog.objects import ColumnStatistics, Table
+from phantomdb.core.catalog.objects import ColumnStatistics, Table, TableStatistics
 from phantomdb.core.errors import CorruptionError, GroupUnavailable
 from phantomdb.core.plans.plan import ROW_KEY, ROW_RECORD
 from phantomdb.core.query.planning.sampling import COUNTED_ROWS, sample_by_reading
@@ -256,6 +256,16 @@ class StatisticsCache:
         self._analyzed[table] = self.changed.get(table, 0)
         self._cached.pop(table, None)
 
+    def adopt(self, table: Table, gathered: TableStatistics) -> None:
+        """Uses the statistics of an ANALYZE whose transaction is still open. Like a sample of a transaction's rows,
+        they outlast its rollback."""
+        self.analyzed(table.id)
+        self._keep(table, self._of_analyze(table, gathered))
+
+    def _of_analyze(self, table: Table, gathered: TableStatistics) -> PlannerStatistics:
+        limit = self._analyzed.get(table.id, 0) + gathered.row_count * CHANGED_FRACTION + CHANGED_ROWS
+        return PlannerStatistics(float(gathered.row_count), limit, gathered.columns, partial(self._documents, table))
+
     def is_stale(self, table: int, statistics: PlannerStatistics) -> bool:
         return self.changed.get(table, 0) > statistics.changed_limit
 
@@ -275,6 +285,10 @@ class StatisticsCache:
         finally:
             if core is not None:
                 core.track_reads(tracks)
+        self._keep(table, statistics)
+        return statistics
+
+    def _keep(self, table: Table, statistics: PlannerStatistics) -> None:
         self._cached[table.id] = table, statistics
         store = self._tables.store
         if self._may_lack_rows(table.id, statistics) or store.engine.routing is not None or store.has_workers:
@@ -284,7 +298,6 @@ class StatisticsCache:
             self.foreign.follow(
                 table.id, statistics.row_count, statistics.changed_limit - self.changed.get(table.id, 0)
             )
-        return statistics
 
     def _may_lack_rows(self, table: int, fresh: PlannerStatistics) -> bool:
         """Whether far more rows have come or gone since the last statistics than these have found. Changes are noted
@@ -313,10 +326,8 @@ class StatisticsCache:
         documents = partial(self._documents, table)
         changed = self.changed.get(table.id, 0)
         stored = self._tables.catalogs.statistics(table.id)
-        if stored is not None:
-            limit = self._analyzed.get(table.id, 0) + stored.row_count * CHANGED_FRACTION + CHANGED_ROWS
-            if changed <= limit:
-                return PlannerStatistics(float(stored.row_count), limit, stored.columns, documents)
+        if stored is not None and not self.is_stale(table.id, analyzed := self._of_analyze(table, stored)):
+            return analyzed
         numbers = _sampled_columns(table)
         moved = changed - self._updated.get(table.id, 0)
         kept = before if before and moved <= before.moved_limit and before.kept_count < KEPT_COUNTS else None

@@ -140,3 +140,12 @@ def test_a_committed_load_needs_no_second_look(database: phantomdb.Database) -> 
     fill(database, 3000)
     assert database.sql("SELECT a FROM t WHERE b = 'x'").fetchall() == []
     assert database.queries.statistics.foreign is None
+
+
+def test_plans_use_an_analyze_inside_a_transaction(database: phantomdb.Database) -> None:
+    database.sql("CREATE INDEX ON t (n)")
+    with database.session() as session:
+        session.sql("BEGIN; INSERT INTO t (a, n) SELECT i, i / 3 FROM generate_series(1, 25000) i; ANALYZE t")
+        assert "rows=3)" in str(session.sql("EXPLAIN SELECT a FROM t WHERE n = 7000").fetchall())
+        session.sql("COMMIT")
+    assert "rows=3)" in str(database.sql("EXPLAIN SELECT b FROM t WHERE n = 7000").fetchall())
