@@ -217,7 +217,16 @@ def joined(
         return nested
     if hashed is None:
         return nested
-    return cheaper(nested, hashed, wanted if nested.cost <= RISK_FACTOR * hashed.cost else None)
+    return cheaper(nested, hashed, wanted if _is_worth_the_risk(nested, hashed, wanted) else None)
+
+
+def _is_worth_the_risk(nested: PhysicalNode, hashed: PhysicalNode, wanted: Preference | None) -> bool:
+    """Whether the loop may be chosen for its first rows, although more may be needed. One that asks all groups for each
+    row never passes the first test, however large the tables, so it needs a wide lead instead."""
+    inner = nested.inputs[1]
+    return nested.cost <= RISK_FACTOR * hashed.cost or (
+        inner.asks_all_groups and RISK_FACTOR * max(inner.cost, nested.cost_for(wanted)) <= hashed.start_cost
+    )
 
 
 def _nested(
