@@ -150,6 +150,7 @@ class Builder:
         self.mismatches: Mapping[tuple[str, ...], int] = {}  # how often a field had a value of another type, by path
         self.asked_types: dict[int, Type] = {}  # to which each untyped parameter was first converted
         self.styles: Styles | None = None  # by which a statement writes values as texts; None: the defaults
+        self.are_types_declared = False  # of the parameters; else the classes of their values have told them
         self.is_kept = False  # the plan is cached for later statements
         self.extensions: frozenset[str] | None = None  # whose functions and operators may be called; None: all
         self._passed: set[int] = set()  # the indexes given to parameter(); the variables of routines are not among them
@@ -328,6 +329,7 @@ class Builder:
         self, expressions: Sequence[plan.Expression], what: str, position: int | None = None
     ) -> list[plan.Expression]:
         """The expressions, converted to their common type."""
+        expressions = self._with_declared_texts(expressions)
         typed = [expression.type for expression in expressions if not is_untyped(expression)]
         meet = coercion.compared_type if what.upper() == "IN" else coercion.common_type
         target = meet(typed) if typed else TEXT
@@ -484,6 +486,7 @@ class Builder:
     def _resolved(
         self, name: str, arguments: Sequence[plan.Expression], position: int | None
     ) -> tuple[list[plan.Expression], Resolved]:
+        arguments = self._with_declared_texts(arguments)
         try:
             resolved = resolve(
                 name,
@@ -522,13 +525,30 @@ class Builder:
             return self._collated(arguments, operands, resolved, position)
         return operands, resolved
 
+    def keeps_text_beside(self, other: Type) -> bool:
+        """Whether a text parameter stays one beside that type. It does if it is declared so and the other converts to
+        text unasked, as citext does; beside any other type PostgreSQL would refuse it."""
+        return (
+            self.are_types_declared
+            and bool(other.innermost.data_type.extension)
+            and coercion.can_cast(other.innermost, TEXT, Context.IMPLICIT)
+        )
+
+    def _with_declared_texts(self, operands: Sequence[plan.Expression]) -> Sequence[plan.Expression]:
+        if not self.are_types_declared or not any(self.keeps_text_beside(item.type) for item in operands):
+            return operands
+        return [
+            replace(item, is_untyped=False) if isinstance(item, plan.Parameter) and item.type.is_text else item
+            for item in operands
+        ]
+
     def _with_typed_lists(self, arguments: Sequence[plan.Expression]) -> list[plan.Expression] | None:
         """A parameter that is a list of str takes the type of another argument, as one str does, where it would
         otherwise turn that argument into text: `mail = ANY (?)` of a citext. None: there is no such list."""
         is_list = [isinstance(item, plan.Parameter) and item.type.element == TEXT for item in arguments]
         inner = [item.type.innermost for item in arguments]
         own = next((type_ for type_ in inner if not type_.is_primitive and type_.enumeration is None), None)
-        if own is None or not any(is_list):
+        if own is None or not any(is_list) or self.keeps_text_beside(own):
             return None
         return [self.cast(item, array(own)) if is_it else item for item, is_it in zip(arguments, is_list, strict=True)]
 

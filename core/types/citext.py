@@ -1,7 +1,7 @@
 """The extension citext: text that is compared, ordered and matched without regard to case, and stored as written.
 
 As in PostgreSQL, citext converts to text unasked, so it has all functions of text. Beside a value of the type text it
-is compared as text; beside a quoted literal or a parameter, as citext.
+is compared as text; beside a quoted literal or a parameter without a declared type, as citext.
 """
 
 from __future__ import annotations

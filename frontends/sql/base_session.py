@@ -255,6 +255,7 @@ class BaseSqlSession(ABC):
             self._plans.bound.put(key, entry := _repeatable(statement, entry, catalog, None if is_typed else declared))
             return entry
         queries = self.binder(statement, declared, mismatches, catalog)
+        queries.builder.are_types_declared = is_typed
         queries.builder.same_parameters, queries.past = same, self.names_then(past, queries.names.fields)
         if len(parameters) >= len(set(statement.parameters)):
             queries.running = Running(self.session, parameter_values(statement.parameters, parameters))

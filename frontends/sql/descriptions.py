@@ -93,6 +93,7 @@ def _asked_types(sql: BaseSqlSession, statement: Statement, types: Sequence[Type
     if kind == "ExecuteStmt":
         return _asked_types(sql, statement.inner(query_of(node["ExecuteStmt"].get("params", []))), types)
     queries = sql.binder(statement, parameter_types(statement.parameters, types, ()))
+    queries.builder.are_types_declared = True
     try:
         with sql.binding(queries.names):
             if kind == "CallStmt":
@@ -133,6 +134,7 @@ def describe(sql: BaseSqlSession, statement: Statement, parameters: tuple[Type, 
     try:
         if _plain(statement) is not statement or statement.as_of:  # each run has a plan of its own
             queries = sql.binder(statement, parameter_types(statement.parameters, typed(bare, ()).types, ()))
+            queries.builder.are_types_declared = True
             with sql.binding(queries.names):
                 return Description(statement, parameters, _columns(queries.statement(_plain(statement).node)))
         bound = sql.bind(statement, typed(bare, [None] * len(parameters)))

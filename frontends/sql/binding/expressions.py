@@ -191,7 +191,10 @@ class ExpressionBinder(BaseExpressionBinder):
         is_written_as_array = isinstance(value, plan.Literal) and str(value.value).startswith("{")
         if has_dimensions and value.type.element is None and not is_written_as_array:
             items = self.builder.call("all elements", [items])
-        if is_untyped(value) and items.type.element is not None:
+        stays_text = (
+            isinstance(value, plan.Parameter) and value.type.is_text and self.builder.keeps_text_beside(items.type)
+        )
+        if is_untyped(value) and items.type.element is not None and not stays_text:
             value = self.builder.cast(value, items.type.element)
         return self.builder.call(name, [value, items], body.get("location"))
 

@@ -64,7 +64,7 @@ from phantomdb.frontends.sql.definitions.steps import (
     Restart,
 )
 from phantomdb.frontends.sql.definitions.tables import bind_create_as, bind_create_table, bind_select_into, free_name
-from phantomdb.frontends.sql.parameters import Parameters, parameter_types, parameter_values, passed_types
+from phantomdb.frontends.sql.parameters import Parameters, TypedValues, parameter_types, parameter_values, passed_types
 from phantomdb.frontends.sql.partitions import statements as partitions
 from phantomdb.frontends.sql.syntax.parse import Statement, kind_of, part
 
@@ -166,7 +166,7 @@ def _perform(
     known_fields = partial(sql.session.engine.fields.of, rows=rows) if rights is None else sql.session.known_fields
     fields = CollectionFields(known_fields, statement.kind == "ViewStmt")
     builder = Builder(() if variables else parameter_types(statement.parameters, types, passed_names))
-    builder.mismatches = mismatches
+    builder.mismatches, builder.are_types_declared = mismatches, isinstance(parameters, TypedValues)
     names = Names(rows.catalog, sql.session.name, search_path, fields)
     names.rights, names.keeps_views = rights, rights is not None
     if statement.kind in ("CreateTableAsStmt", "SelectStmt"):

@@ -50,3 +50,17 @@ UPDATE plain_parent SET name = 'Eve' WHERE name = 'Ada';
 DELETE FROM plain_parent WHERE name = 'ADA';
 SELECT name::text FROM blind_child;
 select 'Ada'::citext in (values ('ADA')), 'Ada'::citext in (select 'ADA'), 'Ada'::citext in (values ('Ada'));
+-- a parameter that is declared as text is one
+CREATE TABLE spelled (word citext PRIMARY KEY);
+INSERT INTO spelled VALUES ('Ann');
+PREPARE as_text (text, varchar, text[]) AS SELECT word = $1, $2 = word, word IN ($1, $2), word = ANY ($3), word LIKE $1,
+    word LIKE ANY ($3), $1 = ANY (ARRAY[word]), $1 IN (TABLE spelled), word BETWEEN $1 AND $1, (word, 1) = ($1, 1),
+    coalesce(word, $1) = 'ann', nullif(word, $1), strpos(word, $1), CASE word WHEN $1 THEN 1 END, word = $1::citext,
+    word = 'ann' FROM spelled;
+EXECUTE as_text ('ann', 'ann', '{ann}');
+EXECUTE as_text ('Ann', 'Ann', '{Ann}');
+PREPARE by_key (text) AS SELECT * FROM spelled WHERE word = $1;
+EXECUTE by_key ('Ann');
+EXECUTE by_key ('ann');
+PREPARE undeclared AS SELECT * FROM spelled WHERE word = $1;
+EXECUTE undeclared ('ann');
