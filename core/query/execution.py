@@ -42,6 +42,7 @@ class Executor(QueryExecutor):
             return attempt()
         from phantomdb.core.query.changes import locking
 
+        locking.begin(self.session, rows, self.prepared.derived(query.plan, locking.locked_tables))
         has_calls = traits & (EFFECTS | MODIFIES) == EFFECTS
         if (
             has_calls and self.session.reports_conflicts_early and self.session.transaction_state.has_begun

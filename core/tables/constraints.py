@@ -230,8 +230,10 @@ class Reference(ReferenceRule):
         if self._in_child_order is None:
             by_parent_key = {departure.parent_key: departure for departure in gone}
             found = self.scan_children(core, *self.child.range(), by_parent_key)
-            if rows is None or not self._keeps_children_out(rows, by_parent_key, found):
+            if rows is None:
                 cover_validated(space, *self.child.range())
+            elif not self._keeps_children_out(rows, by_parent_key, found):
+                rows.cover_children(*self.child.range())
             children = [(by_parent_key[parent_key], row_key) for parent_key, row_key in found]
         else:
             keys = (index or self.child).keys
@@ -280,8 +282,11 @@ class Reference(ReferenceRule):
     def refuse_children(self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]) -> None:
         """Raises ForeignKeyViolation if one of the departed parents has children."""
         if gone and (children := self.children(core, rows, gone)):
-            referenced = {departure for departure, _ in children}
+            referenced = dict(children)
             first = next(departure for departure in gone if departure in referenced)
+            if rows is not None and rows.waits_before_failing:  # for a transaction that is taking this child away
+                key = self.child.key_of(referenced[first])
+                cover_validated(TransactionKeySpace(core, ROWS_PREFIX), key, key + b"\0")
             raise violations.still_referenced(self.child.table, self.key, self.parent.table, first.values)
 
     def verify_departures(self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]) -> None:

@@ -196,6 +196,23 @@ class RowTransaction(RowsFields):
         if self._pending is not None:
             self._pending.fire_triggers()
             self._pending.check_now()
+            for start, stop in self._pending.ranges:
+                cover_validated(self.unguarded.space, start, stop)
+
+    @property
+    def waits_before_failing(self) -> bool:
+        """Whether this is the transaction of a single statement that, before it reports a broken constraint, waits for
+        the writers of all that it has covered: see KeyTransaction.has_read_for_good()."""
+        transaction = self.transaction
+        return transaction.holder.locks_tables and not (transaction.is_pessimistic or transaction.is_passing)
+
+    def cover_children(self, start: bytes, stop: bytes) -> None:
+        """cover_validated() for a range that has the children of other parents, too. Only the commit relies on it, so
+        a statement that fails need not wait for their writers."""
+        if self.waits_before_failing:
+            self.pending.ranges.add((start, stop))
+        else:
+            cover_validated(self.unguarded.space, start, stop)
 
     @property
     def has_deferred_triggers(self) -> bool:
@@ -238,6 +255,12 @@ class RowTransaction(RowsFields):
         holder = self.transaction.holder
         if holder.locks_tables or self.transaction.is_pessimistic:
             self.after_lock(holder.use_table(relation, Mode.ROW_EXCLUSIVE))
+
+    def use_for_locking(self, table: int) -> None:
+        """Takes the lock of a statement that locks rows of a table. Raises as after_lock()."""
+        holder = self.transaction.holder
+        if (("relation", table), Mode.ROW_SHARE) not in holder.held:
+            self.after_lock(holder.lock(("relation", table), Mode.ROW_SHARE))
 
     def write_to(self, table: int, relations: Iterable[int]) -> None:
         """use_for_writing(), and reads the fences of the relations on whose definitions the change relies."""
@@ -289,8 +312,7 @@ class RowTransaction(RowsFields):
         `waits` is false. Raises RetryableConflict after a wait that was too long, or a deadlock. The row may have
         changed since the snapshot: see has_changed()."""
         holder = self.transaction.holder
-        if (("relation", table), Mode.ROW_SHARE) not in holder.held:
-            self.after_lock(holder.lock(("relation", table), Mode.ROW_SHARE))
+        self.use_for_locking(table)
         new = [lock for lock in locks if not holder.holds_row(*lock)]
         timeout_s = holder.patience_s if waits else 0.0
         in_all_groups = locks[0][1] is RowMode.UPDATE and self.has_sharded_children(table)
@@ -413,12 +435,13 @@ class PendingChecks:
     state before it has to be checked again.
     """
 
-    __slots__ = ("_checks", "_rows", "_triggers")
+    __slots__ = ("_checks", "_rows", "_triggers", "ranges")
 
     def __init__(self, rows: RowTransaction) -> None:
         self._rows = rows
         self._checks: dict[DeferrableCheck, None] = {}
         self._triggers: list[DeferredTrigger] = []
+        self.ranges: set[tuple[bytes, bytes]] = set()  # of RowTransaction.cover_children()
 
     def set_mode(self, names: Collection[tuple[int, str]] | None, is_deferred: bool) -> None:
         """SET CONSTRAINTS for the given (table, constraint name) pairs, or for all deferrable constraints. Constraints

@@ -481,4 +481,40 @@ def test_a_client_may_learn_at_a_statement_that_it_cannot_commit(one: Client, tw
         one("INSERT INTO note VALUES (1)")
 
 
+@pytest.mark.parametrize("level", LEVELS)
+def test_for_update_locks_its_table_even_without_rows(one: Client, two: Client, level: str) -> None:
+    two(f"SET default_transaction_isolation = '{level.lower()}'")
+    join = "SELECT * FROM account JOIN note USING (id) FOR UPDATE"
+    for text in (join, "TABLE rich LIMIT 0 FOR SHARE", "DELETE FROM note WHERE EXISTS (TABLE account FOR UPDATE)"):
+        one("BEGIN", "LOCK account IN EXCLUSIVE MODE")
+        assert two.is_stopped(text) and not two.is_stopped(f"{join} OF note")
+        alone = two.waiting(text)
+        one("ROLLBACK")
+        alone.result(PATIENCE_S)
+        two("BEGIN", text)
+        assert one.is_stopped("LOCK account IN EXCLUSIVE MODE")
+        two("ROLLBACK")
+
+
+@pytest.mark.parametrize("child", ["1, NULL", "NULL, 101"])
+def test_a_refused_delete_of_a_parent_waits_only_for_its_own_child(one: Client, two: Client, child: str) -> None:
+    one(f"INSERT INTO entry VALUES (1, {child})", "BEGIN", "INSERT INTO entry VALUES (2, 2, 102)")
+    for text in ["DELETE FROM account WHERE id = 1", "UPDATE account SET id = 3, code = 103 WHERE id = 1"] * 2:
+        with pytest.raises(e.ForeignKeyViolation):
+            two.passes(text)
+    one("DELETE FROM entry WHERE id = 1")
+    delete = two.waiting("DELETE FROM account WHERE id = 1")
+    one("COMMIT")
+    delete.result(PATIENCE_S)
+
+
+def test_a_single_statement_notices_a_child_that_comes_after_its_search(one: Client, two: Client) -> None:
+    body = "DELETE FROM account WHERE id = 1; SELECT pg_advisory_lock(1); SELECT 1"
+    one(f"CREATE FUNCTION remove() RETURNS int LANGUAGE sql AS '{body}'", "SELECT pg_advisory_lock(1)")
+    delete = two.waiting("INSERT INTO note VALUES (remove())")
+    one.passes("INSERT INTO entry VALUES (1, 1, NULL)", "SELECT pg_advisory_unlock(1)")
+    with pytest.raises(e.ForeignKeyViolation):
+        delete.result(PATIENCE_S)
+
+
 SCHEDULES = {name: test for name, test in globals().copy().items() if name.startswith("test_")}

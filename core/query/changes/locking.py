@@ -14,6 +14,7 @@ from phantomdb.core import context
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import LockNotAvailable, QueryError
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.repetition import Repetition, StaleRows
 from phantomdb.core.storage.locks import Mode, RowMode, Target
 from phantomdb.core.storage.locks.holder import RowLock
@@ -30,13 +31,28 @@ MAX_RENEWALS = 20  # of a snapshot only because others have committed while rows
 PAUSE_S = 0.0005  # until the commit that has changed a row is visible
 
 
+def locked_tables(root: plan.Node) -> tuple[int, ...]:
+    """The tables whose rows a plan may lock."""
+    return tuple(dict.fromkeys(row.table for part in walk(root) if isinstance(part, plan.Lock) for row in part.rows))
+
+
+def begin(session: SessionState, rows: RowTransaction, tables: Sequence[int]) -> None:
+    """Locks the locked_tables() of a statement, whether or not it will find rows. Raises InsufficientPrivilege for a
+    reader, and as RowTransaction.use_for_locking() does."""
+    session.identity.require_writing("lock rows")
+    rows.transaction.term.require()  # or nothing would keep the rows from changing
+    for table in tables:
+        if not _passes_table(rows, table):
+            rows.use_for_locking(table)
+
+
 def run(session: SessionState, rows: RowTransaction, attempt: Callable[[], T], *, has_effects: bool) -> T:
     """Runs a statement that locks rows. If its transaction has read nothing yet, the snapshot then includes what the
     previous holders have written. A statement that `has_effects` is repeated only after a wait or a changed row. Raises
     LockNotAvailable if NOWAIT meets a locked row; RetryableConflict after a wait that is too long, a deadlock, or if a
-    row has changed since the transaction began; and InsufficientPrivilege for a reader."""
+    row has changed since the transaction began."""
     transaction = rows.transaction
-    if not _begin(session, rows):
+    if not session.transaction_state.refresh(rows):
         return attempt()
     mark, notice_count = transaction.core.mark(), len(session.notices)
     with Repetition(session, transaction) as repetition:
@@ -59,15 +75,8 @@ def run(session: SessionState, rows: RowTransaction, attempt: Callable[[], T], *
 
 def run_once(session: SessionState, rows: RowTransaction, attempt: Callable[[], T]) -> T:
     """run(), except that a changed row fails the statement unless it is at "read committed"."""
-    _begin(session, rows)
+    session.transaction_state.refresh(rows)
     return attempt()
-
-
-def _begin(session: SessionState, rows: RowTransaction) -> bool:
-    """Checks that the session may lock rows, and returns whether its snapshot may still move."""
-    session.identity.require_writing("lock rows")
-    rows.transaction.term.require()  # or nothing would keep the rows from changing
-    return session.transaction_state.refresh(rows)
 
 
 def _may_be_behind(session: SessionState, rows: RowTransaction) -> bool:

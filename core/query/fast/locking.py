@@ -30,7 +30,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import LOCKS, traits_of
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.changes.as_query import is_plain
-from phantomdb.core.query.changes.locking import LocksAtOnce
+from phantomdb.core.query.changes.locking import LocksAtOnce, locked_tables
 from phantomdb.core.query.fast.attempts import Attempt, needs_session
 from phantomdb.core.query.fast.brevity import is_brief
 from phantomdb.core.query.fast.changes import has_work_for_session
@@ -92,6 +92,7 @@ def _query(query: PreparedQuery, catalog: Catalog, tag: str) -> LockingQuery | N
     if not _is_at_once(root) or (fits := fitting(root)) is None:
         return None
     fast = LockingQuery(query, tag, fits, catalog)
+    fast.locked = locked_tables(query.source.plan)
     fast.prepared, fast.is_brief = cast("PreparedQuery", BriefRun(query)), True  # run() calls only rows()
     return fast
 
@@ -117,13 +118,14 @@ def _is_at_once(root: plan.Node) -> bool:
 
 
 class LockingQuery(FastQuery):
-    __slots__ = ()
+    __slots__ = ("locked",)
+    locked: tuple[int, ...]
 
     def brief(self) -> LockingQuery:
         return self
 
     def run(self, session: SessionState, parameters: Parameters) -> Result | None:
-        if not _may_lock(session):
+        if not _may_lock(session) or not _locks_tables(session, self.locked):
             return None
         if (rows := session.transaction_state.rows) is None:
             return self._run_alone(session, parameters)
@@ -150,7 +152,7 @@ class LockingQuery(FastQuery):
 class LockingChange(FastChange):
     """An UPDATE or DELETE whose query locks rows, as a worker's that takes the next job."""
 
-    __slots__ = ()
+    __slots__ = ("_locked",)
 
     def __init__(self, catalog: Catalog, program: ChangeProgram, query: PreparedQuery, fits: ParameterTypes) -> None:
         change, read = program.change, BriefRun(query).rows
@@ -166,6 +168,7 @@ class LockingChange(FastChange):
         super().__init__(catalog, program.tag, True, program.table, apply, None, program.names or None, program.types)
         self.add_relations(program.reach.fences)
         self.fits, self.takes_numbers, self.needs_attempt = fits, change.takes_numbers, True
+        self._locked = locked_tables(query.source.plan)
 
     def _attempted(
         self,
@@ -177,6 +180,8 @@ class LockingChange(FastChange):
     ) -> object:
         has_seed = session.configuration is not None and session.configuration.chance is not None
         if has_seed or not _may_lock(session):  # after setseed() a second run would draw other numbers
+            return None
+        if not _locks_tables(session, self._locked):
             return None
         attempt = (_LoneAttempt if rows is None else _LockingAttempt)(session, self.catalog, core, rows)
         return attempt.run(partial(apply, core, parameters, rows, attempt))
@@ -191,6 +196,17 @@ def _may_lock(session: SessionState) -> bool:
         and not (session.call_stack.depth or store.is_attached or store.engine.has_rules)
         and ((routing := store.engine.routing) is None or not routing.router.has_older_nodes())
     )
+
+
+def _locks_tables(session: SessionState, tables: tuple[int, ...]) -> bool:
+    """Takes ROW SHARE on the tables, or outside a transaction makes sure that it could. False: it may have to wait."""
+    state = session.transaction_state
+    if state.transaction is None:
+        return session.engine.store.term.locks.strong.keys().isdisjoint(tables)
+    if state.is_failed or not state.transaction.is_open:
+        return False
+    holder = state.transaction.holder
+    return all(holder.table.try_acquire(holder, ("relation", table), Mode.ROW_SHARE) for table in tables)
 
 
 class _LockingAttempt(Attempt, LocksAtOnce):
@@ -216,8 +232,6 @@ class _LockingAttempt(Attempt, LocksAtOnce):
         rows = self.open_rows
         assert rows is not None
         holder, parts = rows.transaction.holder, row_locks(rows.space, layout, key, mode)
-        if not holder.table.try_acquire(holder, ("relation", lock.table), Mode.ROW_SHARE):
-            raise GiveUp("the table is locked")
         new = [part for part in parts if not holder.holds_row(*part)]
         if not rows.lock_row(lock.table, parts, waits=False):
             return _leave_out(lock)

@@ -300,3 +300,11 @@ def test_no_job_is_taken_twice(db: phantomdb.Database, worker: Callable[..., Con
     with ThreadPoolExecutor(4) as threads:
         shares = list(threads.map(lambda take: [job for jobs in iter(take, []) for job in jobs], takers))
     assert sorted(job for share in shares for job in share) == list(range(1, 201))
+
+
+def test_a_query_without_rows_locks_its_table(
+    knowing: Callable[[str], Connection], connect: Callable[..., Connection]
+) -> None:
+    assert taken(knowing(NEXT.replace("NOT done", "done")), NEXT.replace("NOT done", "done"), 1) == []
+    with pytest.raises(psycopg.errors.LockNotAvailable):
+        connect(autocommit=False).execute("LOCK job IN EXCLUSIVE MODE NOWAIT")
