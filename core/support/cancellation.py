@@ -23,7 +23,16 @@ class Cancellation(CancellationFields):
     """The cancellation of one statement. `timeout_s` counts from now; None: no limit. `within`: an outer cancellation,
     which applies until left() is called."""
 
-    __slots__ = ()
+    __slots__ = ("_is_caught",)  # unset at first: a session makes the object without __init__()
+
+    def note_caught(self) -> None:
+        """Records that a routine handles the cancellation."""
+        self._is_caught = True
+
+    def check_unless_caught(self) -> None:
+        """check() for work that such a handler may still do."""
+        if not hasattr(self, "_is_caught"):
+            self.check()
 
     def cancel(self) -> None:
         """From any thread: the statement ends with StatementCancelled."""

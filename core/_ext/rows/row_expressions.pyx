@@ -14,6 +14,7 @@ from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE, PyTuple_New, PyTu
 from libc.math cimport isfinite
 from libc.stdlib cimport calloc, free
 
+from .call_checks cimport after_call
 from .work_limit cimport admitted
 
 from decimal import Decimal
@@ -328,10 +329,12 @@ cdef class FunctionValue(RowExpression):
         cdef list values
         if count == 1:
             first = admitted(self.first.value(row))
-            return None if first is None and self.is_strict else self.function(first)
+            return None if first is None and self.is_strict else after_call(self.function(first))
         if count == 2:
             first, second = admitted(self.first.value(row)), admitted(self.second.value(row))
-            return None if self.is_strict and (first is None or second is None) else self.function(first, second)
+            if self.is_strict and (first is None or second is None):
+                return None
+            return after_call(self.function(first, second))
         values = []
         for argument in self.arguments:
             values.append(admitted(argument.value(row)))
@@ -339,7 +342,7 @@ cdef class FunctionValue(RowExpression):
             for first in values:
                 if first is None:
                     return None
-        return self.function(*values)
+        return after_call(self.function(*values))
 
 
 @cython.final

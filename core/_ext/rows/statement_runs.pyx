@@ -20,6 +20,7 @@ from functools import partial
 from ..storage.platform cimport load_u64
 from ..storage.transactions.transaction cimport TRANSACTION_OPEN, TransactionCore, is_holding, is_pessimistic
 from ..storage.transactions.write_set cimport write_set_mark
+from .call_checks cimport give_up_at
 from .result_fields cimport ResultFields
 from .row_expressions cimport RowExpression
 from .row_expressions import computed_rows
@@ -37,6 +38,7 @@ cdef tuple _refusals = ()
 # Two readings of the clock would be a noticeable part of a brief read, so the next ones are taken to last as long.
 cdef double BRIEF_S = 10e-6
 cdef int UNTIMED_RUNS = 15
+cdef int PASSED_RUNS = 63            # of a change under a timeout that are not tried after one has outlasted it
 
 
 def set_classes(type result not None, tuple refusals not None, attempt, enter, leave):
@@ -253,6 +255,7 @@ cdef class ChangeRun(StatementRun):
     cdef public object table, apply, apply_many, names, types
     cdef public bint takes_numbers, needs_attempt
     cdef object counts               # PlannerStatistics' changed rows, by table
+    cdef int to_pass
 
     def run(self, SessionFields session not None, parameters):
         changed = self.applied(session, self.apply, parameters)
@@ -281,6 +284,24 @@ cdef class ChangeRun(StatementRun):
         return self.applied(session, apply, parameters)
 
     cdef object applied(self, SessionFields session, apply, parameters):
+        """Gives up if its functions outlast statement_timeout, which only the general path can report."""
+        cdef double deadline_s, before_s
+        if session.settings.statement_timeout_s is None:
+            return self.applied_anywhere(session, apply, parameters)
+        if self.to_pass:
+            self.to_pass -= 1
+            return None
+        deadline_s = monotonic_s() + <double> session.settings.statement_timeout_s
+        before_s = give_up_at(deadline_s)
+        try:
+            changed = self.applied_anywhere(session, apply, parameters)
+        finally:
+            give_up_at(before_s)
+        if changed is None and monotonic_s() > deadline_s:
+            self.to_pass = PASSED_RUNS
+        return changed
+
+    cdef object applied_anywhere(self, SessionFields session, apply, parameters):
         cdef SettingsFields settings = session.settings
         cdef RowsFields rows = session.transaction_state.rows
         if not session.identity.may_write or settings.values.get("session_replication_role") == "replica":

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from weakref import ref
 
 from phantomdb.core import context as statement_context
+from phantomdb.core._ext.rows.call_checks import set_context
 from phantomdb.core._ext.sessions.session_runs import set_classes
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.activity.backends import code_of
@@ -71,6 +72,7 @@ class StalePlan(Exception):
     """The catalog has changed since the statement was bound. Nothing was done; bind it again."""
 
 
+set_context(statement_context.running)
 set_classes(
     parts=(Cancellation, Repetition, KeyTransaction),
     services=(SessionSequences, SessionLocks, SessionRoutines),

@@ -13,6 +13,7 @@ from phantomdb.core.errors.statements import (
     NullValueNotAllowed,
     QueryError,
     RaisedException,
+    StatementCancelled,
     SyntaxFailure,
 )
 from phantomdb.core.query.fast.attempts import NeedsSession
@@ -167,6 +168,8 @@ def guarded(
             )
             if handler is None:
                 raise
+            if isinstance(error, StatementCancelled) and session.cancellation is not None:
+                session.cancellation.note_caught()
             session.rollback_to(name)
         finally:
             session.release(name)

@@ -1,0 +1,4 @@
+# Returns `result`, which a function has just computed, unless the statement of this thread must stop.
+cdef object after_call(object result)
+# Sets the time.monotonic() after which after_call() raises GiveUp in this thread; 0: never. Returns the earlier one.
+cdef double give_up_at(double deadline_s) noexcept

@@ -1,0 +1,40 @@
+"""statement_timeout holds for slow functions over few rows."""
+
+import pytest
+
+import phantomdb
+from phantomdb.core.errors.statements import StatementTimeout
+
+SLOW = "length(initcap(repeat('a b', ?)))"
+
+
+@pytest.fixture
+def session():
+    with phantomdb.open(":memory:") as db, db.session() as session:
+        session.sql("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
+        yield session
+
+
+@pytest.mark.parametrize("earlier_runs", [0, 3])
+@pytest.mark.parametrize(
+    "text",
+    [f"SELECT id + {SLOW} FROM t", f"UPDATE t SET n = {SLOW} WHERE id = 1", f"DELETE FROM t WHERE n < {SLOW}"],
+    ids=["select", "update", "delete"],
+)
+def test_a_statement_ends_after_the_call_that_outlasts_its_timeout(session, text, earlier_runs):
+    for _ in range(earlier_runs):
+        session.sql(text, [0])
+    session.sql("SET statement_timeout = 20")
+    with pytest.raises(StatementTimeout):
+        session.sql(text, [100_000])
+    session.sql("RESET statement_timeout")
+    assert session.sql("SELECT n FROM t").fetchall() == [(0,), (0,)]
+    session.sql(text, [10_000])
+
+
+@pytest.mark.slow
+def test_a_handler_of_the_timeout_may_call_functions(session):
+    session.sql("""CREATE FUNCTION f(n int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(60);
+        EXCEPTION WHEN query_canceled THEN RETURN length(initcap(repeat('a b', n))); END $$""")
+    session.sql("SET statement_timeout = '1s'")
+    assert session.sql("SELECT f(10000)").fetchall() == [(30_000,)]
