@@ -26,6 +26,8 @@ from phantomdb.core.catalog.keys import (
     upkeep_key,
 )
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, CatalogObject, Schema, Table
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import walk
 
 if TYPE_CHECKING:
     from phantomdb.core.tables.rows import RowTransaction, TableStore
@@ -55,6 +57,18 @@ class TemporaryObjects:
         """The schema and the objects in it."""
         schema = self.schema(catalog)
         return () if schema is None else (schema, *catalog.relations(schema.id), *catalog.functions(schema.id))
+
+    def include_changed(self, catalog: Catalog, target: plan.Statement | int) -> bool:
+        """Whether all tables that a statement changes are temporary, or else the table with that id is. So must be the
+        sequences of their columns, from which a writer draws without asking the session."""
+        if isinstance(target, int):
+            changed = {target}
+        else:
+            changes = target, *(part.change for part in walk(target) if isinstance(part, plan.Modify))
+            changed = {change.table for change in changes if not isinstance(change, plan.Query)}
+        tables = [table for table in map(catalog.get, changed) if isinstance(table, Table)]
+        changed.update(one.sequence for table in tables for one in table.columns if one.sequence and not one.default)
+        return changed <= {item.id for item in self.inside(catalog)}
 
     def seen_with(self, stored: Catalog) -> Catalog:
         """The session's view of the stored catalog `stored`."""

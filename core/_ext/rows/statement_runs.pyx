@@ -236,6 +236,7 @@ cdef class QueryRun(StatementRun):
             return None
         if rows is not None and not session.call_stack.is_enclosed:
             rows.awaits_snapshot = False                     # also if it has read no table
+            session.transaction_state.has_queried = True
         return self.result(self.names, self.types, found, len(found))
 
     def run_in(self, AttemptFields attempt not None, parameters):

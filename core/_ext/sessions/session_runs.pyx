@@ -126,10 +126,14 @@ cdef class SessionRuns(SessionFields):
                 if state.is_failed:
                     state.release_failed()
                 transaction.leave_turn()
+            elif state.is_failed:
+                state.release_failed()
             raise
         finally:
-            if is_query and uses_rows and not call_stack.is_enclosed:
-                rows.awaits_snapshot = False
+            if is_query and not call_stack.is_enclosed:
+                state.has_queried = True
+                if uses_rows:
+                    rows.awaits_snapshot = False
 
     def _run_pessimistic(self, function, transaction, RowsFields rows not None):
         repetition = begun(self, transaction if transaction.renews else None)

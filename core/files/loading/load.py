@@ -149,7 +149,7 @@ def load_batches(session: Session, table: Table, names: Sequence[str], batches: 
         return _load_instead(session, view, columns, batches)
     is_free = _require_loading(session, table)
     if session.in_transaction:
-        loaded = session.run(lambda rows: _insert(rows, table.id, columns, batches))
+        loaded = session.run(lambda rows: _insert(rows, table.id, columns, batches), target=table.id)
         session.engine.statistics.note(table.id, loaded)
         return loaded
     pending, few, count = _stoppable(batches), [], 0
@@ -168,9 +168,11 @@ def load_batches(session: Session, table: Table, names: Sequence[str], batches: 
             and session.run(lambda rows: _may_ingest(rows.unguarded, table.id), writes=False)
         )
         if not may_ingest:
-            loaded = session.run(lambda rows: _insert(rows, table.id, columns, whole))
+            loaded = session.run(lambda rows: _insert(rows, table.id, columns, whole), target=table.id)
         elif takes_tables:
-            loaded = session.run(lambda rows: _Ingest(session, rows.unguarded, table.id, columns).run(whole))
+            loaded = session.run(
+                lambda rows: _Ingest(session, rows.unguarded, table.id, columns).run(whole), target=table.id
+            )
     if may_ingest and not takes_tables:
         loaded = _load_in_parts(session, table.id, columns, whole)
     session.engine.statistics.note(table.id, loaded)
@@ -196,7 +198,7 @@ def _load_instead(session: Session, view: View, columns: Sequence[Column], batch
         change.run(None, rows.unguarded, values, ())
 
     if values:
-        session.run(insert)
+        session.run(insert, target=view.id)
     return len(values)  # as in PostgreSQL, whatever the triggers return
 
 
@@ -322,7 +324,7 @@ def _load_in_parts(session: Session, number: int, columns: Sequence[Column], bat
                 part = batch.part(start, size)
                 try:
                     with _transaction(session):
-                        session.run(partial(_insert, number=number, columns=columns, batches=[part]))
+                        session.run(partial(_insert, number=number, columns=columns, batches=[part]), target=number)
                 except LimitExceeded:
                     if size == 1:
                         raise
@@ -332,7 +334,7 @@ def _load_in_parts(session: Session, number: int, columns: Sequence[Column], bat
                 loaded += part.row_count
     except BaseException:
         with contextlib.suppress(PhantomError), _transaction(session):  # the first error counts
-            session.run(lambda rows: _take_back(rows.unguarded, number, loaded))
+            session.run(lambda rows: _take_back(rows.unguarded, number, loaded), target=number)
         raise
     return loaded
 
@@ -379,7 +381,7 @@ def load_accepted(session: Session, table: Table, names: Sequence[str], batch: B
         return batch.row_count - len(refused)
 
     with _transaction(session):
-        loaded = session.run(insert)
+        loaded = session.run(insert, target=table.id)
     session.engine.statistics.note(table.id, loaded)
     return refused
 

@@ -155,7 +155,7 @@ class SessionChange(FastStatement):
             return result
 
         try:
-            return session.run(work)
+            return session.run(work, target=self._program.table)
         except (StalePlan, FieldMismatch):
             return None
         except RecursionError:

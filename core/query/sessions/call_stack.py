@@ -27,11 +27,13 @@ class CallStack(CallStackFields):
         "statement_start",
         "transition",
         "volatile_steps",
+        "writing_depth",
     )
 
     def __init__(self) -> None:
         self.volatile_steps = 0  # see context.Routines
         self.is_call_read_only = False  # the transaction is read-only just for the time of a function
+        self.writing_depth = 0  # how many of the running routines may change rows
         self.statement_start: StatementStart | None = None  # None: STABLE functions see all that is written
         self.earlier_view: EarlierView | None = None  # of the running STABLE function
         self.transition: Changes = ()  # the rows of the transition tables of the innermost trigger that has some

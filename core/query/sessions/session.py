@@ -193,7 +193,9 @@ class Session(DefiningSession):
         stream: ChangeStream = _access("changes").GuardedChanges(own, ids, since, timeout_s, has_definitions)
         return stream
 
-    def nested(self, rows: RowTransaction, function: Callable[[], T], *, is_enclosed: bool) -> T:
+    def nested(
+        self, rows: RowTransaction, function: Callable[[], T], *, is_enclosed: bool, may_write: bool = True
+    ) -> T:
         """Calls `function`, whose statements run inside the running one, in the transaction of `rows`. They cannot end
         it, and their errors do not fail it. Raises StatementTooComplex if routines are nested too deeply."""
         state, call_stack = self.transaction_state, self.call_stack
@@ -208,6 +210,7 @@ class Session(DefiningSession):
         call_stack.is_enclosed = call_stack.is_enclosed or is_enclosed
         start, call_stack.statement_start = call_stack.statement_start, None
         call_stack.depth += 1
+        call_stack.writing_depth += may_write
         try:
             if call_stack.depth == 1:
                 return function()
@@ -215,6 +218,7 @@ class Session(DefiningSession):
             return self._with_free_stack(function)
         finally:
             call_stack.depth -= 1
+            call_stack.writing_depth -= may_write
             call_stack.statement_start = start
             state.transaction, state.rows, state.is_owned, call_stack.is_enclosed, state.is_read_only = before
 
@@ -245,7 +249,7 @@ class Session(DefiningSession):
         self._open(isolation or self.settings.default_isolation, is_optimistic)
         if read_only is None:
             read_only = self.settings.values.get("default_transaction_read_only") == "on"
-        state.is_read_only = read_only
+        state.is_read_only, state.has_queried = read_only, False
 
     def _open(self, isolation: Isolation, is_optimistic: bool) -> None:
         transaction = KeyTransaction(self._database.store, None, isolation)
@@ -276,9 +280,9 @@ class Session(DefiningSession):
         transaction.rollback()
 
     def is_before_first_query(self) -> bool:
-        """Whether the transaction of BEGIN has not read or written yet, and no query is running."""
+        """Whether the transaction of BEGIN has not run a query yet, and none is running."""
         state = self.transaction_state
-        return state.has_begun and self.cancellation is None and state.is_untouched()
+        return state.has_begun and self.cancellation is None and not state.has_queried and state.is_untouched()
 
     def join(self, transaction: KeyTransaction) -> None:
         """Joins an open transaction of the program. Its owner commits it, not this session."""
@@ -425,15 +429,24 @@ class Session(DefiningSession):
         writes: bool = True,
         uses_rows: bool = True,
         is_query: bool = True,
+        target: plan.Statement | int | None = None,
     ) -> T:
         """Calls `function` with the rows of the open transaction, or of a new one that is then committed. `uses_rows`
-        False: only the routines that it calls read or write any. `is_query` False: it does not fix the snapshot."""
+        False: only the routines that it calls read or write any. `is_query` False: it does not fix the snapshot.
+        `target`: the change that it runs, or the table that it writes; READ ONLY allows that for temporary tables."""
         identity = self.identity
         if writes and not identity.may_write:
             identity.require_writing("change rows")
+        if writes and target is not None and self._temporary.are_used and self.transaction_state.is_declared_read_only:
+            writes = not self._is_temporary_change(target)
         if identity.role is not _ADMIN:
             function = partial(self._run_guarded, function)
         return self._run(function, writes, uses_rows, is_query)
+
+    def _is_temporary_change(self, target: plan.Statement | int) -> bool:
+        """Whether only temporary objects are changed, and no running function forbids all changes."""
+        call_stack = self.call_stack
+        return call_stack.writing_depth == call_stack.depth and self._temporary.include_changed(self.catalog, target)
 
     def attempts(self) -> Repetition:
         """A context for a caller that runs whole transactions again. It calls drop() between two attempts, so that the
@@ -521,6 +534,7 @@ class Session(DefiningSession):
                 partial(self._execute, statement, parameters, tag, used, version, writes),
                 writes=writes,
                 uses_rows=not traits & WRITES or self._uses_rows(statement),
+                target=statement,
             )
         if self.reports_conflicts_early and self.transaction_state.has_begun and self.isolation == "serializable":
             self.run(_require_committable, writes=False, uses_rows=False)
@@ -614,15 +628,15 @@ class Session(DefiningSession):
     ) -> int:
         """Runs a bound change for each row of parameters, atomically, and returns the number of changed rows. StalePlan
         as for execute()."""
+        one = self._as_one_plan(statement)
 
         def work(rows: RowTransaction) -> int:
             _require_version(rows, version)
-            one = self._as_one_plan(statement)
             if isinstance(one, plan.Query):
                 return sum(max(0, self.executor.execute(one, rows, row, "").row_count) for row in parameters)
             return self.executor.execute_many(one, rows, parameters)
 
-        return self.run(work)
+        return self.run(work, target=one)
 
     def insert_rows(
         self, statement: plan.Insert, parameters: Sequence[Sequence[object]], used: Iterable[int], version: int
@@ -634,7 +648,7 @@ class Session(DefiningSession):
             rows.fence_all(used, writes=True)
             return self.executor.insert_rows(statement, rows, parameters)
 
-        return self.run(work)
+        return self.run(work, target=statement)
 
     def activity(self, name: str, catalog: Catalog) -> Iterable[Mapping[str, object]]:
         """The rows of "sessions", "locks", "statements" or "traffic" that the session's role may see."""

@@ -281,7 +281,7 @@ class SessionState(SessionFields):
         """Fails the open transaction, if it is the session's own. A running statement releases its locks itself."""
         state = self.transaction_state
         state.is_failed = state.transaction is not None and state.is_owned
-        if state.is_failed and self.cancellation is None and state.current()[0].is_open:
+        if state.is_failed and self.cancellation is None:
             state.release_failed()
 
     # ---------------------------------------------------------------- what the session sees

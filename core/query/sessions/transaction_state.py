@@ -66,12 +66,13 @@ class TransactionState(TransactionFields):
     """A session has the same object for all its transactions. `transaction` and `rows` are None between them, and also
     during a statement in autocommit, except while one of its routines runs."""
 
-    __slots__ = ("_call_stack", "_settings", "_tables", "_temporary")
+    __slots__ = ("_call_stack", "_settings", "_tables", "_temporary", "has_queried")
 
     def __init__(
         self, tables: TableStore, temporary: TemporaryObjects, settings: Settings, call_stack: CallStack
     ) -> None:
         self._tables, self._temporary, self._settings, self._call_stack = tables, temporary, settings, call_stack
+        self.has_queried = False  # since BEGIN, even if no table was read
 
     def current(self) -> tuple[KeyTransaction, RowTransaction]:
         """Returns the open transaction and its rows. Raises InvalidTransactionState if none is open."""
@@ -122,8 +123,11 @@ class TransactionState(TransactionFields):
 
     def release_failed(self) -> None:
         """Undoes what no savepoint can bring back of a transaction that `is_failed`, so that others need not wait for
-        its ROLLBACK."""
+        its ROLLBACK, and its settings no longer hold."""
         transaction, rows = self.current()
+        self._settings.return_to(self.savepoints[-1].settings if self.savepoints else None)
+        if not transaction.is_open:
+            return
         if self.savepoints:
             rows.undo(self.savepoints[-1].mark)
             transaction.release_since(self.savepoints[-1].locks)

@@ -122,7 +122,7 @@ def of_query(bound: BoundStatement, constants: Sequence[object] = ()) -> Repeate
             _set(session, name.lower(), value, bool(is_local))
             shown.append(session.configuration and (session.configuration.show(name.lower()) or value or ""))
         if rows is not None:
-            rows.awaits_snapshot = False  # as after any query
+            rows.awaits_snapshot, session.transaction_state.has_queried = False, True  # as after any query
         return Result(query.names, types, [tuple(shown)], None, bound.tag, 1)
 
     return Repeated(run, places)
