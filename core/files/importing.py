@@ -45,6 +45,7 @@ from phantomdb.core.files.column_names import names_of_columns, unique_names
 from phantomdb.core.files.detection.source import OPTIONS, Dialect, SourceFile, opened_source
 from phantomdb.core.files.formats import json
 from phantomdb.core.files.loading.load import load_accepted, load_batches
+from phantomdb.core.files.loading.replay import Rereading
 from phantomdb.core.files.names import Name, as_collection, find, find_table, name_of
 from phantomdb.core.files.values import Batch
 from phantomdb.core.functions.text.quoting import quote_ident
@@ -424,15 +425,15 @@ class Importer:
         return preview[: SHOWN_ROWS + 1]
 
     def load(self, table: Table, mode: str, progress: Progress) -> int:
-        targets, batches = self.targets, self.chosen(self.source.batches(progress.set_bytes))
+        targets = self.targets
         if self.job.batch_rows is not None:
             if mode == "replace":
                 self.sql.execute(f"TRUNCATE {self.job.name}")
-            for batch in batches:
+            for batch in self.chosen(self.source.batches(progress.set_bytes)):
                 for piece in _pieces(batch, self.job.batch_rows):
                     progress.set_rows(progress.rows + self.load_piece(table, targets, piece))
             return progress.rows
-        counted = self.counted(batches, progress)
+        counted = Rereading(self.counted(progress), lambda: self.counted(progress))
         if mode != "replace":
             return self.all_or_nothing(progress, lambda: load_batches(self.session, table, targets, counted))
         self.session.begin()
@@ -454,9 +455,11 @@ class Importer:
             progress.set_rows(0)
             raise
 
-    @staticmethod
-    def counted(batches: Iterable[Batch], progress: Progress) -> Iterator[Batch]:
-        for batch in batches:
+    def counted(self, progress: Progress) -> Iterator[Batch]:
+        """The batches from the start of the file."""
+        if progress.rows:
+            progress.set_rows(0)
+        for batch in self.chosen(self.source.batches(progress.set_bytes)):
             yield batch
             progress.set_rows(progress.rows + batch.row_count)
 

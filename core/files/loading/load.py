@@ -39,6 +39,7 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.files.documents import WHOLE, documents_of, import_documents
 from phantomdb.core.files.formats.columnar import columns_of, refuse_periods
 from phantomdb.core.files.formats.frames import GAPS, reader_of
+from phantomdb.core.files.loading.replay import CannotRepeat, Rereading, repeatable
 from phantomdb.core.files.loading.runs import Pair, SortedRuns
 from phantomdb.core.files.loading.whole_rows import WholeRows, suits, whole_rows
 from phantomdb.core.files.names import Name, as_collection, find_table, name_of
@@ -143,40 +144,46 @@ def _locate(first: int, row: int) -> str:
 def load_batches(session: Session, table: Table, names: Sequence[str], batches: Iterable[Batch]) -> int:
     """Adds the rows of `batches`, each with the columns `names`, to the table and returns their number. Runs in the
     session's transaction if one is open, else atomically. Errors as for INSERT. Raises LimitExceeded if the load is too
-    large for a transaction."""
+    large for a transaction, and as repeatable() does."""
     columns = _columns(table, names)
     if isinstance(view := session.catalog.get(table.id), View):
         return _load_instead(session, view, columns, batches)
     is_free = _require_loading(session, table)
-    if session.in_transaction:
-        loaded = session.run(lambda rows: _insert(rows, table.id, columns, batches), target=table.id)
-        session.engine.statistics.note(table.id, loaded)
-        return loaded
+    with repeatable(batches) as source:
+        if session.in_transaction:
+            loaded = _run_insert(session, table.id, columns, source)
+        else:
+            loaded = _load_alone(session, table.id, columns, source, is_free=is_free)
+    session.engine.statistics.note(table.id, loaded)
+    return loaded
+
+
+def _run_insert(session: Session, number: int, columns: Sequence[Column], batches: Iterable[Batch]) -> int:
+    """Inserts as one statement, each of whose attempts iterates over `batches`."""
+    return session.run(lambda rows: _insert(rows, number, columns, batches), target=number)
+
+
+def _load_alone(
+    session: Session, number: int, columns: Sequence[Column], batches: Iterable[Batch], *, is_free: bool
+) -> int:
+    """Loads outside of a transaction, in the way that suits the number of rows and the store."""
     pending, few, count = _stoppable(batches), [], 0
     while count <= FEW_ROWS and (batch := next(pending, None)) is not None:
         few.append(batch)
         count += batch.row_count
-    whole = few if count <= FEW_ROWS else chain(few, pending)
-    store = session.engine.store
-    takes_tables = store.replica is None  # a node's tables come only from the shared log
-    with _transaction(session):
-        may_ingest = (
-            is_free
-            and count > FEW_ROWS
-            and store.engine.routing is None
-            and not store.is_attached
-            and session.run(lambda rows: _may_ingest(rows.unguarded, table.id), writes=False)
-        )
-        if not may_ingest:
-            loaded = session.run(lambda rows: _insert(rows, table.id, columns, whole), target=table.id)
-        elif takes_tables:
-            loaded = session.run(
-                lambda rows: _Ingest(session, rows.unguarded, table.id, columns).run(whole), target=table.id
-            )
-    if may_ingest and not takes_tables:
-        loaded = _load_in_parts(session, table.id, columns, whole)
-    session.engine.statistics.note(table.id, loaded)
-    return loaded
+    if count <= FEW_ROWS:
+        return _run_insert(session, number, columns, few)
+    whole, store = Rereading(chain(few, pending), lambda: _stoppable(batches)), session.engine.store
+    if is_free and store.engine.routing is None and not store.is_attached:
+        with _transaction(session):
+            may_ingest = session.run(lambda rows: _may_ingest(rows.unguarded, number), writes=False)
+            if may_ingest and store.replica is None:  # a node's tables come only from the shared log
+                return session.run(
+                    lambda rows: _Ingest(session, rows.unguarded, number, columns).run(whole), target=number
+                )
+        if may_ingest:
+            return _load_in_parts(session, number, columns, whole)
+    return _run_insert(session, number, columns, whole)
 
 
 def _load_instead(session: Session, view: View, columns: Sequence[Column], batches: Iterable[Batch]) -> int:
@@ -256,6 +263,9 @@ def _columns(table: Table, names: Sequence[str]) -> list[Column]:
 def _insert(rows: RowTransaction, number: int, columns: Sequence[Column], batches: Iterable[Batch]) -> int:
     statement = RowStatement(rows)
     writer = statement.writer(number)
+    types = {column.id: column.type for column in writer.layout.table.columns}
+    if any(types.get(column.id) != column.type for column in columns):  # it has waited for ALTER TABLE
+        raise CannotRepeat
     try:
         # Other writers check a role's rights on Python's values, and rows of groups are fetched ahead by them.
         if type(writer) is TableWriter and suits(writer.layout) and not rows.transaction.core.engine.has_rules:
@@ -324,7 +334,7 @@ def _load_in_parts(session: Session, number: int, columns: Sequence[Column], bat
                 part = batch.part(start, size)
                 try:
                     with _transaction(session):
-                        session.run(partial(_insert, number=number, columns=columns, batches=[part]), target=number)
+                        _run_insert(session, number, columns, [part])
                 except LimitExceeded:
                     if size == 1:
                         raise

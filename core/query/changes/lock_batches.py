@@ -53,7 +53,7 @@ class BatchLocker(RowLocker):
         return (
             (rows.transaction.term.is_remote or any(map(rows.is_sharded, tables)) or self._is_for_all_groups(rows))
             and not holder.has_older_nodes
-            and all(holder.table.try_acquire(holder, ("relation", table), Mode.ROW_SHARE) for table in tables)
+            and all((("relation", table), Mode.ROW_SHARE) in holder.held for table in tables)
         )
 
     def _is_for_all_groups(self, rows: RowTransaction) -> bool:

@@ -35,6 +35,7 @@ from phantomdb.core.files.export import appearing, export, write
 from phantomdb.core.files.files import FileFormat, encoding_named, nesting_checked, spooled
 from phantomdb.core.files.formats.batches import batches_of
 from phantomdb.core.files.loading.load import load_batches
+from phantomdb.core.files.loading.replay import Rereading
 from phantomdb.core.query.result import Result
 from phantomdb.core.roles import Role
 from phantomdb.frontends.sql.binding.names import table_of
@@ -294,7 +295,8 @@ def _load(
     if unknown := {*file_format.force_null, *file_format.force_not_null} - {"*", *wanted}:
         kind = UndefinedColumn if table.column(min(unknown)) is None else InvalidColumnReference
         raise kind(f'column "{min(unknown)}" of FORCE_NULL or FORCE_NOT_NULL is not referenced by COPY')
-    with nesting_checked():
+
+    def read() -> tuple[Sequence[str], Iterator[Batch]]:
         if file_format.kind == "binary":
             from phantomdb.core.files.formats.binary import batches as binary_batches
 
@@ -309,7 +311,13 @@ def _load(
             batches = checked(
                 sql.session.catalog, named, table, dict(zip(names, _types(table, names), strict=True)), batches
             )
-        return Result(tag="COPY", row_count=load_batches(sql.session, table, names, batches))
+        return names, batches
+
+    with nesting_checked():
+        names, first = read()
+        return Result(
+            tag="COPY", row_count=load_batches(sql.session, table, names, Rereading(first, lambda: read()[1]))
+        )
 
 
 def _types(table: Table, names: Sequence[str]) -> list[Type]:

@@ -1,0 +1,89 @@
+"""A load that has to wait for another transaction runs again, with all its rows."""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from pathlib import Path
+
+import pyarrow as pa
+import pytest
+
+import phantomdb
+from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.files.loading import load, replay
+from phantomdb.core.query.sessions.session import Session
+from tests.support.waiting import PATIENCE_S, lock_waiters, until
+
+ROWS = 50
+LINES = "".join(f"{n},1\n" for n in range(ROWS)).encode()
+LOCK_PARENT = "SELECT FROM parent FOR UPDATE; UPDATE parent SET n = 1"
+Load = Callable[[Session], int]
+
+
+def copying(options: str, data: bytes = LINES) -> Load:
+    return lambda session: session.sql(f"COPY child FROM ? {options}", [io.BytesIO(data)]).row_count
+
+
+def streaming(session: Session) -> int:
+    return load.load(session, "child", pa.table({"id": range(ROWS), "parent": [1] * ROWS}).to_reader(7))
+
+
+LOADS = {
+    "csv": copying("(FORMAT csv)"),
+    "where": copying("(DELIMITER ',') WHERE id >= 0", b"-5,1\n" + LINES),
+    "detected": copying("(FORMAT auto)", b"id,parent\n" + LINES),
+    "stream": streaming,
+}
+
+
+@pytest.fixture
+def db(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[phantomdb.Database]:
+    monkeypatch.setattr(load, "FEW_ROWS", 10)
+    with phantomdb.open(tmp_path / "db", durability="none") as made:
+        made.sql("""CREATE TABLE parent (id int PRIMARY KEY, n int); INSERT INTO parent VALUES (1);
+                    CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES parent);
+                    INSERT INTO child VALUES (-1)""")
+        yield made
+
+
+def behind(db: phantomdb.Database, obstacle: str, begin: str, work: Load) -> Future[int]:
+    """Runs the load while another transaction has run `obstacle`, which commits as soon as the load waits."""
+    with db.session() as other, db.session() as session, ThreadPoolExecutor(1) as threads:
+        other.sql(f"BEGIN ISOLATION LEVEL READ COMMITTED; {obstacle}")
+        session.sql("SET default_transaction_isolation = 'read committed'")
+        session.sql(begin)
+        loaded = threads.submit(work, session)
+        until(lambda: loaded.done() or lock_waiters(db.store.term.locks))
+        other.sql("COMMIT")
+        loaded.exception(PATIENCE_S)
+        session.sql("COMMIT")
+        return loaded
+
+
+def stored(db: phantomdb.Database) -> int:
+    return db.sql("SELECT count(*) FROM child WHERE id >= 0").fetchone()[0]
+
+
+@pytest.mark.parametrize("obstacle", [LOCK_PARENT, "CREATE INDEX ON child (parent)"])
+@pytest.mark.parametrize("begin", ["SELECT", "BEGIN", "BEGIN ISOLATION LEVEL REPEATABLE READ"])
+@pytest.mark.parametrize("way", LOADS)
+def test_no_row_is_lost(db: phantomdb.Database, way: str, begin: str, obstacle: str) -> None:
+    assert (behind(db, obstacle, begin, LOADS[way]).result(), stored(db)) == (ROWS, ROWS)
+
+
+@pytest.mark.parametrize("begin", ["SELECT", "BEGIN"])
+def test_a_long_file_is_read_again_and_a_long_stream_fails(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, begin: str
+) -> None:
+    monkeypatch.setattr(replay, "KEPT_BYTES", 100)
+    assert isinstance(behind(db, LOCK_PARENT, begin, streaming).exception(), RetryableConflict)
+    assert stored(db) == 0
+    assert (behind(db, LOCK_PARENT, begin, LOADS["csv"]).result(), stored(db)) == (ROWS, ROWS)
+
+
+@pytest.mark.parametrize("change", ["ALTER id TYPE numeric", "DROP parent"])
+def test_a_load_fails_if_its_columns_have_changed(db: phantomdb.Database, change: str) -> None:
+    assert isinstance(behind(db, f"ALTER TABLE child {change}", "BEGIN", streaming).exception(), RetryableConflict)
+    assert stored(db) == 0
