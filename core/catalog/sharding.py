@@ -66,11 +66,17 @@ def shard_names(table: Table) -> list[str]:
     return [".".join(map(str, path_of(table, place))) for place in shard_places(table)]
 
 
+def is_sharded_by_partitions(table: Table) -> bool:
+    """Whether its PARTITION BY HASH is also PostgreSQL's, with partitions."""
+    own = table.partitioning
+    return own is not None and own.strategy == "hash" and [part.text for part in own.key] == shard_names(table)
+
+
 def comment_with_clause(table: Table) -> str:
     """The comment that pg_dump gets for a sharded table. PostgreSQL has no place for the clause: there a table with
     PARTITION BY holds no rows. But it takes any comment, so the dump loads into both. A table with partitions by the
     same columns needs none, since its dump has the clause itself."""
-    if (own := table.partitioning) and own.strategy == "hash" and [part.text for part in own.key] == shard_names(table):
+    if is_sharded_by_partitions(table):
         return table.comment
     names = ", ".join(['"' + name.replace('"', '""') + '"' for name in shard_names(table)])
     return table.comment + "\n" * bool(table.comment) + f"PhantomDB: PARTITION BY HASH ({names})"

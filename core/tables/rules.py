@@ -9,6 +9,7 @@ The writer calls the other methods for what it cannot do on bytes, and for its e
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Sequence
+from contextlib import suppress
 from functools import cached_property
 from typing import TYPE_CHECKING, cast
 
@@ -19,8 +20,14 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionKeyS
 from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.errors import CorruptionError
-from phantomdb.core.errors.statements import CardinalityViolation, NumericValueOutOfRange, TriggeredDataChange
+from phantomdb.core.errors.statements import (
+    CardinalityViolation,
+    NumericValueOutOfRange,
+    QueryError,
+    TriggeredDataChange,
+)
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import VOLATILE, facts
 from phantomdb.core.plans.rewrite import columns_of
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.tables import violations
@@ -33,6 +40,7 @@ from phantomdb.core.tables.unique_keys import holder
 from phantomdb.core.values import Kind, Type, Value, class_of
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.rows.row_expressions import RowExpression
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import ForeignKey, StoredExpression
@@ -99,6 +107,16 @@ class TableRules(RowRules):
             self.serials,
             self._placed,
         )
+
+    @cached_property
+    def shard_defaults(self) -> list[tuple[int, RowExpression]]:
+        """The defaults of hashed columns that may be computed ahead, such as a setting, each after its position."""
+        return [
+            (position, default)
+            for position, (column, default) in enumerate(zip(self.table.columns, self.layout.defaults, strict=True))
+            if column.id in self.table.spread_by and column.default is not None and default is not None
+            if not facts(column.default.bound).traits & VOLATILE
+        ]
 
     @cached_property
     def parents(self) -> list[Reference]:
@@ -289,11 +307,16 @@ class TableRules(RowRules):
         self, core: TransactionCore, ahead: SerialsAhead, given: Sequence[int], sources: Sequence[Sequence[object]]
     ) -> list[list[object]]:
         """The rows that values for the columns at `given` make, with the values of sequences, which it adds to `ahead`,
-        and with DEFAULT for other defaults. A sequence that two columns use is left out."""
+        and with DEFAULT for other defaults but `shard_defaults`. A sequence that two columns use is left out."""
         rows: list[list[object]] = [[DEFAULT] * len(self.serials) for _ in sources]
         for row, source in zip(rows, sources, strict=True):
             for position, value in zip(given, source, strict=False):
                 row[position] = value
+        for position, default in self.shard_defaults:
+            with suppress(QueryError):  # the writer raises it again
+                for row in rows:
+                    if row[position] is DEFAULT:
+                        row[position] = default(())
         for position, sequence in enumerate(self.serials):
             if sequence is None or self.serials.count(sequence) > 1:
                 continue

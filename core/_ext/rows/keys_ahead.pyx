@@ -1,8 +1,8 @@
 """The keys that the row writer will look up in groups, fetched for many rows at once.
 
 They are guessed from the given values and those of sequences, which are taken ahead (core/tables/serials.py), but
-without other defaults and triggers, which must run once only. A wrong guess costs a trip later; the writer checks each
-row as ever.
+without triggers and volatile defaults, which must run once only. A wrong guess costs a trip later; the writer checks
+each row as ever.
 """
 from itertools import islice
 
@@ -103,7 +103,7 @@ def serials_ahead(RowWriter writer not None):
 cdef bint prepare_for(RowWriter writer, Operation operation, list rows, bint upserts) except -1:
     """Returns whether later rows may gain by it too."""
     cdef bint has_serials = takes_serials(writer, operation)
-    if has_serials:
+    if has_serials or (operation.event == "INSERT" and writer.rules.shard_defaults):
         rows = writer.rules.take_ahead(writer.core, serials_ahead(writer), operation.positions, rows)
         operation = writer.rules.inserting(tuple(range(writer.format.count)))
     return (writer.core.engine.has_rules and fetch_for(writer, operation, rows, upserts)) or has_serials
@@ -129,7 +129,8 @@ cdef bint fetch_for(RowWriter real, Operation operation, list rows, bint upserts
                 continue
     finally:
         writer.end(&work)
-    routing.prefetch(keys, real.core.snapshot_ts, ranges)
+    if not routing.try_prefetch(keys, real.core.snapshot_ts, ranges):
+        return False
     if upserts and len(rows) > 1:
         routing.prefetch(conflicting_rows(writer, operation, keys), real.core.snapshot_ts)
     for reference in operation.parents:

@@ -46,7 +46,9 @@ from phantomdb.core.files.names import Name, as_collection, find_table, name_of
 from phantomdb.core.files.values import Batch, RowInErrors, column_type, values_or_errors
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.indexes.keys import ByteRange, Row
+from phantomdb.core.query.sessions.session import RETRY_TIMEOUT_S
 from phantomdb.core.storage.locks import Mode
+from phantomdb.core.storage.transactions import Tries
 from phantomdb.core.support.stopping import check
 from phantomdb.core.tables import violations
 from phantomdb.core.tables.constraints import Reference
@@ -172,7 +174,7 @@ def _load_alone(
         few.append(batch)
         count += batch.row_count
     if count <= FEW_ROWS:
-        return _run_insert(session, number, columns, few)
+        return _commit_insert(session, number, columns, few)
     whole, store = Rereading(chain(few, pending), lambda: _stoppable(batches)), session.engine.store
     if is_free and store.engine.routing is None and not store.is_attached:
         with _transaction(session):
@@ -183,7 +185,22 @@ def _load_alone(
                 )
         if may_ingest:
             return _load_in_parts(session, number, columns, whole)
-    return _run_insert(session, number, columns, whole)
+    return _commit_insert(session, number, columns, whole)
+
+
+def _commit_insert(session: Session, number: int, columns: Sequence[Column], batches: Iterable[Batch]) -> int:
+    """Inserts in a transaction of its own, and tries again after a conflict, as a single statement does."""
+    tries = Tries(RETRY_TIMEOUT_S, session.settings.lock_timeout_s)
+    with session.attempts() as attempts:
+        while True:
+            transaction = None
+            try:
+                with _transaction(session):
+                    transaction = session.transaction_state.transaction
+                    return _run_insert(session, number, columns, batches)
+            except RetryableConflict as conflict:
+                attempts.drop()
+                tries.wait(conflict, transaction)
 
 
 def _load_instead(session: Session, view: View, columns: Sequence[Column], batches: Iterable[Batch]) -> int:

@@ -60,6 +60,11 @@ def sample_by_reading(
     return count + rows, sample[:: max(1, round((count + rows) / count))] + more
 
 
+def rows_in_pieces(row_count: float) -> int:
+    """About how many of the last rows in the sample of such a table come from pieces of adjacent rows."""
+    return round(min(max(row_count - COUNTED_ROWS, 0), SAMPLED_ROWS - SAMPLED_ROWS // SAMPLED_PIECES))
+
+
 # -------------------------------------------------------------------- interpolation between keys
 
 

@@ -15,15 +15,17 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
 from functools import partial
-from itertools import compress, filterfalse, repeat
+from itertools import compress, filterfalse, groupby, repeat
 from operator import attrgetter, eq, is_
 from typing import TYPE_CHECKING, Any
+
+from msgspec.structs import replace
 
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.catalog.objects import ColumnStatistics, Table, TableStatistics
 from phantomdb.core.errors import CorruptionError, GroupUnavailable
 from phantomdb.core.plans.plan import ROW_KEY, ROW_RECORD
-from phantomdb.core.query.planning.sampling import COUNTED_ROWS, sample_by_reading
+from phantomdb.core.query.planning.sampling import COUNTED_ROWS, SAMPLED_PIECES, rows_in_pieces, sample_by_reading
 from phantomdb.core.tables.rows import TableStore
 from phantomdb.core.values import ANY, Kind, is_uuid
 from phantomdb.core.values.field_values import field_reader
@@ -118,7 +120,22 @@ class PlannerStatistics:
             sample = self._sample = sample()
         position = self._numbers.index(number)
         values = [row[position] for row in sample]
-        return column_statistics(values, *compared(self._table, number), self.row_count) if values else None
+        if not values:
+            return None
+        found = column_statistics(values, *compared(self._table, number), self.row_count)
+        in_pieces = 0 if self._table.spread_by else rows_in_pieces(self.row_count)
+        if in_pieces > SAMPLED_PIECES and compared(self._table, number) == (True, False):
+            distinct = _distinct_in_runs(values[-in_pieces:], self.row_count)
+            return replace(found, distinct_count=max(distinct, found.distinct_count))
+        return found
+
+
+def _distinct_in_runs(values: Sequence[Any], row_count: float) -> float:
+    """An estimate of the distinct values of a column from pieces of adjacent rows. Equal values often follow each
+    other, as in the lines of an order. Each such run counts as one row, or all values would seem to have been seen."""
+    runs = [value for value, _ in groupby(values) if value is not None]
+    all_runs = round(row_count * (len(runs) - SAMPLED_PIECES) / len(values))  # each piece may begin within a run
+    return distinct_estimate(list(Counter(runs).values()), len(runs), all_runs)
 
 
 def compared(table: Table, number: int) -> tuple[bool, bool]:

@@ -45,7 +45,8 @@ def locked(preparer: Preparer, node: plan.Lock, below: PhysicalNode) -> Physical
 
         slots = assembly.unique_slots(below.columns)
         locker = BatchLocker([(row, layout, slots.index(slot)) for row, layout, slot in locks])
-        return FilterBatches(operator, slots, locker.lock_all, partial(_row_count, *assembly.expressions(demand)))
+        count, offset = assembly.expressions(demand)
+        return FilterBatches(operator, slots, locker.lock_all, partial(_row_count, count, offset))
 
     def details() -> dict[str, Detail]:
         return {"Locks": ", ".join(f"{table.name} {row.clause}" for table, row in zip(tables, node.rows, strict=True))}

@@ -335,7 +335,7 @@ class _Scan:
         ]
         if self.trips is not None:
             for access in accesses:
-                access.trip_cost = self.trips.cost(access)
+                access.trip_cost = 0.0 if self._stays_in_tenant(access) else self.trips.cost(access)
         elif self.row_count is not None and len(accesses) > 1:
             accesses = self._without_gambles(accesses)
         # Few rows are assumed to have the words of a search, so another access must read far to fill a LIMIT.
@@ -350,6 +350,17 @@ class _Scan:
             self.access.order = ()
         self.conditions = conditions
         self._tested = self.access.rest  # the conditions that the access does not guarantee
+
+    def _stays_in_tenant(self, access: Access) -> bool:
+        """Whether the access is expected to find its row in the tenant that another table of the query names."""
+        from phantomdb.core.query.rows import tenants
+
+        return (
+            access.is_unique
+            and access.index == self.table.primary_index
+            and tenants.may_have_tenant(self.layout, self._tenant)
+            and not tenants.named_tenant(self.table, self.node, access.rest)  # its row key is better still
+        )
 
     def _direction(self, access: Access) -> bool | None:
         """Whether reading backward gives the wanted order; None: neither direction does."""

@@ -58,6 +58,17 @@ def named_tenant(table: Table, scan: plan.Scan, conditions: Sequence[plan.Expres
     return [] if None in values else list(filter(None, values))
 
 
+def may_have_tenant(layout: TableLayout, tenant: Sequence[plan.Expression]) -> bool:
+    """Whether these values can be the shard prefix of the table's rows."""
+    table, keys = layout.table, layout.keys
+    width = len(keys.types) - len(table.primary_key)
+    return (
+        0 < len(tenant) == len(table.spread_by) == width
+        and not any(keys.conversions[:width])
+        and all(value.type.kind is type_.kind for value, type_ in zip(tenant, keys.types, strict=False))
+    )
+
+
 def in_tenant_first(
     assembly: Assembly,
     layout: TableLayout,
@@ -67,11 +78,7 @@ def in_tenant_first(
 ) -> Operator:
     """Reads the row with a primary key. `by_row_key` makes the read that has these values as its shard prefix; if that
     finds nothing, the row may still be that of another tenant."""
-    table, keys = layout.table, layout.keys
-    width = len(keys.types) - len(table.primary_key)
-    if len(tenant) != len(table.spread_by) or len(tenant) != width or any(keys.conversions[:width]):
-        return by_index
-    if any(value.type.kind is not type_.kind for value, type_ in zip(tenant, keys.types, strict=False)):
+    if not may_have_tenant(layout, tenant):
         return by_index
     both = AppendRows([by_row_key(list(assembly.expressions(tenant))), by_index], [(), ()], ())
     return LimitRows(both, assembly.expression(plan.Literal(INT, 1)), None, lambda number, _is_count: number)

@@ -154,11 +154,15 @@ class DefiningSession(SessionState, SessionRuns):
 
     def _define_with_work(self, rows: RowTransaction, change: Change, least: Role | None) -> Change:
         from phantomdb.core.catalog.keys import id_range
-        from phantomdb.core.catalog.work import DropRange, EndAtCommit, relations_of
+        from phantomdb.core.catalog.work import DropRange, EndAtCommit, TransferRows, relations_of
         from phantomdb.core.tables import work as row_work
         from phantomdb.core.tables.rows import cover_validated
 
         self.has_row_work = True
+        # Two that each empty a partition would both hold the whole table's range, and deadlock when they write.
+        emptied = [item.table for item in change.work if isinstance(item, TransferRows)]
+        if emptied and change.catalog is rows.catalog and rows.transaction.holder.locks_tables:
+            self._lock_definitions(rows, [(("relation", table), Mode.SHARE_ROW_EXCLUSIVE) for table in emptied])
         if rows.transaction.isolation != "serializable":
             unguarded = [item for item in change.work if not row_work.is_enforced(rows.catalog, item)]
             for table in {item.table for item in unguarded if hasattr(item, "table")}:

@@ -27,7 +27,7 @@ from phantomdb.core._ext.sharding.local_reads import LocalReads
 from phantomdb.core._ext.sharding.placer import Placer, SmallCommit, SmallStatement
 from phantomdb.core._ext.sharding.state import leads, note_conflict, set_routing
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-from phantomdb.core.errors import InvalidArgument, RetryableConflict
+from phantomdb.core.errors import GroupUnavailable, InvalidArgument, RetryableConflict
 from phantomdb.core.storage.locks.modes import Mode, definition_of
 from phantomdb.core.storage.sharding.commits import Coordinated, Division, blind_work
 from phantomdb.core.storage.sharding.fetching import Fetching, Range
@@ -95,6 +95,14 @@ class Routing:
             keys, ranges = self._local_reads.elsewhere(keys, ranges, snapshot & ~1)
             if keys or ranges:
                 self.fetching.prefetch(keys, snapshot & ~1, ranges)
+
+    def try_prefetch(self, keys: Iterable[bytes], snapshot: int, ranges: Iterable[Range]) -> bool:
+        """prefetch() for keys that are guessed. Returns False if a group is down, which the statement may not need."""
+        try:
+            self.prefetch(keys, snapshot, ranges)
+        except GroupUnavailable:
+            return False
+        return True
 
     def is_at_hand(self, key: bytes, snapshot: int) -> bool:
         """Whether the key lies in a group, and read() needs no trip for it: it was fetched ahead, or this node leads

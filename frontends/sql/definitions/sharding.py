@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
-def take_clause(node: pg.CreateStmt) -> tuple[pg.CreateStmt, list[str]]:
+def take_clause(node: pg.CreateStmt, notice: Callable[[str], object]) -> tuple[pg.CreateStmt, list[str]]:
     """Returns (the statement without its PARTITION BY HASH, the columns of that clause)."""
     clause = node.get("partspec")
     if clause is None or "HASH" not in clause["strategy"].upper():
@@ -32,6 +32,8 @@ def take_clause(node: pg.CreateStmt) -> tuple[pg.CreateStmt, list[str]]:
                 "PARTITION BY HASH takes columns; store an expression in a generated column",
                 position=part.get("location"),
             )
+        if "opclass" in part:
+            notice("an operator class has no effect in PARTITION BY HASH")
     table = node.copy()
     del table["partspec"]
     return table, [part["name"] for part in parts]

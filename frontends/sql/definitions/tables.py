@@ -89,7 +89,7 @@ def bind_create_table(
     ddl: DdlContext, node: pg.CreateStmt, *, bind_partition: Callable[[DdlContext, pg.CreateStmt, int, str], None]
 ) -> None:
     """Binds CREATE TABLE and CREATE COLLECTION. `bind_partition` takes PARTITION OF, with the schema and the name."""
-    node, hashed = (node, []) if "partbound" in node else take_clause(node)
+    node, hashed = (node, []) if "partbound" in node else take_clause(node, ddl.notice)
     only(
         ddl,
         node,

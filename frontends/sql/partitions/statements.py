@@ -27,6 +27,7 @@ from phantomdb.core.catalog.partitions.definition import (
     with_table_for,
 )
 from phantomdb.core.catalog.partitions.tree import partition_of, partitioning_of, root_of
+from phantomdb.core.catalog.sharding import is_sharded_by_partitions, set_shard_columns, shard_names
 from phantomdb.core.catalog.system.members import IndexEntry
 from phantomdb.core.catalog.system.objects import directory
 from phantomdb.core.catalog.work import Change, TransferRows
@@ -161,12 +162,26 @@ def bind_partition_command(ddl: DdlContext, node: pg.AlterTableStmt, command: pg
     if command["subtype"] != "AT_AttachPartition":
         if partition is None or partition.parent != above:
             raise UndefinedTable(f'relation "{name}" is not a partition of relation "{node["relation"]["relname"]}"')
+        root = root_of(ddl.names.catalog, number)
         _with_views(ddl, partial(detach, number=number))
+        if root.spread_by and not is_sharded_by_partitions(root):
+            ddl.add(partial(set_shard_columns, table=number, columns=shard_names(root)))
     elif partition is not None:
         raise WrongObjectType(f'"{name}" is already a partition', table=name)
     else:
         _follow_json(ddl, above, number)
+        _follow_sharding(ddl, above, number)
         _with_views(ddl, partial(_attached, ddl, parent=above, table=number, bound=body["bound"]))
+
+
+def _follow_sharding(ddl: DdlContext, parent: int, number: int) -> None:
+    """Takes the clause from a table that is sharded as its future parent is: it asks for no further partitions."""
+    table, root = ddl.names.catalog.get(number), root_of(ddl.names.catalog, parent)
+    is_alike = (
+        isinstance(table, Table) and not is_sharded_by_partitions(table) and shard_names(table) == shard_names(root)
+    )
+    if is_alike and root.spread_by and root.partitioning is not None and not is_sharded_by_partitions(root):
+        ddl.add(partial(set_shard_columns, table=number, columns=()))
 
 
 def _follow_json(ddl: DdlContext, parent: int, number: int) -> None:

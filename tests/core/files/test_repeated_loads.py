@@ -87,3 +87,16 @@ def test_a_long_file_is_read_again_and_a_long_stream_fails(
 def test_a_load_fails_if_its_columns_have_changed(db: phantomdb.Database, change: str) -> None:
     assert isinstance(behind(db, f"ALTER TABLE child {change}", "BEGIN", streaming).exception(), RetryableConflict)
     assert stored(db) == 0
+
+
+def test_two_jobs_of_a_restore_each_empty_and_fill_a_partition(db: phantomdb.Database) -> None:
+    db.sql("""CREATE TABLE whole (n int) PARTITION BY LIST (n);
+        CREATE TABLE one PARTITION OF whole FOR VALUES IN (1); CREATE TABLE two PARTITION OF whole DEFAULT""")
+    begin = "BEGIN ISOLATION LEVEL READ COMMITTED"
+    with db.session() as first, db.session() as second, ThreadPoolExecutor(1) as threads:
+        first.sql(f"{begin}; TRUNCATE ONLY one")
+        job = threads.submit(second.sql, f"{begin}; TRUNCATE ONLY two; INSERT INTO two VALUES (2); COMMIT")
+        until(lambda: job.done() or lock_waiters(db.store.term.locks))
+        first.sql("INSERT INTO one VALUES (1); COMMIT")
+        job.result(PATIENCE_S)
+    assert db.sql("SELECT n FROM whole ORDER BY n").fetchall() == [(1,), (2,)]

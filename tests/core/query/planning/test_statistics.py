@@ -149,3 +149,13 @@ def test_plans_use_an_analyze_inside_a_transaction(database: phantomdb.Database)
         assert "rows=3)" in str(session.sql("EXPLAIN SELECT a FROM t WHERE n = 7000").fetchall())
         session.sql("COMMIT")
     assert "rows=3)" in str(database.sql("EXPLAIN SELECT b FROM t WHERE n = 7000").fetchall())
+
+
+@pytest.mark.parametrize(
+    "value", ["i / 3", "i / 20", "i / 20000", "i % 7", "i / 5 % 40", "nullif(i / 3 % 2, 0) * (i / 3)"]
+)
+def test_a_sample_counts_values_that_come_in_runs(database: phantomdb.Database, value: str) -> None:
+    database.sql(f"INSERT INTO t (a, n) SELECT i, {value} FROM generate_series(1, 100000) i")
+    table = database.session().catalog.find_table("main", "public", "t")
+    estimate = database.queries.statistics.of(table).column(table.column("n").id).distinct_count
+    assert 0.5 < estimate / database.sql("SELECT count(DISTINCT n) FROM t").fetchone()[0] < 2

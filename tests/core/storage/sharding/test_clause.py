@@ -213,3 +213,9 @@ def test_collections_are_placed_as_their_sharding_says(db: phantomdb.Database, g
     with pytest.raises(BadValue):
         db.create_collection("d", shard_key="_id")
     assert "d" not in documents.list_collection_names()
+
+
+def test_an_operator_class_is_said_to_have_no_effect(plain: phantomdb.Database) -> None:
+    sql = plain.session().frontend("sql")
+    sql.execute("CREATE TABLE t (id int PRIMARY KEY) PARTITION BY HASH (id int4_ops)")
+    assert list(map(str, sql.notices)) == ["an operator class has no effect in PARTITION BY HASH"]

@@ -18,7 +18,7 @@ import pytest
 from graphql import get_introspection_query
 
 import phantomdb
-from phantomdb.core.errors import PhantomError, RetryableConflict
+from phantomdb.core.errors import GroupUnavailable, PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import ForeignKeyViolation, QueryError, UniqueViolation
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.sessions.session import Session
@@ -115,6 +115,7 @@ def test_statements_that_name_the_tenant_ask_its_group_only(db: phantomdb.Databa
             "SELECT * FROM task WHERE tenant = {0} ORDER BY id DESC LIMIT 3",
             "SELECT * FROM remark WHERE task = {0} AND tenant = {0}",
             "SELECT * FROM remark r JOIN task t ON t.id = r.task WHERE r.tenant = {0} AND r.n = 1 LIMIT 2",
+            "SELECT max(name) FROM remark r JOIN task t ON t.id = r.task WHERE r.tenant = {0}",
             "UPDATE task SET name = name || 'x' WHERE tenant = {0} AND id = {0}",
             "UPDATE remark SET task = task + 20 WHERE tenant = {0} AND task = {0}",
             "INSERT INTO log VALUES ({0}, {0})",
@@ -143,6 +144,55 @@ def test_with_cached_sequences_even_inserts_and_cascades_ask_one_group(
             assert count_groups(db, groups, text) == 1, text
     assert db.sql("SELECT count(*) FROM remark").fetchall() == [(582,)]
     verify(db)
+
+
+@pytest.mark.parametrize("key", ["id bigserial PRIMARY KEY, UNIQUE (tenant, n)", "PRIMARY KEY (tenant, n)"])
+def test_a_tenant_from_a_default_is_known_ahead(db: phantomdb.Database, groups: LocalGroups, key: str) -> None:
+    db.sql(f"CREATE TABLE t (tenant int DEFAULT current_setting('app.tenant')::int, n int, {key}){BY_TENANT}")
+    db.sql("ALTER SEQUENCE IF EXISTS t_id_seq CACHE 100")
+    for tenant in range(6):
+        insert = partial(db.sql, f"SET app.tenant = {tenant}; INSERT INTO t (n) SELECT generate_series(1, 40)")
+        with groups_asked(groups) as asked:
+            assert requests_of(groups, insert)["read"] == 1
+        assert len(asked) == 1
+
+
+def test_a_wrong_guess_of_a_key_needs_no_other_group(db: phantomdb.Database, groups: LocalGroups) -> None:
+    db.sql("""CREATE TABLE u (tenant int, n int, PRIMARY KEY (tenant, n)) PARTITION BY HASH (tenant);
+        CREATE FUNCTION own() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN new.tenant = 1; RETURN new; END';
+        CREATE TRIGGER own BEFORE INSERT ON u FOR EACH ROW EXECUTE FUNCTION own()""")
+    with groups_asked(groups) as own:
+        db.sql("INSERT INTO u VALUES (1, 0)")
+    ask = groups._ask
+
+    def only_own(kind: str, group: int, call: Callable[..., object]) -> object:
+        if group not in {ROOT, *own}:
+            raise GroupUnavailable
+        return ask(kind, group, call)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(groups, "_ask", only_own)
+        assert db.sql("INSERT INTO u SELECT i, i FROM generate_series(1, 10) i").row_count == 10
+
+
+def test_a_detached_partition_stays_in_the_groups(db: phantomdb.Database, groups: LocalGroups) -> None:
+    db.sql("""CREATE TABLE whole (id int, day int, tenant int, PRIMARY KEY (id, day)) PARTITION BY LIST (day);
+        CREATE TABLE part PARTITION OF whole FOR VALUES IN (1); ALTER TABLE whole PARTITION BY HASH (tenant)""")
+    db.sql("INSERT INTO whole SELECT i, 1, i FROM generate_series(1, 50) i")
+    db.sql("ALTER TABLE whole DETACH PARTITION part")
+    places = keys_by_place(groups, table_of(db, "part").id)
+    assert (sum(map(len, places.values())), places.get(ROOT)) == (50, None)
+    db.sql("ALTER TABLE whole ATTACH PARTITION part FOR VALUES IN (1)")
+    assert db.sql("SELECT count(*) FROM whole").fetchall() == [(50,)]
+    verify(db)
+
+
+def test_a_deep_page_by_id_is_cut_in_the_groups(db: phantomdb.Database) -> None:
+    create(db)
+    db.sql("INSERT INTO task (tenant) SELECT i % 20 FROM generate_series(1, 9000) i; ANALYZE")
+    page = "SELECT * FROM task ORDER BY id LIMIT 2 OFFSET 1000"
+    assert [row[0] for row in db.sql(page)] == [1001, 1002]
+    assert "Gather" in str(db.sql(f"EXPLAIN {page}").fetchall())
 
 
 def test_many_rows_are_checked_in_few_trips(db: phantomdb.Database, groups: LocalGroups) -> None:
