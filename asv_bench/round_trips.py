@@ -63,6 +63,7 @@ def prepared(*texts: str, settings: str = "") -> Use:
 
 
 NAMED = parse(READ, "read") + parse(WRITE, "write") + parse("BEGIN", "begin") + parse("COMMIT", "commit") + SYNC
+SAVE = query("SAVEPOINT PGJDBC_AUTOSAVE")
 LINES = {
     "a read by key": prepared(READ),
     "a change in a transaction": prepared("BEGIN", WRITE, "COMMIT"),
@@ -82,8 +83,20 @@ LINES = {
     "a change in WITH": prepared(f"WITH changed AS ({WRITE} RETURNING id) TABLE changed"),
     "an advisory lock": prepared("BEGIN", "SELECT pg_advisory_xact_lock($1::int)", "COMMIT"),
     "nextval()": prepared("SELECT nextval('note_id_seq')"),
+    "NOTIFY": prepared("NOTIFY jobs"),
     "JDBC: BEGIN with the first statement": Use(
         lambda key: [run("begin") + run("write", key) + SYNC, run("commit") + SYNC], NAMED
+    ),
+    "JDBC: autosave=always": Use(
+        lambda key: [run("begin") + SAVE + run("read", key) + SYNC, SAVE + run("write", key) + SYNC, query("COMMIT")],
+        NAMED,
+    ),
+    "JDBC: defaultRowFetchSize": Use(
+        lambda key: [
+            run("begin") + bind(key, name="read", portal="C_1") + execute("C_1", 100) + SYNC,
+            close("P", "C_1") + run("commit") + SYNC,
+        ],
+        NAMED,
     ),
     "lib/pq: Parse before each run": Use(lambda key: [parse(READ) + describe("S") + SYNC, run("", key) + SYNC]),
     "PDO: a name for each run": Use(
@@ -117,6 +130,8 @@ def connected(stack: ExitStack, server: Server, first: bytes) -> Wire:
 
 def ask(client: Wire, request: bytes) -> None:
     answers = client.ask(request)
+    if SAVE in request:  # which has a ReadyForQuery of its own
+        answers += client.ask()
     assert letters(answers).endswith("Z") and "E" not in letters(answers), answers
     time.sleep(PAUSE_S)
 

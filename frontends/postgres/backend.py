@@ -9,7 +9,6 @@ so are all messages up to the Sync.
 
 from __future__ import annotations
 
-import time
 from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
@@ -32,6 +31,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.query.sessions.moving import can_move
 from phantomdb.frontends.postgres import copying
+from phantomdb.frontends.postgres._ext.conversing import STEPS_MAX, BackendFields
 from phantomdb.frontends.postgres._ext.fields import read_bind
 from phantomdb.frontends.postgres.fast_calls import FastCalls
 from phantomdb.frontends.postgres.formats import BINARY_FORMAT, TEXT_FORMAT, RowFormat, oid_of_constant
@@ -48,7 +48,6 @@ from phantomdb.frontends.postgres.messages import (
     UINT32,
     Fields,
     ProtocolViolation,
-    message,
 )
 from phantomdb.frontends.postgres.portals import (
     ANY_NAME,
@@ -67,14 +66,11 @@ if TYPE_CHECKING:
     from phantomdb.core.frontends.interfaces import Host
     from phantomdb.core.query.result import Result, Row
     from phantomdb.core.query.sessions.session import Session
-    from phantomdb.frontends.postgres._ext.fast_queries import Request
     from phantomdb.frontends.postgres.output import Output
 
 PORTION_ROWS = 500  # converted at a time
-STEPS_MAX = 100  # of a batch that count as one request
 PARSED_MAX, PARSED_BYTES_MAX = 256, 20_000  # unnamed statements that a session keeps, and of each
 _QUERY, _FUNCTION_CALL, _SYNC, _FLUSH, _COPY_DATA, _COPY_DONE, _COPY_FAIL = b"QFSHdcf"
-_READY = {status: message(b"Z", status) for status in (b"I", b"T", b"E")}
 _FATAL = (DatabaseClosed, FeedLost, NotLeader, SessionTerminated)
 # These programs do not run a transaction again after a conflict.
 _DEFAULTS = {"default_transaction_isolation": "read committed"}
@@ -83,7 +79,7 @@ _BATCHED = {"SET", "RESET", "CLOSE", "LISTEN", "UNLISTEN", "INSERT", "UPDATE", "
 _COUNTED = {"SELECT", "UPDATE", "DELETE", "MERGE", "COPY", "FETCH", "MOVE"}
 
 
-class Backend:
+class Backend(BackendFields):
     """`chosen`: the settings that the client has asked for. Raises their errors."""
 
     def __init__(self, host: Host, output: Output, session: Session, chosen: dict[str, str]) -> None:
@@ -134,77 +130,6 @@ class Backend:
             else:
                 self._is_skipping = True
 
-    def handle_cached(self, data: bytes) -> bool:
-        """Answers bytes that are a whole request for a cached statement. Returns False, having done nothing, for any
-        other bytes."""
-        request = self.fast.request(data)
-        if request is None:
-            return False
-        try:
-            if not self._host.run("query", partial(self._sql.run_cached, request.text, self.fast.run_waiting, request)):
-                return False
-            self._reports.notices()
-            self._output.put(request.out)
-        except Exception as error:  # noqa: BLE001 - as above
-            self._output.put(request.out)
-            self._fail(error)
-        self.ready()
-        return True
-
-    def handle_steps(self, received: bytearray) -> None:
-        """Answers the cached statements of a batch with which `received` begins, and removes them. They pass the
-        admission together."""
-        first = self._step(received)
-        if first is None or (received[first.size] == _SYNC and not self._session.in_transaction):
-            return  # a statement on its own is run again after a conflict
-        self._is_simple = self._is_idle = False
-        try:
-            self._host.run("query", partial(self._run_steps, first, received))
-        except Exception as error:  # noqa: BLE001 - as above
-            self._fail(error)
-            self._is_skipping = True
-
-    def _step(self, received: bytearray) -> Request | None:
-        if (
-            self._is_skipping
-            or self._incoming
-            or self._portals.keys() - {""}
-            or self._session.transaction_state.is_failed
-        ):
-            return None
-        self.fast.follow_scope()
-        return self.fast.step(received) if self._output.encoding == "utf-8" else None
-
-    def _run_steps(self, first: Request, received: bytearray) -> None:
-        self._sql.begin()
-        step: Request | None = first
-        for _ in range(STEPS_MAX):
-            if step is None:
-                return
-            try:
-                if not self._sql.run_cached(step.text, self.fast.run_waiting, step):
-                    return
-            except Exception:
-                self._output.put(step.out)
-                raise
-            self._send_part(step.out)
-            del received[: step.size]
-            step = self._step(received)
-
-    def _send_part(self, out: bytearray) -> None:
-        """Takes the beginning of a long answer to a cached statement."""
-        self._reports.notices()
-        self._output.put(out)
-        out.clear()
-        self._output.send_if_large()
-
-    def _follow_settings(self) -> None:
-        """Tells the client and the timer of the settings that have changed."""
-        if (values := self._session.settings.values) != self._followed:
-            self._followed = values.copy()
-            self._reports.settings()
-            self.idle.read_settings()
-
     def _report_settings(self) -> bytes:
         self._follow_settings()
         self.fast.is_ready = self._output.encoding == "utf-8"
@@ -223,36 +148,6 @@ class Backend:
         self._output.encoding = self._sql.encoding  # the rollback may have undone a SET
         self._output.error(error, schema=schema, datatype=datatype, where=where)
 
-    def ready(self) -> None:
-        """Sends ReadyForQuery."""
-        session = self._session
-        self._reports.notices()
-        self._follow_settings()
-        self.fast.follow_scope()
-        if not session.in_transaction:
-            self._portals.clear()
-            self._reports.notifications(waits=True)
-        self._output.put(
-            _READY[b"E" if session.transaction_state.is_failed else b"T" if session.in_transaction else b"I"]
-        )
-        self._is_idle, self._is_skipping = True, False
-
-    @property
-    def has_notifications(self) -> bool:
-        return self._session.backend.listener is not None and self._is_idle and self._reports.has_notifications
-
-    def rest(self) -> None:
-        """Called when all complete messages have been handled."""
-        if self.has_notifications:
-            self._reports.notifications(waits=False)
-        if self._is_idle:
-            self.idle.since_s = min(self.idle.since_s, time.monotonic())
-        self.fast.is_ready = (
-            self._is_idle
-            and self._output.encoding == "utf-8"
-            and not (self._session.transaction_state.is_failed or self._has_waiting_portals)
-        )
-
     def close(self) -> None:
         self.idle.close()
         self._drop_copy()
@@ -265,7 +160,7 @@ class Backend:
 
     @property
     def has_portals(self) -> bool:
-        return bool(self._portals)
+        return not all(portal.is_finished for portal in self._portals.values())
 
     @property
     def can_move(self) -> bool:
@@ -487,14 +382,7 @@ class Backend:
         self._output.put(self._host.run("describe", describe, "control"))
 
     def _close(self, body: bytes) -> None:
-        is_portal, name = self._target(body)
-        if is_portal:
-            self._portals.pop(name, None)
-            self._session.cursors.pop(name, None)
-        elif name:
-            self._sql.prepared.pop(name, None)
-        else:
-            self.fast.unnamed = None
+        self.fast.close(*self._target(body))
         self._output.put(CLOSE_COMPLETE)
 
     def _execute(self, body: bytes) -> None:
@@ -517,7 +405,9 @@ class Backend:
         for name, portal in self._portals.items():
             if portal.awaits_cursor:
                 portal.awaits_cursor = False
+                self.fast.follow_scope()
                 portal.cursor = self._sql.open_cursor(name, portal.description, portal.values)
+                self.fast.learn(portal, "SELECT")
 
     def _fetch(self, name: str, row_format: RowFormat, limit: int) -> None:
         if self._session.transaction_state.is_failed:
@@ -572,10 +462,6 @@ class Backend:
             self._host.run("copy", work, "transfer")
         else:
             self._host.run("query", work)
-
-    @property
-    def _has_waiting_portals(self) -> bool:
-        return bool(self._portals) and any(portal.awaits_cursor for portal in self._portals.values())
 
     def _commit(self) -> None:
         if self._sql.is_implicit:

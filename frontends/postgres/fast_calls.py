@@ -21,7 +21,7 @@ from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.postgres._ext.fast_queries import FastQueries, Known
 from phantomdb.frontends.postgres.bookkeeping import Bookkeeping
 from phantomdb.frontends.postgres.messages import EMPTY_QUERY, INT32, UINT16, UINT32
-from phantomdb.frontends.postgres.portals import FORMATS_MAX, Definition, Moved, Portal, Prepared
+from phantomdb.frontends.postgres.portals import FORMATS_MAX, Definition, FinishedCursor, Moved, Portal, Prepared
 from phantomdb.frontends.sql.statements import PreparedStatement, Shortcut, Statement, Statements
 
 if TYPE_CHECKING:
@@ -39,14 +39,6 @@ _Run = Callable[["Session", Sequence[object]], Result | None]
 
 def _nothing(_session: Session, _values: Sequence[object]) -> Result:
     return _NO_ROWS
-
-
-def _suspended(
-    prepared: Prepared, description: Description, row_format: RowFormat, formats: tuple[bytes, bytes], result: Result
-) -> Portal:
-    portal = Portal(prepared, description, [], row_format, formats)
-    portal.result = result
-    return portal
 
 
 def _unprepared(sql: Statements, like: Definition, text: str) -> Moved:
@@ -80,8 +72,7 @@ class FastCalls(FastQueries):
         report_settings: Callable[[], bytes],
     ) -> None:
         super().__init__(
-            sql.session,
-            sql.prepared,
+            sql,
             portals,
             Prepared,
             sql_text.lift,
@@ -91,7 +82,7 @@ class FastCalls(FastQueries):
             AT_ONCE_ERRORS,
         )
         self._host, self._sql, self._answered, self._report_settings = host, sql, answered, report_settings
-        self._bookkeeping = Bookkeeping(sql, self, portals)
+        self._portals, self._bookkeeping = portals, Bookkeeping(sql, self, portals)
         self._scope: object = None
         self._by_scope: Bounded[object, _Learned] = Bounded(SCOPES_MAX)
         self._scope_numbers = count()
@@ -113,16 +104,40 @@ class FastCalls(FastQueries):
         is_on = self._sql.session.engine.shortcuts.are_on and not self._sql.is_sharded
         return self._bookkeeping.answer(letters, bodies) if is_on else None
 
-    def may_begin_ahead(self) -> bool:
-        """Whether a BEGIN may run together with the statement after it. The host has allowed the request for a session
-        outside a transaction, which in a cluster may need less."""
+    def may_run_batch(self) -> bool:
+        """Whether several statements may run at once. The host has allowed the request for the session as it is now,
+        and in a cluster a later statement may need more."""
         store = self._sql.session.engine.store
-        return not (store.is_sharded or store.term.is_remote)
+        return not store.is_sharded and (store.replica is None or not store.term.is_remote)
 
-    def undo_begin(self) -> None:
-        if not self._host.rollback():
-            self._sql.session.rollback()  # the thread that follows tells the host
-        self.follow_scope()
+    def begin_implicit(self) -> bool:
+        try:
+            self._host.begin(self._sql.begin)
+        except AT_ONCE_ERRORS:
+            return False
+        return True
+
+    def commit_implicit(self) -> bool:
+        try:
+            result = self._end(partial(self._host.commit, self._answered), self._sql.session, ())
+        except AT_ONCE_ERRORS:
+            return False
+        self._sql.is_implicit = result is None
+        return result is not None
+
+    def close(self, is_portal: bool, name: str) -> None:
+        if is_portal:
+            self._portals.pop(name, None)
+            self._sql.session.cursors.pop(name, None)
+        elif name:
+            self._sql.prepared.pop(name, None)
+        else:
+            self.unnamed = None
+
+    def keep_finished(self, name: str, finished: Portal) -> None:
+        """Keeps the named portal of a query that has given all its rows."""
+        portal = self._portals[name] = finished.with_rows(None)
+        portal.cursor = self._sql.session.cursors[name] = FinishedCursor(finished.description)
 
     def learn(self, portal: Portal, tag: str) -> None:
         """Called when a portal has run, with follow_scope() before that run."""
@@ -140,7 +155,7 @@ class FastCalls(FastQueries):
         known.source, known.reader = description, prepared.flat_reader(formats)
         known.text = description.statement.text
         known.reader_needs_context = prepared.needs_context
-        known.portal_of = partial(_suspended, prepared, description, portal.row_format, portal.formats)
+        known.finished = portal.finished(tag)
         if (general := prepared.general) is None:
             if len(prepared.known) == FORMATS_MAX + SCOPES_MAX:
                 prepared.known.clear()

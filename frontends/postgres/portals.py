@@ -11,13 +11,15 @@ import copy
 import time
 from collections.abc import Sequence
 from contextlib import suppress
+from datetime import UTC, datetime
 from functools import cached_property
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
 from phantomdb.core.catalog.system.types import TYPES
-from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.errors.statements import CursorNotScrollable, QueryError
+from phantomdb.core.query.result import Result
 from phantomdb.core.types.containers import shown_oid
 from phantomdb.core.values import TEXT, Kind, Type
 from phantomdb.frontends.postgres.formats import (
@@ -41,7 +43,6 @@ from phantomdb.frontends.sql.statements import (
 )
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.result import Result
     from phantomdb.frontends.postgres._ext.fast_queries import Known
     from phantomdb.frontends.postgres._ext.fields import ValueReader
 
@@ -285,6 +286,41 @@ class Portal:
         self.result: Result | None = None
         self.awaits_cursor = False  # it is a named query that has not run yet
         self.cursor: Cursor | None = None
+        self.is_finished = False
+
+    def with_rows(self, result: Result | None) -> Portal:
+        """Returns the portal of another run, which has these rows left."""
+        portal = Portal(self.prepared, self.description, [], self.row_format, self.formats)
+        portal.result = result
+        return portal
+
+    def finished(self, tag: str) -> Portal:
+        """Returns the portal of any run that has no rows left."""
+        names, types = self.row_format.columns or ((), ())
+        portal = self.with_rows(Result(names, types, [], tag=tag))
+        portal.is_finished = True
+        return portal
+
+
+class FinishedCursor(Cursor):
+    """What SQL sees of a named portal whose first Execute has taken all rows. It needs no file for them."""
+
+    def __init__(self, description: Description) -> None:
+        self.names, self.types = description.columns or ((), ())
+        self.text, self.table, self.is_binary, self.position, self.count = description.statement.text, "", False, 1, 0
+        self._created_s = time.time()
+
+    def listed(self) -> dict[str, object]:
+        flags = dict.fromkeys(("is_holdable", "is_binary", "is_scrollable"), False)
+        return {"statement": self.text, **flags, "creation_time": datetime.fromtimestamp(self._created_s, UTC)}
+
+    def outlives(self, is_committed: bool) -> bool:
+        return False
+
+    def move(self, direction: str, how_many: int) -> range:
+        if direction == "FETCH_ABSOLUTE" or (how_many > 0 if direction == "FETCH_BACKWARD" else how_many < 0):
+            raise CursorNotScrollable("cursor can only scan forward; declare it with SCROLL")
+        return range(0)
 
 
 class TextFormats:

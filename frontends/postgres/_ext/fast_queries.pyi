@@ -1,13 +1,13 @@
 """Cached statements, from the client's bytes to those of the answer."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, TypeAlias
 
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.session import Session
 from phantomdb.frontends.postgres._ext.fields import RowWriter, ValueReader
-from phantomdb.frontends.postgres.backend import Backend
-from phantomdb.frontends.postgres.moving import Counterpart
+from phantomdb.frontends.postgres.portals import Portal
+from phantomdb.frontends.sql.statements import Statements
 
 _Run: TypeAlias = Callable[[Session, Sequence[object]], Result | None]
 
@@ -26,8 +26,8 @@ class Known:
     text: str
     reader: ValueReader | None
     reader_needs_context: bool
-    portal_of: Callable[[Result], object]
-    """The unnamed portal for a result of which Execute has taken only a part."""
+    finished: Portal
+    """Its portal after the last row."""
     def __init__(
         self,
         run: _Run,
@@ -44,14 +44,8 @@ class Request:
     """A cached statement with its values."""
 
     @property
-    def out(self) -> bytearray:
-        """Its answer so far, in whole messages."""
-    @property
     def text(self) -> str:
         """The statement as the client has sent it."""
-    @property
-    def size(self) -> int:
-        """The bytes of its messages, if it is a step."""
     @property
     def is_control(self) -> bool:
         """Whether it is BEGIN, COMMIT or the like, and so is about no rows."""
@@ -59,10 +53,10 @@ class Request:
         """The value of a parameter. Raises LookupError if reading it needs the session's settings."""
 
 class FastQueries:
-    """`named` has instances of `prepared_class`, whose dict `known` is by the formats of Bind. `convert` calls a
+    """`sql` has instances of `prepared_class`, whose dict `known` is by the formats of Bind. `convert` calls a
     function with the session's settings. `commit_after` runs a change outside of a transaction. `send_part`
     empties the answer so far, if run_waiting() makes a long one. After one of `refusals` the general path answers.
-    Its subclass has `answer_bookkeeping()`, `may_begin_ahead()`, `undo_begin()` and `follow_settings()`."""
+    Its subclass is FastCalls, whose public methods it calls."""
 
     is_ready: bool
     """Whether the session waits for a new request, and has not failed."""
@@ -77,8 +71,7 @@ class FastQueries:
     """Of a Query by its shape; of a Parse also by its declared types and the formats of Bind."""
     def __init__(
         self,
-        session: Session,
-        named: Mapping[str, object],
+        sql: Statements,
         portals: dict[str, Any],
         prepared_class: type,
         lift: Callable[[str], object],
@@ -91,18 +84,6 @@ class FastQueries:
         """Whether these bytes are a query or change that answer_at_once() would try."""
     def request(self, data: bytes) -> Request | None:
         """None: these bytes are not exactly one cached request."""
-    def step(self, received: bytearray) -> Request | None:
-        """The cached query or change with which these bytes begin, if another message follows its Execute."""
     def run_waiting(self, request: Request) -> bool:
         """Completes its answer, but for ReadyForQuery. False: it needs the general path, and nothing has happened.
         Raises the errors of the statement."""
-
-class ConversationFields:
-    """The base of PostgresConversation."""
-
-    _backend: Backend | None
-    _received: bytearray
-    _arriving: Counterpart | None  # it has been taken over, but needs the host to go on
-    def answer_at_once(self, data: bytes) -> bytes | None:
-        """The answer to these bytes. None: they need a thread, and nothing has happened. A session that is arriving
-        must pass `_arrives_at_once(counterpart)` first."""

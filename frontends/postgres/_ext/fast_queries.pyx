@@ -3,69 +3,49 @@
     Query "SELECT a FROM t WHERE id = 7"          ->  its shape and constants  ->  a fast statement  ->  DataRow, ...
     [Parse] Bind [Describe] Execute Sync          ->  its formats and values   ---^
 
-It takes only bytes that are exactly one such request, perhaps behind a BEGIN, as JDBC sends it; or the steps of a
-batch, between which there is no Sync.
-answer_at_once() neither fails nor waits; run_waiting() may do both. Everything else is left to backend.py, and nothing
-has happened then.
+answer() is for the server's loop, and neither fails nor waits. It takes one such request, or a short batch of them, as
+far as it gets: JDBC's BEGIN and SAVEPOINT before a statement, or a pipeline. run_waiting() runs one in a thread.
+Everything else is left to backend.py.
 """
 cimport cython
 from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_GET_SIZE
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from cpython.time cimport monotonic
 from cpython.unicode cimport PyUnicode_DecodeUTF8
-from libc.math cimport INFINITY
 from libc.string cimport memchr, memcmp, memcpy
 
 from functools import partial
 
-from .fields cimport RowWriter, ValueReader, bind_fields, digits_of, grown, load, store
+from phantomdb.core._ext.rows.work_limit import limited
+
+from .fields cimport bind_fields, digits_of, grown, load, store
 
 cdef enum:
     HEAD_BYTES = 5
     AT_ONCE_BYTES_MAX = 4096         # of a request; large values are synced at once, and that takes time
+    AT_ONCE_STATEMENTS_MAX = 16      # of a batch
     DIGITS_BYTES = 24
     PORTION_ROWS = 500               # converted at a time
 
 cdef bytes PARSE_COMPLETE = b"1\0\0\0\4", BIND_COMPLETE = b"2\0\0\0\4", SUSPENDED = b"s\0\0\0\4"
 cdef bytes IDLE = b"Z\0\0\0\5I", IN_TRANSACTION = b"Z\0\0\0\5T"
-cdef bytes DESCRIBE_PORTAL = b"D\0\0\0\6P\0", EXECUTE = b"E\0\0\0\x09\0", SYNC = b"S\0\0\0\4"
-cdef bytes FLUSH = b"H\0\0\0\4", CLOSE_PORTAL = b"C\0\0\0\6P\0", CLOSE_COMPLETE = b"3\0\0\0\4"
+cdef bytes SYNC = b"S\0\0\0\4", FLUSH = b"H\0\0\0\4"
+cdef bytes CLOSE_PORTAL = b"C\0\0\0\6P\0", CLOSE_COMPLETE = b"3\0\0\0\4"
 
 
 @cython.final
 cdef class Known:
-    cdef object run, run_at_once
-    cdef bint is_change, is_control, is_beginning, is_ending, needs_context
-    cdef tuple places
-    cdef RowWriter writer
-    cdef bytes head, tag
-    cdef public object source, portal_of, unnamed_of
-    cdef public list constants
-    cdef public tuple free
-    cdef public str text
-    cdef public ValueReader reader
-    cdef public bint reader_needs_context
-
     def __init__(self, run, run_at_once, bint is_change, tuple places not None, RowWriter writer, bytes head not None,
                  bytes tag not None, bint needs_context):
         self.run, self.run_at_once, self.is_change, self.places = run, run_at_once, is_change, places
         self.writer, self.head, self.tag, self.needs_context = writer, head, tag, needs_context
         self.is_beginning, self.is_ending = tag in (b"BEGIN", b"START TRANSACTION"), tag in (b"COMMIT", b"ROLLBACK")
+        self.is_query = tag == b"SELECT"
         self.is_control = tag not in (b"SELECT", b"INSERT 0", b"UPDATE", b"DELETE", b"MERGE")
 
 
 @cython.final
 @cython.freelist(4)
 cdef class Request:
-    cdef Known known
-    cdef list given                  # the constants of a text, or the bytes of parameters
-    cdef bint is_simple, closes_portal
-    cdef long long limit
-    cdef object unnamed              # the unnamed statement afterwards
-    cdef readonly bytearray out
-    cdef readonly str text
-    cdef readonly Py_ssize_t size
-
     @property
     def is_control(self):
         return self.known.is_control and self.known.run_at_once is not None
@@ -79,7 +59,7 @@ cdef class Request:
 cdef inline Request request_for(Known known, str text, list given, bint is_simple):
     cdef Request request = Request.__new__(Request)
     request.known, request.given, request.is_simple, request.out = known, given, is_simple, bytearray()
-    request.text = text
+    request.text, request.portal = text, ""
     return request
 
 
@@ -106,6 +86,15 @@ cdef inline const char *end_of(const char *at, const char *end, char letter) noe
     return at + 1 + size if 4 <= size < end - at else NULL
 
 
+cdef inline const char *end_for(const char *at, const char *end, char letter, bytes portal) noexcept:
+    """Where the Describe or Execute of this portal ends. NULL: the message at `at` is another."""
+    cdef const char *stop = end_of(at, end, letter)
+    cdef Py_ssize_t start = HEAD_BYTES + (letter == c'D'), size = PyBytes_GET_SIZE(portal) + 1
+    if stop == NULL or stop - at != start + size + 4 * (letter == c'E') or (letter == c'D' and at[HEAD_BYTES] != c'P'):
+        return NULL
+    return <const char *> NULL if memcmp(at + start, PyBytes_AS_STRING(portal), size) else stop
+
+
 cdef bint has_shape_of(list constants, Known known) except -1:
     """Whether the constants are those that the statement was learned with; free ones need only have their classes."""
     cdef list learned = known.constants
@@ -123,30 +112,22 @@ cdef bint has_shape_of(list constants, Known known) except -1:
 
 
 cdef class FastQueries:
-    cdef object session, prepared_class, lift, convert, commit_after, send_part
-    cdef dict named, portals
-    cdef tuple refusals
-    cdef public object unnamed
-    cdef public dict parsed, texts, shapes
-    cdef public bytes scope_key
-    cdef public bint is_ready, has_new_settings
-
-    def __init__(self, session, dict named not None, dict portals not None, prepared_class, lift, convert,
-                 commit_after, send_part, tuple refusals not None):
-        self.session, self.named, self.portals, self.commit_after = session, named, portals, commit_after
+    def __init__(self, sql, dict portals not None, prepared_class, lift, convert, commit_after, send_part,
+                 tuple refusals not None):
+        self.sql, self.session, self.named, self.portals = sql, sql.session, sql.prepared, portals
         self.prepared_class, self.lift, self.convert, self.send_part = prepared_class, lift, convert, send_part
-        self.refusals = refusals
+        self.commit_after, self.refusals, self.done_out = commit_after, refusals, bytearray()
 
     cdef bytes answer(self, bytes data):
         cdef Request request
         if not self.is_ready or PyBytes_GET_SIZE(data) > AT_ONCE_BYTES_MAX:
             return None
-        if (request := self.request(data)) is not None:
-            return self.answer_known(request)
-        try:
+        if self.done_bytes or (request := self.request(data)) is None:
             return self.answer_other(data)
-        except UnicodeDecodeError:                           # the general path meets it again, and reports it
+        if request.known.run_at_once is None or not self.run(request, False):
             return None
+        self.ready(request.out, request.known.is_ending)
+        return bytes(request.out)
 
     cdef bytes answer_other(self, bytes data):
         cdef bytearray letters = bytearray()
@@ -160,51 +141,86 @@ cdef class FastQueries:
             letters.append(<unsigned char> at[0])
             bodies.append(at[HEAD_BYTES:stop - at])
             at = stop
-        if (count := letters.count(b"E") + letters.count(b"Q")) == 2:
-            return self.answer_behind_begin(data)
+        count = letters.count(b"E") + letters.count(b"Q")
         try:
             answer = self.answer_bookkeeping(bytes(letters), bodies) if count == 0 or letters == b"Q" else None
         except self.refusals:
             return None
-        return None if answer is None else answer + (IN_TRANSACTION if self.session.in_transaction else IDLE)
-
-    cdef bytes answer_behind_begin(self, bytes data):
-        """Answers BEGIN and one more statement. If that gives up, the transaction is rolled back."""
-        cdef const char *at = data
-        cdef const char *end = at + len(data)
-        cdef Request begin, request
-        cdef bytes answer = None
-        if at[0] == c'Q':
-            at = end_of(at, end, c'Q')
-            begin = self.simple(data, at)
-        else:
-            begin = self.executed(&at, end)
-        if begin is None or not begin.known.is_beginning or self.session.in_transaction or not self.may_begin_ahead():
+        if answer is not None:
+            return answer + (IN_TRANSACTION if self.session.in_transaction else IDLE)
+        if letters == b"Q" or count > AT_ONCE_STATEMENTS_MAX or not letters.endswith((b"S", b"Q")):
             return None
-        unnamed, self.unnamed = self.unnamed, begin.unnamed
         try:
-            request = self.request(at[:end - at])
-            if request is None or request.known.run_at_once is None or request.known.is_ending:
-                return None
-            if self.run(begin, False):
-                answer = self.answer_known(request)
-        finally:
-            if answer is None:
-                self.unnamed = unnamed
-                if self.session.in_transaction:
-                    self.undo_begin()
-        return None if answer is None else bytes(begin.out) + (IN_TRANSACTION if begin.is_simple else b"") + answer
-
-    cdef bytes answer_known(self, Request request):
-        if request.known.run_at_once is None or not self.run(request, False):
+            return limited(self._answer_batch, data) if self.may_run_batch() else None       # one limit for all
+        except UnicodeDecodeError:                           # the general path meets it again, and reports it
             return None
-        if request.known.is_ending:
+
+    def _answer_batch(self, bytes data not None):
+        """Goes on with whole messages, of which the last asks for ReadyForQuery."""
+        cdef const char *begin = data
+        cdef const char *end = begin + len(data)
+        cdef const char *at = begin + self.done_bytes
+        cdef const char *stop
+        cdef Request request
+        cdef bint has_ended = False
+        while at < end:
+            if skip(&at, end, SYNC):
+                if self.sql.is_implicit and not (has_ended := at == end and self.commit_implicit()):
+                    return None
+                self.ready(self.done_out, has_ended)
+            elif not (skip(&at, end, FLUSH) or self.closes(&at, end)):
+                if (stop := end_of(at, end, c'Q')) == NULL:
+                    request = self.executed(&at, end)
+                else:
+                    request, at = self.simple(at, stop), stop
+                if request is None or not self.runs_in_batch(request, at, end):
+                    return None
+                self.done_out += request.out
+                has_ended = request.known.is_ending
+                if request.is_simple:
+                    self.ready(self.done_out, has_ended)
+                elif self.has_new_settings:
+                    self.follow_scope()
+            self.done_bytes = at - begin
+        answer, self.done_bytes = bytes(self.done_out), 0
+        del self.done_out[:]
+        return answer
+
+    cdef bint closes(self, const char **at, const char *end) except -1:
+        """Handles a Close, if that comes next, and moves past it."""
+        cdef const char *stop = end_of(at[0], end, c'C')
+        cdef const char *body = at[0] + <int> HEAD_BYTES
+        if stop == NULL or memchr(body, 0, stop - body) != stop - 1 or body[0] not in b"PS":
+            return False
+        if not (name := <bytes> (body + 1)).isascii():       # the batch may have changed the encoding
+            return False
+        self.close(body[0] == c'P', name.decode())
+        append(self.done_out, CLOSE_COMPLETE)
+        at[0] = stop
+        return True
+
+    cdef bint runs_in_batch(self, Request request, const char *at, const char *end) except -1:
+        """Runs a statement that the messages from `at` follow. Only the last may commit, since nothing can run while
+        its answer waits for the disk."""
+        cdef Known known = request.known
+        cdef bint is_synced = request.is_simple or skip(&at, end, SYNC), commits = known.is_ending
+        if known.run_at_once is None or (self.sql.is_implicit and (known.is_control or request.is_simple)):
+            return False
+        if not (known.is_beginning or self.session.in_transaction):
+            if is_synced:
+                commits |= known.is_change
+            elif known.is_control or not self.begin_implicit():
+                return False
+        return (at == end or not commits) and self.run(request, False)
+
+    cdef int ready(self, bytearray out, bint has_ended) except -1:
+        """Appends ReadyForQuery. `has_ended`: the transaction has, though its commit may still wait for the disk."""
+        if has_ended:
             self.portals.clear()
         if self.has_new_settings:
             self.has_new_settings = False
-            append(request.out, self.follow_settings())
-        append(request.out, IDLE if request.known.is_ending or not self.session.in_transaction else IN_TRANSACTION)
-        return bytes(request.out)
+            append(out, self.follow_settings())
+        return append(out, IDLE if has_ended or not self.session.in_transaction else IN_TRANSACTION)
 
     def is_brief(self, bytes data not None):
         cdef Request request = self.request(data) if PyBytes_GET_SIZE(data) <= AT_ONCE_BYTES_MAX else None
@@ -241,7 +257,7 @@ cdef class FastQueries:
                 return None
         return request_for(known, text, constants, True)
 
-    def step(self, bytearray received not None):
+    cdef Request step(self, bytearray received):
         cdef const char *begin = PyByteArray_AS_STRING(received)
         cdef const char *at = begin
         cdef const char *end = begin + PyByteArray_GET_SIZE(received)
@@ -250,7 +266,7 @@ cdef class FastQueries:
             request = self.executed(&at, end)
         except UnicodeDecodeError:                           # as above
             return None
-        if request is None or at == end or request.limit > 0 or request.known.is_control:
+        if request is None or at == end or request.limit > 0 or request.portal or request.known.is_control:
             return None
         request.size = at - begin
         return request
@@ -259,14 +275,15 @@ cdef class FastQueries:
         cdef Request request = self.executed(&at, end)
         if request is None:
             return None
-        request.closes_portal = skip(&at, end, CLOSE_PORTAL)
+        request.closes_portal = not request.portal and skip(&at, end, CLOSE_PORTAL)
         skip(&at, end, FLUSH)
         return request if skip(&at, end, SYNC) and at == end else None
 
     cdef Request executed(self, const char **at, const char *end):
         """Reads [Parse] Bind [Describe] Execute, and moves past them."""
         cdef const char *stop = end_of(at[0], end, c'P')
-        cdef bint is_parsed = stop != NULL, is_described
+        cdef const char *described
+        cdef bint is_parsed = stop != NULL
         cdef object unnamed = self.unnamed
         cdef bytes parse = None, formats
         cdef tuple fields
@@ -278,11 +295,10 @@ cdef class FastQueries:
                 return None
             unnamed, at[0] = self.parsed.get(parse), stop
         stop = end_of(at[0], end, c'B')
-        if stop == NULL or (fields := bind_fields(at[0] + <int> HEAD_BYTES, stop)) is None or fields[0] or (
-                is_parsed and fields[1]):
+        if stop == NULL or (fields := bind_fields(at[0] + <int> HEAD_BYTES, stop)) is None or (is_parsed and fields[1]):
             return None
-        is_described = skip(&stop, end, DESCRIBE_PORTAL)
-        if not skip(&stop, end, EXECUTE) or end - stop < 4:
+        described = end_for(stop, end, c'D', fields[0])
+        if (stop := end_for(stop if described == NULL else described, end, c'E', fields[0])) == NULL:
             return None
         prepared = self.named.get((<bytes> fields[1]).decode()) if fields[1] else unnamed
         formats = <bytes> fields[2] + self.scope_key + <bytes> fields[4]
@@ -295,11 +311,13 @@ cdef class FastQueries:
         known = request.known
         if len(request.given) != len(known.reader.functions):
             return None
-        request.limit, at[0] = load(stop, 4), stop + 4
+        request.limit, at[0] = load(stop - 4, 4), stop
+        if fields[0]:
+            request.portal = (<bytes> fields[0]).decode()
         if is_parsed:
             append(request.out, PARSE_COMPLETE)
         append(request.out, BIND_COMPLETE)
-        if is_described:
+        if described != NULL:
             append(request.out, known.head)
         return request
 
@@ -326,6 +344,9 @@ cdef class FastQueries:
         """Completes the answer, up to ReadyForQuery. False: nothing has happened."""
         cdef Known known = request.known
         cdef list given = request.given
+        cdef bint is_suspended = False
+        if request.portal and not self.may_open(request, waits):
+            return False
         try:
             if not request.is_simple:
                 if known.reader_needs_context:
@@ -351,23 +372,36 @@ cdef class FastQueries:
         elif known.writer is None:
             complete(request.out, known.tag, result.row_count)
         elif waits or known.is_change:                       # it must not run again
-            self.write_rows(request, result, waits)
+            is_suspended = self.write_rows(request, result, waits)
         else:
             try:
-                self.write_rows(request, result, False)
+                is_suspended = self.write_rows(request, result, False)
             except self.refusals:
                 return False
-        self.unnamed = request.unnamed
-        if request.closes_portal:
-            self.portals.pop("", None)
-            append(request.out, CLOSE_COMPLETE)
-        elif request.limit > 0 and known.writer is not None and self.session.in_transaction:     # it may go on
-            self.portals[""] = known.portal_of(result)
+        if request.portal and known.is_query:
+            if is_suspended:
+                known.needs_cursor = True
+                return False
+            self.keep_finished(request.portal, known.finished)
+        elif not (request.is_simple or request.closes_portal) and self.session.in_transaction:
+            self.portals[request.portal] = known.finished.with_rows(result) if is_suspended else known.finished
         elif self.portals:
             self.portals.pop("", None)
+        if request.closes_portal:
+            append(request.out, CLOSE_COMPLETE)
+        self.unnamed = request.unnamed
         return True
 
-    cdef int write_rows(self, Request request, result, bint may_send) except -1:
+    cdef bint may_open(self, Request request, bint waits) except -1:
+        """Whether a named portal can do without a cursor that stores its rows. A query in a thread may have more of
+        them than memory holds."""
+        cdef Known known = request.known
+        if known.is_control or (known.is_query and (waits or known.needs_cursor)) or not self.session.in_transaction:
+            return False
+        return request.portal not in self.portals and request.portal not in self.session.cursors
+
+    cdef bint write_rows(self, Request request, result, bint may_send) except -1:
+        """Returns whether the portal is suspended."""
         cdef Known known = request.known
         cdef long long count = 0, size
         cdef bint is_whole = request.limit <= 0 and not may_send
@@ -377,7 +411,8 @@ cdef class FastQueries:
         while True:
             size = min(<long long> PORTION_ROWS, request.limit - count) if request.limit > 0 else PORTION_ROWS
             if not size:
-                return append(request.out, SUSPENDED)
+                append(request.out, SUSPENDED)
+                return True
             rows = result.fetchall() if is_whole else result.fetchmany(size)
             if known.needs_context:
                 self.convert((<object> known.writer).write, request.out, rows)
@@ -385,23 +420,10 @@ cdef class FastQueries:
                 known.writer.write(request.out, rows)
             count += len(rows)
             if is_whole or len(rows) < size:
-                return complete(request.out, known.tag, -1 if known.is_control else count)
+                complete(request.out, known.tag, -1 if known.is_control else count)
+                return False
             if may_send:
                 self.send_part(request.out)
-
-
-cdef class ConversationFields:
-    cdef public object _backend, _arriving
-    cdef public bytearray _received
-
-    def answer_at_once(self, bytes data not None):
-        if PyByteArray_GET_SIZE(self._received) or (backend := self._backend) is None:
-            return None
-        if self._arriving is not None and not self._arrives_at_once(self._arriving):
-            return None
-        answer = (<FastQueries?> backend.fast).answer(data)
-        backend.idle.since_s = INFINITY if answer is None else monotonic()
-        return answer
 
 
 cdef int complete(bytearray out, bytes tag, long long count) except -1:

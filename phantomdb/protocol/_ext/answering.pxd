@@ -1,23 +1,16 @@
 # A connection whose requests the server's loop answers itself where it can.
-from phantomdb.core._ext.sessions.session_fields cimport RowsFields, SessionFields
+from .hosts cimport HostFields
 from .sending cimport Sender
-
-cdef class HostFields:
-    cdef public object ending, _keys, _replica, _member, _term
-    cdef public SessionFields _session
-    cdef public Py_ssize_t _generation
-    cdef public bint _has_term
-    # Of the open transaction, or None.
-    cdef RowsFields rows(self)
-    cdef bint may_answer(self, bint has_grant) except -1
 
 cdef class Answering(Sender):
     cdef public HostFields _host
-    cdef public object _own_answer, _end_commit
+    cdef public object _own_answer, _end_commit, _conversation
+    cdef readonly bytearray _received
     cdef public bytes _held, _committing
     cdef public Py_ssize_t _fast_count
-    cdef public bint _is_busy, _is_ending
+    cdef public bint _is_busy, _is_ending, _is_admitted, _is_stalled, _is_draining
     cdef object would_block
+    cdef object limit                # of the bytes of a message, after the login
     cdef int take_bytes(self, bytes data) except -1
     # The caller of these three holds the mutex. False: the bytes need a thread.
     cdef bint take_at_once(self, bytes data) except -1

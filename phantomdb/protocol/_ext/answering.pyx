@@ -1,37 +1,26 @@
-"""The way from a socket to a conversation that answers at once, and back: of MongoDB, PostgreSQL or a plug-in.
+"""The way from a socket to a conversation, and back: of MongoDB, PostgreSQL or a plug-in.
 
     recv --> is the connection idle? --> does the host allow it? --> the conversation's answer --> send
                       '------------------------- else -------------------------'--> a wait in the loop, or a thread
 
-These are the bases of the classes in phantomdb/server/node/ that have everything else.
+This is the base of the classes in phantomdb/server/node/ that have everything else.
 """
-from cpython.bytearray cimport PyByteArray_GET_SIZE
+from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_GET_SIZE
+from cpython.bytes cimport PyBytes_FromStringAndSize
 
+from phantomdb.core.errors import LimitExceeded
 
-cdef class HostFields:
-    cdef RowsFields rows(self):
-        return None if self._session is None else self._session.transaction_state.rows
+from . import sending
 
-    cdef bint may_answer(self, bint has_grant) except -1:
-        if self._generation != self._keys.generation or not self._has_term or self.ending is not None:
-            return False
-        if self._replica is None or self._replica.strict_ts():
-            return True
-        if self._session is None or self._member is None:
-            return False
-        # A snapshot that lasts needs a grant, since later statements may read any group.
-        if not has_grant and self._session.transaction_state.next_snapshot_lasts():
-            return False
-        return self._member.has_leases(self._term, self.rows() is not None, has_grant)
-
-    def may_answer_at_once(self, bint has_grant=False):
-        return self.may_answer(has_grant)
+WAITING_BYTES = 1 << 20
+cdef Py_ssize_t UNREAD_BYTES = sending.UNREAD_BYTES
 
 
 cdef class Answering(Sender):
     def __init__(self, server, connection, would_block):
         Sender.__init__(self, server, connection)
         self.would_block, self._held, self._committing = would_block, b"", b""
+        self._received = bytearray()
 
     def read(self):
         cdef bytes data = self.recv()
@@ -58,7 +47,7 @@ cdef class Answering(Sender):
 
     cdef bint take_at_once(self, bytes data) except -1:
         if (answer := self.answer(data, False)) is None:
-            return self._host is not None and self._wait_in_loop(data)
+            return self._host is not None and self._host.rows() is not None and self._wait_in_loop(data)
         if self._end_commit is None:
             self.put_answer(answer)
         else:
@@ -78,3 +67,72 @@ cdef class Answering(Sender):
 
     cdef int put_answer(self, answer) except -1:
         return self.put(answer)
+
+    # ---------------------------------------------------------------- to a thread of the pool, and back
+
+    def receive(self, data):
+        self.acquire()
+        try:
+            if self._is_ending or self._is_gone:
+                return
+            self._received += data
+            if self._is_busy:
+                if len(self._received) > WAITING_BYTES and not self.is_paused:
+                    self._set_paused(True)
+                return
+            self._is_busy = True
+        finally:
+            self.release()
+        self._server.submit(self._work)
+
+    def _resume(self):
+        if self.is_paused and not self._is_gone and len(self._received) <= WAITING_BYTES:
+            self._set_paused(False)
+
+    def _work(self):
+        try:
+            if self._own_answer is None:
+                self._conversation = self._conversation or self._begin()
+                self._own_answer, self.limit = self._conversation.answer_at_once, self.client.limits.message_bytes
+            conversation, answer = self._conversation, b""
+            while True:
+                limit = self.limit if self._is_admitted else self._limit()
+                if (data := self._next(conversation, answer, limit)) is None:
+                    return
+                answer = conversation.receive(data)
+                if not self._is_admitted:
+                    self._note_login(answer)
+                if limit is not None and conversation.pending_bytes >= limit:
+                    raise LimitExceeded(f"a message may have at most {limit:,} bytes here")
+                if not conversation.is_open:
+                    self._finish(answer)
+                    return
+        except BaseException as error:
+            self._fail(error)
+
+    def _next(self, conversation, answer, limit):
+        cdef bint has_more, is_over
+        cdef Py_ssize_t size
+        data = None
+        self.acquire()
+        try:
+            if answer:
+                self._put(answer)
+            has_more, size = conversation.has_more, len(self._received)
+            self._is_busy = (self._is_draining or not self._is_gone) and (size > 0 or has_more)
+            self._is_stalled = self._is_busy and not self._is_gone and len(self._unsent) > UNREAD_BYTES
+            is_over = self._is_gone and not self._is_busy
+            if self._is_busy and not self._is_stalled:
+                if has_more:
+                    size = 0
+                elif limit is not None:
+                    size = min(size, limit - conversation.pending_bytes)
+                data = PyBytes_FromStringAndSize(PyByteArray_AS_STRING(self._received), size)
+                del self._received[:size]
+            if self.is_paused:
+                self._resume()
+        finally:
+            self.release()
+        if is_over:
+            self._close()
+        return data

@@ -39,7 +39,6 @@ class HomeEnd(Answering):
     here. That returns whether the session has left, or None if the bytes need a thread."""
 
     _is_sharded: bool  # as of the last request in a thread, where any that needs another node ends up
-    _received: bytearray
     def _splice(self, link: LinkEnd | None) -> None:
         """Has the client's bytes go straight to this link, unless earlier ones wait, and its DATA to the client."""
 

@@ -97,7 +97,6 @@ cdef class LinkEnd(Sender):
 
 cdef class HomeEnd(Answering):
     cdef public bint _is_sharded
-    cdef public bytearray _received
     cdef LinkEnd spliced
 
     def _splice(self, LinkEnd link):

@@ -8,8 +8,8 @@
                                                           quotas.py           connections, transactions
                                                           watchdog.py         ends what is late, or has lost its key
                                                           budgets.py          memory; work that ignores its time limit
-                                                          counters.py         requests and their times
 
 A protocol with connections makes a Client for each, and passes every request through Client.run(). This package knows
-no socket and imports no web server.
+no socket and imports no web server. What every request passes is compiled, with the counters: admitting.pyx and
+turn_taking.pyx in protocol/_ext/.
 """

@@ -14,14 +14,11 @@ from __future__ import annotations
 import hmac
 import logging
 import threading
-import time
 from collections.abc import Callable
-from enum import Enum, auto
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
-from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
 from phantomdb.core.support.budgets import Budget
-from phantomdb.core.support.stopping import thread
+from phantomdb.protocol._ext.admitting import OK, ClientFields, Kind
 from phantomdb.protocol.errors import ConnectionLost, Overloaded, Unauthorized, described
 from phantomdb.server.admission.authentication import LOCAL, Caller
 from phantomdb.server.admission.budgets import run_budgeted
@@ -34,10 +31,9 @@ if TYPE_CHECKING:
     from phantomdb.server.admission.quotas import Place
     from phantomdb.server.scram import Exchange
 
+__all__ = ["OK", "Client", "Kind", "Origin"]
+
 T = TypeVar("T")
-OK = "ok"  # the status of a request without an error
-SLOW_S = 0.1  # a request that takes longer is logged
-_WAITING = frozenset(("item", "getMore"))  # they wait for changes, so they are not slow
 log = logging.getLogger("phantomdb.server")
 
 
@@ -50,18 +46,7 @@ class Origin(NamedTuple):
     password: str | None = None  # by the private port: whoever gives this is trusted, and keys do not count
 
 
-class Kind(Enum):
-    """The kind of a request, which decides about its limits."""
-
-    STATEMENT = auto()  # needs a turn, and has the time limit of requests
-    TRANSFER = auto()  # needs a turn, and has the time limit of files
-    CONTROL = auto()  # has neither: it logs in, ends something, or only waits
-
-
-_TRANSFER, _CONTROL = Kind.TRANSFER, Kind.CONTROL  # members of enums are slow to look up
-
-
-class Client:
+class Client(ClientFields):
     """Its methods are for the thread that runs its request, unless they say otherwise. `hang_up` is called from another
     thread when its key is removed, and must end the connection and its request. `is_one_request`: it lasts for one
     request, so its login is no news."""
@@ -76,19 +61,11 @@ class Client:
         *,
         is_one_request: bool = False,
     ) -> None:
-        self._admission, self.limits, self.protocol, self.origin = admission, limits, protocol, origin
+        super().__init__(admission, limits, protocol, origin)
         self._hang_up, self._level = hang_up, logging.DEBUG if is_one_request else logging.INFO
-        self.caller: Caller | None = None  # None: it has not logged in
-        self._mutex = threading.Lock()  # guards the next three, which close() ends
+        self._mutex = threading.Lock()  # guards `is_closed` and the next two, which close() ends
         self._place: Place | None = None  # among the connections
         self._watches: dict[Caller, Callable[[], None]] = {}
-        self.is_closed = False
-        self._transaction: Place | None = None
-        self._requests = 0
-        self._turn: Turn | None = None  # of the request that runs
-        self._awaits_login: tuple[Cancellation, Kind, Callable[[], bool]] | None = None  # it has no turn yet
-        self._stop_timer: Callable[[], None] | None = None
-        self._is_late = False
 
     # ---------------------------------------------------------------- who it is
 
@@ -119,7 +96,7 @@ class Client:
             raise
         self._log(self._level, "login", status=OK)
         if (request := self._awaits_login) is not None:
-            self._begin(caller, *request)
+            self._begin(*request)
         return caller
 
     def stand_in(self, caller: Caller, address: str | None) -> None:
@@ -147,61 +124,22 @@ class Client:
 
     # ---------------------------------------------------------------- requests
 
-    def run(
-        self,
-        route: str,
-        work: Callable[[], T],
-        cancellation: Cancellation,
-        kind: Kind = Kind.STATEMENT,
-        may_hold_locks: Callable[[], bool] = bool,
-    ) -> T:
-        """Runs a request, which `cancellation` ends. `route` names it in the log and the counters, so it must be one of
-        a few fixed words. `may_hold_locks` is asked if it has to wait: it then goes first, and is not refused. Raises
-        the errors of `work`, Unauthorized, Overloaded and StatementTimeout."""
-        started_s, status, caller = time.perf_counter(), OK, self.caller
-        self._is_late = False
-        try:
-            if caller is not None and not self.origin.is_trusted:
-                self._admission.keys.require(caller)
-            if kind is not _CONTROL:
-                if caller is None:
-                    self._awaits_login = cancellation, kind, may_hold_locks
-                else:
-                    self._begin(caller, cancellation, kind, may_hold_locks)
-            if (memory_bytes := self._admission.options.request_memory_bytes) is None or kind is not Kind.STATEMENT:
-                return work()
-            return run_budgeted(self._admission.watchdog, Budget(memory_bytes), cancellation, work)
-        except BaseException as error:
-            if self._is_late and isinstance(error, StatementCancelled):
-                status = StatementTimeout.code
-                raise StatementTimeout(f"the request took longer than {self._limit_s(kind):g} s") from None
-            status = described(error)["code"]
-            raise
-        finally:
-            self._end()
-            self.note(route, status, time.perf_counter() - started_s)
+    def _run_budgeted(self, memory_bytes: int, cancellation: Cancellation, work: Callable[[], T]) -> T:
+        return run_budgeted(self._admission.watchdog, Budget(memory_bytes), cancellation, work)
 
     def _limit_s(self, kind: Kind) -> float | None:
         limit_s = self.limits.request_timeout_s
-        return self._admission.options.file_timeout_s if kind is _TRANSFER and limit_s is not None else limit_s
+        return self._admission.options.file_timeout_s if kind is Kind.TRANSFER and limit_s is not None else limit_s
 
-    def _begin(
-        self, caller: Caller, cancellation: Cancellation, kind: Kind, may_hold_locks: Callable[[], bool]
-    ) -> None:
-        """Waits for a turn, and starts the clock. Raises Overloaded or StatementCancelled."""
-        self._awaits_login = None
-        self._turn = turn = Turn(self.limits.turns, caller.is_reader)
-        if not turn.try_start():
-            self._wait_for(turn, cancellation, may_hold_locks())
-        thread.on_wait = turn.set_blocked
-        if (limit_s := self._limit_s(kind)) is not None:
+    def _start_timer(self, turn: Turn, cancellation: Cancellation, kind: Kind) -> Callable[[], None] | None:
+        """Returns the function that stops it."""
 
-            def expire() -> None:
-                if self._turn is turn:
-                    self._is_late = True
-                    cancellation.expire()
+        def expire() -> None:
+            if self._turn is turn:
+                self._is_late = True
+                cancellation.expire()
 
-            self._stop_timer = self._admission.watchdog.after(limit_s, expire)
+        return None if (limit_s := self._limit_s(kind)) is None else self._admission.watchdog.after(limit_s, expire)
 
     def _wait_for(self, turn: Turn, cancellation: Cancellation, may_hold_locks: bool) -> None:
         woken = threading.Event()
@@ -215,23 +153,6 @@ class Client:
             cancellation.remove(woken.set)
         cancellation.check()
 
-    def _end(self) -> None:
-        self._awaits_login = None
-        if self._turn is not None:
-            self._turn.end()
-            self._turn = thread.on_wait = None
-        if self._stop_timer is not None:
-            self._stop_timer()
-            self._stop_timer = None
-
-    def note(self, route: str, status: str, duration_s: float) -> None:
-        """Counts and logs a request. run() does this itself."""
-        self._requests += 1
-        self._admission.counters.note((self.protocol, route, "", status), duration_s)
-        level = logging.INFO if status != OK or (duration_s >= SLOW_S and route not in _WAITING) else logging.DEBUG
-        if log.isEnabledFor(level):
-            self._log(level, "request", route=route, status=status, time_ms=round(duration_s * 1000, 3))
-
     def note_fast_calls(self, count: int) -> None:
         """Counts requests that were answered without a thread. Any thread may call this."""
         self._requests += count
@@ -242,17 +163,6 @@ class Client:
     def open_transaction(self) -> Place:
         """Counts a transaction that may outlive the connection. Raises Overloaded."""
         return self.limits.transactions.take(self.caller is None or self.caller.is_reader)
-
-    def set_in_transaction(self, is_inside: bool) -> None:
-        """Counts the connection's own transaction. Raises Overloaded; the caller must then roll it back."""
-        if (holders := self.limits.transactions.holders) is not None:
-            (holders.add if is_inside else holders.discard)(self)
-        elif is_inside:
-            if self._transaction is None:
-                self._transaction = self.open_transaction()
-        elif self._transaction is not None:
-            self._transaction.release()
-            self._transaction = None
 
     # ---------------------------------------------------------------- the end
 

@@ -12,44 +12,42 @@ wait ends, even beyond the limit, since it has the lock by then.
 from __future__ import annotations
 
 import itertools
-import threading
-from collections import Counter, OrderedDict
-from collections.abc import Callable
+from collections import OrderedDict
 
+from phantomdb.protocol._ext.turn_taking import Turn, TurnsFields
 from phantomdb.protocol.errors import Overloaded
 from phantomdb.server.admission.quotas import Capacity
 from phantomdb.server.interpreter import switch_interval
 
-_NEW, _QUEUED, _RUNNING, _BLOCKED, _ENDED = range(5)  # not an enum, whose members are slow to look up
+__all__ = ["Turn", "Turns"]
 
 
-class Turns:
-    """Thread-safe."""
+class Turns(TurnsFields):
+    """Thread-safe: its base calls the private methods under its mutex."""
 
     def __init__(self, capacity: Capacity) -> None:
-        self._running = capacity
-        self._mutex = threading.Lock()  # guards all of this, and the state of each turn
+        super().__init__(capacity, switch_interval)
         # The values number the arrivals.
         self._holders: OrderedDict[Turn, int] = OrderedDict()
         self._writers: OrderedDict[Turn, int] = OrderedDict()
         self._readers: OrderedDict[Turn, int] = OrderedDict()
         self._arrivals = itertools.count()
-        self._running_of = Counter[str | None]()  # by user
-        self.blocked = 0
 
     @property
     def running(self) -> int:
         return len(self._running)
 
-    @property
-    def waiting(self) -> int:
-        return len(self._holders) + len(self._writers) + len(self._readers)
+    def _enqueue(self, turn: Turn, queue_max: int | None) -> None:
+        ahead = self.waiting - (0 if turn.is_reader else len(self._readers))
+        if queue_max is not None and ahead >= queue_max and not turn.may_hold_locks:
+            raise Overloaded
+        self._queue_of(turn)[turn] = next(self._arrivals)
 
     def _queue_of(self, turn: Turn) -> OrderedDict[Turn, int]:
         return self._readers if turn.is_reader else self._holders if turn.may_hold_locks else self._writers
 
-    def _next(self) -> Turn | None:
-        """Under the mutex: starts the turn that is due, if there is room for one."""
+    def _take_next(self) -> Turn | None:
+        """Takes the turn that is due out of its queue, if there is room for one."""
         if self._holders and self._running.has_room(False):
             queue = self._holders
         else:
@@ -63,82 +61,6 @@ class Turns:
             queue = min(queues, key=lambda queue: next(iter(queue.values())))
         turn = next(iter(queue))
         if turn.user in self._running_of:
-            turn = min(queue, key=lambda other: self._running_of[other.user])
+            turn = min(queue, key=lambda other: self._running_of.get(other.user, 0))
         del queue[turn]
-        turn._state = _RUNNING
-        self._count(turn, 1)
         return turn
-
-    def _count(self, turn: Turn, change: int) -> None:
-        """Notes that the turn begins or ceases to run. The caller holds the mutex."""
-        self._running.add(turn.is_reader, change)
-        switch_interval.note_running(turn, change > 0)
-        if turn.user is not None:
-            self._running_of[turn.user] += change
-            if not self._running_of[turn.user]:
-                del self._running_of[turn.user]
-
-
-class Turn:
-    """The turn of one request. Any thread may call its methods."""
-
-    __slots__ = ("_on_start", "_state", "_turns", "is_reader", "may_hold_locks", "user")
-
-    def __init__(self, turns: Turns, is_reader: bool, user: str | None = None) -> None:
-        self._turns, self.is_reader, self.may_hold_locks, self.user = turns, is_reader, False, user
-        self._state = _NEW
-
-    def try_start(self) -> bool:
-        """Whether there was room, so that it runs."""
-        with self._turns._mutex:
-            return self._started()
-
-    def _started(self) -> bool:
-        if not self._turns._running.has_room(self.is_reader):  # if there is room, none of its kind is queued
-            return False
-        self._turns._count(self, 1)
-        self._state = _RUNNING
-        return True
-
-    def start(self, on_start: Callable[[], object], queue_max: int | None, may_hold_locks: bool) -> bool:
-        """Starts the turn and returns True, or queues it and returns False; `on_start`, which must not block, is then
-        called later. Raises Overloaded if `queue_max` requests wait already; readers that wait do not count against a
-        writer."""
-        turns = self._turns
-        with turns._mutex:
-            if self._started():
-                return True
-            self.may_hold_locks = may_hold_locks and not self.is_reader
-            ahead = turns.waiting - (0 if self.is_reader else len(turns._readers))
-            if queue_max is not None and ahead >= queue_max and not self.may_hold_locks:
-                raise Overloaded
-            self._state, self._on_start = _QUEUED, on_start
-            turns._queue_of(self)[self] = next(turns._arrivals)
-            return False
-
-    def set_blocked(self, is_blocked: bool) -> None:
-        """Notes whether the request's thread waits. This is the callback core.stopping.thread.on_wait."""
-        self._become(_BLOCKED if is_blocked else _RUNNING)
-
-    def end(self) -> None:
-        """Gives up its place, in the queue too. It may be called more than once."""
-        self._become(_ENDED)
-
-    def _become(self, state: int) -> None:
-        turns, following = self._turns, []
-        with turns._mutex:
-            before = self._state
-            if before in (state, _ENDED):
-                return
-            self._state = state
-            turns.blocked += (state == _BLOCKED) - (before == _BLOCKED)
-            if before == _QUEUED:
-                del turns._queue_of(self)[self]
-            elif state == _RUNNING:
-                turns._count(self, 1)
-            elif before == _RUNNING:
-                turns._count(self, -1)
-                if turns._holders or turns._writers or turns._readers:
-                    following = list(iter(turns._next, None))
-        for turn in following:
-            turn._on_start()

@@ -15,7 +15,7 @@
     hosting.py the server as such a plug-in sees it
     shared.py  the process that serves a folder to the programs of one machine
 
-The way from a socket to an answer of the loop is compiled: protocol/_ext/ has the bases of these classes.
+The way from a socket to an answer is compiled, through a thread too: protocol/_ext/ has the bases of these classes.
 
 This package imports no web server.
 """

@@ -16,6 +16,7 @@ from phantomdb.core.errors import CommitUnknown
 from phantomdb.core.errors.statements import SessionTerminated
 from phantomdb.core.frontends.moving import MovingConversation
 from phantomdb.core.storage.sharding.router import WouldBlock
+from phantomdb.protocol._ext.hosts import HostedConversation
 from phantomdb.server.node.mongo.peer import Conversation, WirePeer
 
 if TYPE_CHECKING:
@@ -38,7 +39,6 @@ class HostedPeer(WirePeer):
 
     def _begin(self) -> Conversation:
         from phantomdb.server.node.hosting import NodeHost
-        from phantomdb.server.node.plugins import HostedConversation
 
         self._host = NodeHost(self._server, self.client, self, is_encrypted=hasattr(self.connection, "cipher"))
         own = self._hosted.converse(self._host)
@@ -54,6 +54,11 @@ class HostedPeer(WirePeer):
         self._blocked, self._is_busy = data, True
         self._server.soon(partial(self._server.brief_waits.add, self, obstacle))
         return True
+
+    @property
+    def has_waited(self) -> bool:
+        """Whether the request that the loop runs has waited for a row or a grant."""
+        return self._blocked is not None
 
     def announce_stop(self) -> None:
         """Tells an idle client why its connection ends. A busy one gets no error, which would deny a commit that may

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -10,33 +9,32 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from phantomdb.core._ext.storage.transactions.open_commits import end_commit, log_commit
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
-from phantomdb.core.errors.statements import StatementCancelled, UndefinedDatabase
+from phantomdb.core.errors.statements import UndefinedDatabase
 from phantomdb.core.support.cancellation import Cancellation
-from phantomdb.protocol._ext.answering import HostFields
+from phantomdb.protocol._ext.hosts import HostFields
 from phantomdb.protocol.errors import Unauthorized
-from phantomdb.server.admission.client import Kind
 from phantomdb.server.node.changes import DeferredCommit
 from phantomdb.server.scram import Exchange
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.frontends.interfaces import RequestKind, Scram
+    from phantomdb.core.frontends.interfaces import Scram
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.locks.holder import Obstacle
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState
 
 T = TypeVar("T")
-_KINDS = {"statement": Kind.STATEMENT, "transfer": Kind.TRANSFER, "control": Kind.CONTROL}
 AT_ONCE_WRITES_MAX = 1000  # of a transaction that the loop ends
 EXACT_LOCK_S, EXACT_STATEMENT_S = 1.0, 10.0  # shorter limits leave no time for a wait without a thread
 _TERM_OVER = "the cluster's leader has changed, and what this session held is lost; connect again"
-log = logging.getLogger("phantomdb.server")
 
 
 class Line(Protocol):
     """The connection (hosted_peer.py)."""
 
+    @property
+    def has_waited(self) -> bool: ...
     def send_when_read(self, data: bytes, running: Cancellation | None) -> None: ...
     def wake(self) -> None: ...
     def stop_waiting(self) -> None: ...
@@ -60,12 +58,8 @@ class NodeHost(HostFields):
         self._generation, self._has_term = -1, True
         self._term_over: NotLeader | None = None  # the ending, if its reason is the end of the term
         self.is_shadow = False  # its client is at another node
-        self._running: Cancellation | None = None
-        # A cancellation also counts before and between the runs of one request, as in a batch or after a brief wait.
-        self._has_request = self._is_cancelled = False
-        # It is in there while a request runs in its term. One that still waits to be let in can run in the next.
         member = self._member = None if server.host is None else server.host.member
-        self._working: set[object] = set() if member is None else member.handover.working
+        self._working = set() if member is None else member.handover.working
         self._forget_term: Callable[[], object] = lambda: None
 
     # ---------------------------------------------------------------- the login
@@ -141,60 +135,8 @@ class NodeHost(HostFields):
         if self.ending is not None and self.ending is self._term_over and not self._may_hold_locks():
             self.ending, self._is_cancelled = None, False
 
-    # ---------------------------------------------------------------- requests
-
-    def run(self, route: str, work: Callable[[], T], kind: RequestKind = "statement") -> T:
-        session, client, generation = self._session, self._client, self._keys.generation
-        assert session is not None
-
-        def admitted() -> T:
-            self._generation = generation
-            self._require_node()
-            running.check()
-            self._working.add(self)
-            try:
-                result = work()
-            finally:
-                self._working.discard(self)
-            try:
-                client.set_in_transaction(session.in_transaction)
-            except PhantomError:
-                session.rollback()
-                raise
-            return result
-
-        session.within = self._running = running = Cancellation()
-        if client.is_closed or self.ending is not None or self._is_cancelled:  # interrupt() has come earlier
-            running.cancel()
-        try:
-            return client.run(route, admitted, running, _KINDS[kind], self._may_hold_locks)
-        except StatementCancelled:
-            self._is_cancelled = False
-            if self.ending is None:
-                raise
-            raise self.ending from None
-        except PhantomError:
-            self._is_cancelled = False
-            raise
-        except Exception:
-            log.exception("request", extra={"facts": {"protocol": client.protocol, "route": route}})
-            raise
-        finally:
-            session.within = self._running = None
-
     def _may_hold_locks(self) -> bool:
         return self._session is not None and (self._session.in_transaction or self._session.holds_state)
-
-    def note_request(self, has_request: bool) -> None:
-        """Called when a request begins or goes on, and when it has been answered."""
-        if not self._has_request:
-            self._is_cancelled = False
-        self._has_request = has_request
-
-    def after_call(self) -> None:
-        """Called when a conversation has answered: a transaction may have ended outside of run()."""
-        if self._session is not None and not self._session.in_transaction:
-            self._client.set_in_transaction(False)
 
     # ---------------------------------------------------------------- in the loop's thread
 
@@ -245,6 +187,8 @@ class NodeHost(HostFields):
             return False
         if not core.write_count:
             self._end_transaction()
+        elif self._line.has_waited:  # the loop has handed over the commits of this round
+            return False
         elif (position := log_commit(core)) is not None:
             self._line.await_commit(position, partial(self._end_commit, core, done))
         else:

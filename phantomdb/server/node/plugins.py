@@ -11,11 +11,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from phantomdb.core.errors import PhantomError
-    from phantomdb.core.frontends.interfaces import Connection, Conversation, WireFrontend
+    from phantomdb.core.frontends.interfaces import Connection, WireFrontend
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
     from phantomdb.server.admission.client import Client
-    from phantomdb.server.node.hosting import NodeHost
     from phantomdb.server.node.server_state import ServerState
 
 
@@ -92,40 +91,3 @@ class PluginConversation:
         for session in self._sessions:
             session.close()
         self._client.set_in_transaction(False)
-
-
-class HostedConversation:
-    """A Conversation of mongo/peer.py for a plug-in that knows its messages, and runs its requests through a Host."""
-
-    def __init__(self, host: NodeHost, own: Conversation) -> None:
-        self._host, self._own = host, own
-        self.refusal, self.interrupt = self._own.refusal, host.interrupt
-        self.answer_at_once = self._own.answer_at_once  # the peer asks the host first
-        self.is_open = True
-
-    @property
-    def has_more(self) -> bool:
-        return self._own.has_more or (self.is_open and self._host.ending is not None)
-
-    @property
-    def pending_bytes(self) -> int:
-        return self._own.pending_bytes
-
-    def receive(self, data: bytes) -> bytes:
-        host, own = self._host, self._own
-        host.note_request(True)
-        answer = b""
-        if host.ending is None:
-            answer = own.receive(data)
-            if own.is_open:
-                host.outlive_term()
-        host.note_request(own.pending_bytes > 0)
-        host.after_call()
-        self.is_open = own.is_open and host.ending is None
-        return answer + own.refusal(host.ending) if own.is_open and host.ending is not None else answer
-
-    def close(self) -> None:
-        try:
-            self._own.close()
-        finally:
-            self._host.close()

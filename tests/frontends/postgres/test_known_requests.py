@@ -31,6 +31,9 @@ READ, ADD = "SELECT n FROM t WHERE id = $1", "UPDATE t SET n = n + 1 WHERE id = 
 NEXT = "SELECT id FROM t ORDER BY n, id LIMIT 1 FOR UPDATE SKIP LOCKED"
 STATE = query("SELECT current_user = 'lodger', current_setting('app.id'), sum(n) FROM t")
 BEGIN, COMMIT, ROLLBACK = map(query, ["BEGIN", "COMMIT", "ROLLBACK"])
+PUT, SOME = "UPDATE t SET n = $1 WHERE id = 1", "SELECT id FROM t WHERE id <= $1 ORDER BY id"
+IN_THREAD = "SELECT n FROM t WHERE name ~ 'e' AND id = $1"
+SAVE = query("SAVEPOINT auto")
 SET_LEVEL = query("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
 
 
@@ -40,6 +43,14 @@ def run(text: str, *values: int, end: bytes = SYNC, limit: int = 0) -> bytes:
 
 def of_name(name: str, value: int) -> bytes:
     return bind(b"%d" % value, name=name) + execute() + SYNC
+
+
+def in_portal(text: str, value: int, limit: int) -> bytes:
+    return parse(text) + bind(b"%d" % value, portal="c") + describe("P", "c") + execute("c", limit) + SYNC
+
+
+def step(text: str, *values: int) -> bytes:
+    return run(text, *values, end=b"")
 
 
 # The requests of one use, for a number from 1 to 5.
@@ -95,6 +106,19 @@ USES: dict[str, Callable[[int], list[bytes]]] = {
         COMMIT,
     ],
     "JDBC": lambda n: [run("BEGIN", end=b"") + run(ADD, n), COMMIT, BEGIN + run(ADD, n), ROLLBACK],
+    "JDBC with autosave": lambda n: [BEGIN + SAVE + run(READ, n), SAVE + run(ADD, n), COMMIT],
+    "JDBC with a fetch size": lambda n: [
+        step("BEGIN") + in_portal(SOME, n, 10),
+        close("P", "c") + in_portal(ADD, n, 10),
+        close("P", "c") + run("COMMIT"),
+    ],
+    "pipelines": lambda n: [
+        step(READ, n) + run(READ, 1),
+        step(ADD, n) + step(READ, n) + run(ADD, 1),
+        run(READ, n) + run(ADD, n),
+        step("SELECT set_config('application_name', $1, true)", n) + run(ADD, n),
+        step("BEGIN") + step("SET LOCAL ROLE lodger") + step(ADD, n) + run("COMMIT"),
+    ],
     "lib/pq": lambda n: [parse(READ) + describe("S") + SYNC, of_name("", n)],
     "PDO": lambda n: [parse(ADD, f"pdo_{n}") + SYNC, of_name(f"pdo_{n}", n), query(f"DEALLOCATE pdo_{n}")],
     "tokio-postgres": lambda n: [
@@ -113,6 +137,10 @@ DISTURBANCES = [
     query("SET app.id = 1; UPDATE t SET n = n + 1 WHERE id = 2; UPDATE t SET n = n + 1 WHERE id = 3"),
     BEGIN + run("UPDATE t SET n = $1 WHERE id = 1", 1),
     BEGIN + run("UPDATE t SET n = $1 WHERE id = 1", -1),
+    *[step(ADD, 2) + step(PUT, value) + run(ADD, 3) for value in (1, -1)],
+    *[step(ADD, 2) + run(text) for text in ("SAVEPOINT a", "BEGIN", "COMMIT", "ROLLBACK")],
+    step(ADD, 2) + run(IN_THREAD, 2),
+    step(ADD, 2) + run(ADD, 3) + run(PUT, -1) + run(ADD, 2),
     query("SELECT name FROM pg_prepared_statements ORDER BY 1"),
     *[STATE, BEGIN, COMMIT, ROLLBACK] * 3,
 ]
@@ -125,9 +153,11 @@ def port(db: phantomdb.Database, admission: Admission) -> Iterator[int]:
 
 
 def answers(client: Wire, request: bytes) -> list[tuple[Any, ...]]:
-    found = client.ask(request)
-    if request.startswith(BEGIN) and request != BEGIN:
-        found += client.ask()
+    client.socket.sendall(request)
+    found = []
+    while request:
+        found += client.ask() if request[0] in b"QS" else []
+        request = request[1 + int.from_bytes(request[1:5]) :]
     return [answer.essence() for answer in found if answer.letter != "T"]
 
 
@@ -178,6 +208,31 @@ def test_requests_in_any_order_get_the_answers_of_postgresql(wire: Wire, judge: 
             history.append(request)
             expected = comparable(answers(judge, request), theirs)
             assert comparable(answers(wire, request), ours) == expected, history
+
+
+@pytest.mark.slow
+def test_the_portal_of_a_repeated_statement_lasts_as_in_postgresql(wire: Wire, judge: Wire) -> None:
+    again, fetch = describe("P", "c") + execute("c") + SYNC, query("FETCH ALL c")
+    listed = query("SELECT name, is_holdable FROM pg_cursors WHERE name = 'c'")
+    whole = in_portal(SOME, 2, 3)
+    scripts = [
+        [run("SET app.id = 2"), describe("P") + SYNC, execute() + SYNC],
+        [run(READ, 1), execute() + SYNC, COMMIT, execute() + SYNC],
+        [whole, again, listed, fetch, query("CLOSE c"), again],
+        [whole, whole],
+        [whole, query("FETCH PRIOR c")],
+        [whole, COMMIT, again],
+        [SAVE, whole, query("ROLLBACK TO auto"), again],
+        [in_portal(ADD, 1, 1), again],
+        [in_portal(SOME, 5, 3), fetch],
+    ]
+    for client in (wire, judge):
+        client.ask(query(SETUP))
+    for script in scripts:
+        for turn in range(4):
+            for request in (BEGIN, *script, ROLLBACK):
+                ours, theirs = answers(wire, request), answers(judge, request)
+                assert ours == theirs, (turn, script, request)
 
 
 def test_each_of_many_schemas_gives_its_own_rows(wire: Wire) -> None:

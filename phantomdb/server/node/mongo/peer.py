@@ -24,7 +24,6 @@ if TYPE_CHECKING:
     from phantomdb.server.node.server_state import ServerState
     from phantomdb.server.node.shadows.links import Links
 
-WAITING_BYTES = 1 << 20  # buffered from a client while its request runs
 LOOK_S = 0.1  # between two looks whether a request that waits for its client to read has been cancelled
 log = logging.getLogger("phantomdb.server")
 
@@ -77,14 +76,10 @@ class WirePeer(Answering):
         limits = admission.programs if plugin is None or self._is_hosted else admission.plugins
         self.client = Client(admission, limits, "mongodb" if plugin is None else plugin.name, origin, self.hang_up)
         self._counted = 0  # of the answers without a thread, how many the counters have
-        self._conversation: Conversation | None = None  # created with the first bytes
-        self._is_admitted = False
         # The mutex guards what is below, too.
-        self._received = bytearray()
         self._was_read = threading.Condition(self._mutex)
-        self._is_stalled = False  # waiting for the client to read its answers
         self._end_input: Callable[[], None] | None = None  # of a conversation that goes on after its client has closed
-        self._has_closed = self._is_draining = False  # the client has; and so the conversation goes on
+        self._has_closed = False  # the client has
 
     @property
     def _is_running(self) -> bool:
@@ -110,18 +105,6 @@ class WirePeer(Answering):
                 self._set_paused(True)
             return awaits_answer
 
-    def receive(self, data: bytes) -> None:
-        with self._mutex:
-            if self._is_ending or self._is_gone:
-                return
-            self._received += data
-            if self._is_busy:
-                if len(self._received) > WAITING_BYTES and not self.is_paused:
-                    self._set_paused(True)
-                return
-            self._is_busy = True
-        self._server.submit(self._work)
-
     def wake(self) -> None:
         """Lets the conversation send what it has. Any thread may call this."""
         self.receive(b"")
@@ -145,11 +128,6 @@ class WirePeer(Answering):
         if goes_on:
             self._server.submit(self._work)
 
-    def _resume(self) -> None:
-        """Reads from the socket again if few enough bytes wait. The caller holds the mutex."""
-        if self.is_paused and not self._is_gone and len(self._received) <= WAITING_BYTES:
-            self._set_paused(False)
-
     def announce_stop(self) -> None:
         """Called before a server that stops ends the connection."""
 
@@ -172,27 +150,11 @@ class WirePeer(Answering):
 
     # ---------------------------------------------------------------- in a thread of the pool
 
-    def _work(self) -> None:
-        """Answer the received messages until none is left or the client has to read first."""
-        try:
-            conversation = self._conversation = self._conversation or self._begin()
-            self._own_answer, answer = conversation.answer_at_once, b""
-            while (data := self._next(conversation, answer, limit := self._limit())) is not None:
-                answer = conversation.receive(data)
-                self._note_login(answer)
-                if limit is not None and conversation.pending_bytes >= limit:
-                    raise LimitExceeded(f"a message may have at most {limit:,} bytes here")
-                if not conversation.is_open:
-                    self._finish(answer)
-                    return
-        except BaseException as error:
-            if not isinstance(error, PhantomError):
-                log.exception("connection", extra={"facts": {"protocol": self.client.protocol}})
-            self._finish(
-                self._conversation.refusal(error)
-                if self._conversation is not None and isinstance(error, LimitExceeded)
-                else b""
-            )
+    def _fail(self, error: BaseException) -> None:
+        if not isinstance(error, PhantomError):
+            log.error("connection", exc_info=error, extra={"facts": {"protocol": self.client.protocol}})
+        conversation = self._conversation
+        self._finish(conversation.refusal(error) if conversation and isinstance(error, LimitExceeded) else b"")
 
     def send_when_read(self, data: bytes, running: Cancellation | None) -> None:
         """Sends a part of an answer, and waits until the client has read most of it. Raises StatementCancelled."""
@@ -229,33 +191,11 @@ class WirePeer(Answering):
         return min(limit or STRANGER_BYTES_MAX, STRANGER_BYTES_MAX) if self.client.needs_key else limit
 
     def _note_login(self, answer: bytes) -> None:
-        if self._is_admitted:
-            return
         if self.client.caller is not None:
             self._is_admitted = True
             self._server.admit(self.connection)
         elif answer and not self._is_hosted:
             self._server.tolerate(self.connection)
-
-    def _next(self, conversation: Conversation, answer: bytes, limit: int | None) -> bytes | None:
-        """Send an answer, and return the bytes received meanwhile, as far as a message may reach. None means there is
-        nothing to do; the next message may then arrive before this returns."""
-        with self._mutex:
-            if answer:
-                self._put(answer)
-            has_more = conversation.has_more
-            self._is_busy = (self._is_draining or not self._is_gone) and (bool(self._received) or has_more)
-            self._is_stalled = self._is_busy and not self._is_gone and len(self._unsent) > UNREAD_BYTES
-            is_over = self._is_gone and not self._is_busy
-            data = None
-            if self._is_running:
-                size = 0 if has_more else len(self._received) if limit is None else limit - conversation.pending_bytes
-                data = bytes(self._received[:size])
-                del self._received[:size]
-            self._resume()
-        if is_over:
-            self._close()
-        return data
 
     def _finish(self, answer: bytes) -> None:
         """Ends the connection after this answer. Input is read and dropped until the client closes, because the system

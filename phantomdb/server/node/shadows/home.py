@@ -17,10 +17,11 @@ from phantomdb.core.errors import CommitUnknown, CorruptionError
 from phantomdb.core.errors.statements import SessionTerminated
 from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support.stopping import thread
+from phantomdb.protocol._ext.answering import WAITING_BYTES
 from phantomdb.protocol._ext.relaying import HomeEnd
 from phantomdb.protocol._ext.sending import STREAMED_BYTES
 from phantomdb.server.node.hosted_peer import HostedPeer
-from phantomdb.server.node.mongo.peer import WAITING_BYTES, Conversation
+from phantomdb.server.node.mongo.peer import Conversation
 from phantomdb.server.node.shadows import frames
 from phantomdb.server.node.shadows.frames import DATA
 

@@ -1,0 +1,58 @@
+# Known statements; see fast_queries.pyx.
+cimport cython
+
+from .fields cimport RowWriter, ValueReader
+
+@cython.final
+cdef class Known:
+    cdef object run, run_at_once
+    cdef bint is_change, is_query, is_control, is_beginning, is_ending, needs_context
+    cdef bint needs_cursor           # it has had more rows than the first Execute of a named portal takes
+    cdef tuple places
+    cdef RowWriter writer
+    cdef bytes head, tag
+    cdef public object source, finished, unnamed_of
+    cdef public list constants
+    cdef public tuple free
+    cdef public str text
+    cdef public ValueReader reader
+    cdef public bint reader_needs_context
+
+@cython.final
+cdef class Request:
+    cdef Known known
+    cdef list given                  # the constants of a text, or the bytes of parameters
+    cdef bint is_simple, closes_portal
+    cdef long long limit
+    cdef object unnamed              # the unnamed statement afterwards
+    cdef str portal
+    cdef bytearray out               # its answer so far, in whole messages
+    cdef Py_ssize_t size             # of its messages, if it is a step
+    cdef readonly str text
+
+cdef class FastQueries:
+    cdef object sql, session, prepared_class, lift, convert, commit_after, send_part
+    cdef dict named, portals
+    cdef tuple refusals
+    cdef public object unnamed
+    cdef public dict parsed, texts, shapes
+    cdef public bytes scope_key
+    cdef public bint is_ready, has_new_settings
+    # The beginning of a batch that answer() has run although it has returned None, and the answer to that.
+    cdef Py_ssize_t done_bytes
+    cdef bytearray done_out
+    cdef bytes answer(self, bytes data)
+    cdef bytes answer_other(self, bytes data)
+    cdef bint closes(self, const char **at, const char *end) except -1
+    cdef bint runs_in_batch(self, Request request, const char *at, const char *end) except -1
+    cdef int ready(self, bytearray out, bint has_ended) except -1
+    cpdef Request request(self, bytes data)
+    cdef Request simple(self, const char *at, const char *end)
+    # The query or change with which these bytes begin, if another message follows its Execute.
+    cdef Request step(self, bytearray received)
+    cdef Request extended(self, const char *at, const char *end)
+    cdef Request executed(self, const char **at, const char *end)
+    cdef Request by_shape(self, bytes parse, bytes formats, list raw)
+    cdef bint run(self, Request request, bint waits) except -1
+    cdef bint may_open(self, Request request, bint waits) except -1
+    cdef bint write_rows(self, Request request, result, bint may_send) except -1

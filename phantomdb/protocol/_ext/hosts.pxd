@@ -1,0 +1,18 @@
+# The server as a plug-in's conversation sees it; see hosts.pyx.
+from phantomdb.core._ext.sessions.session_fields cimport RowsFields, SessionFields
+from phantomdb.core._ext.sessions.statement_fields cimport CancellationFields
+from .admitting cimport ClientFields
+
+cdef class HostFields:
+    cdef public object ending, _keys, _replica, _member, _term
+    cdef public SessionFields _session
+    cdef public ClientFields _client
+    cdef readonly CancellationFields _running
+    cdef public set _working
+    cdef public Py_ssize_t _generation
+    cdef public bint _has_term, _has_request, _is_cancelled
+    # Of the open transaction, or None.
+    cdef RowsFields rows(self)
+    cdef bint may_answer(self, bint has_grant) except -1
+    cdef void set_request(self, bint has_request) noexcept
+    cdef int follow_transaction(self) except -1

@@ -1,0 +1,131 @@
+"""What the host of a plug-in does for each request. phantomdb/server/node/hosting.py has everything else."""
+cimport cython
+
+import logging
+
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors.statements import StatementCancelled
+from phantomdb.core.support.cancellation import Cancellation
+
+from .admitting import Kind
+
+cdef dict KINDS = {one.value: one for one in Kind}
+cdef object log = logging.getLogger("phantomdb.server")
+
+
+cdef class HostFields:
+    cdef RowsFields rows(self):
+        return None if self._session is None else self._session.transaction_state.rows
+
+    cdef bint may_answer(self, bint has_grant) except -1:
+        if self._generation != self._keys.generation or not self._has_term or self.ending is not None:
+            return False
+        if self._replica is None or self._replica.strict_ts():
+            return True
+        if self._session is None or self._member is None:
+            return False
+        # A snapshot that lasts needs a grant, since later statements may read any group.
+        if not has_grant and self._session.transaction_state.next_snapshot_lasts():
+            return False
+        return self._member.has_leases(self._term, self.rows() is not None, has_grant)
+
+    def may_answer_at_once(self, bint has_grant=False):
+        return self.may_answer(has_grant)
+
+    def run(self, route, work, kind="statement"):
+        cdef SessionFields session = <SessionFields?> self._session
+        cdef Py_ssize_t generation = self._keys.generation
+        cdef CancellationFields running = Cancellation()
+
+        def admitted():
+            self._generation = generation
+            self._require_node()
+            running.require_running()
+            self._working.add(self)
+            try:
+                result = work()
+            finally:
+                self._working.discard(self)
+            try:
+                self._client.count_transaction(session.in_transaction)
+            except PhantomError:
+                session.rollback()
+                raise
+            return result
+
+        session.within = self._running = running
+        if self._client.is_closed or self.ending is not None or self._is_cancelled:      # interrupt() has come earlier
+            running.cancel()
+        try:
+            is_known = generation == self._generation        # the loop has looked at the keys since the request came
+            return self._client.admit(route, admitted, running, KINDS[kind], self._may_hold_locks, is_known)
+        except StatementCancelled:
+            self._is_cancelled = False
+            if self.ending is None:
+                raise
+            raise self.ending from None
+        except PhantomError:
+            self._is_cancelled = False
+            raise
+        except Exception:
+            log.exception("request", extra={"facts": {"protocol": self._client.protocol, "route": route}})
+            raise
+        finally:
+            session.within = self._running = None
+
+    def note_request(self, bint has_request):
+        self.set_request(has_request)
+
+    cdef void set_request(self, bint has_request) noexcept:
+        if not self._has_request:
+            self._is_cancelled = False
+        self._has_request = has_request
+
+    def after_call(self):
+        self.follow_transaction()
+
+    cdef int follow_transaction(self) except -1:
+        if self._session is not None and not self._session.in_transaction:
+            self._client.count_transaction(False)
+        return 0
+
+
+@cython.final
+cdef class HostedConversation:
+    cdef HostFields host
+    cdef object own
+    cdef readonly object refusal, interrupt, answer_at_once
+    cdef public bint is_open
+
+    def __init__(self, HostFields host not None, own):
+        self.host, self.own, self.is_open = host, own, True
+        self.refusal, self.interrupt = own.refusal, host.interrupt
+        self.answer_at_once = own.answer_at_once             # the peer asks the host first
+
+    @property
+    def has_more(self):
+        return self.own.has_more or (self.is_open and self.host.ending is not None)
+
+    @property
+    def pending_bytes(self):
+        return self.own.pending_bytes
+
+    def receive(self, data):
+        cdef HostFields host = self.host
+        host.set_request(True)
+        answer = self.own.receive(data) if (has_run := host.ending is None) else b""
+        self.is_open = self.own.is_open
+        if has_run and self.is_open and host.ending is not None:
+            host.outlive_term()
+        host.set_request(self.own.pending_bytes)
+        host.follow_transaction()
+        if self.is_open and host.ending is not None:
+            self.is_open = False
+            return answer + self.refusal(host.ending)
+        return answer
+
+    def close(self):
+        try:
+            self.own.close()
+        finally:
+            self.host.close()
