@@ -7,12 +7,12 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors import LimitExceeded, PhantomError
 from phantomdb.core.errors.statements import StatementCancelled
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.frontends.postgres._ext.conversing import ConversationFields
 from phantomdb.frontends.postgres.login import Login
-from phantomdb.frontends.postgres.messages import error_response
+from phantomdb.frontends.postgres.messages import ProtocolViolation, error_response
 from phantomdb.frontends.postgres.moving import Counterpart, Departures
 from phantomdb.frontends.postgres.output import Output
 from phantomdb.frontends.sql.statements import NotLearned
@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 
 class PostgresConversation(ConversationFields):
     """A Conversation of core/frontends/interfaces.py, and a MovingConversation of moving.py there."""
+
+    _fatal, _violation, _too_large = PhantomError, ProtocolViolation, LimitExceeded  # the errors of its base
 
     def __init__(self, host: Host) -> None:
         self._host, self._output = host, Output(host)

@@ -11,9 +11,6 @@ from libc.math cimport INFINITY
 
 from functools import partial
 
-from phantomdb.core.errors import LimitExceeded, PhantomError
-from phantomdb.frontends.postgres.messages import ProtocolViolation
-
 from .fast_queries cimport FastQueries, Request
 from .fields cimport load
 
@@ -226,7 +223,7 @@ cdef class ConversationFields:
                 self._output.send_if_large()
             if self._backend is not None and not self._unhandled:
                 self._backend.rest()
-        except PhantomError as error:
+        except self._fatal as error:
             self._output.error(error, "FATAL")
             self.is_open = False
         return self._output.taken()
@@ -254,11 +251,11 @@ cdef class ConversationFields:
         if length < at + 4:
             return False
         if at and letter not in b"QPBdFCDEHSXcfp":
-            raise ProtocolViolation(f"invalid frontend message type {letter}")
+            raise self._violation(f"invalid frontend message type {letter}")
         if (size := load(PyByteArray_AS_STRING(received) + at, 4)) < 4:
-            raise ProtocolViolation("invalid message length")
+            raise self._violation("invalid message length")
         if size > (limit := LARGE_BYTES_MAX if backend is not None and letter in b"QPBdF" else SMALL_BYTES_MAX):
-            raise LimitExceeded(f"a message may have at most {limit:,} bytes here")
+            raise self._too_large(f"a message may have at most {limit:,} bytes here")
         # Execute waits for the next letter: before Sync it needs no transaction around it. Nobody can expect its answer
         # without sending Sync or Flush.
         if length < at + size + (letter == c'E'):

@@ -17,7 +17,7 @@ cdef class ClientFields:
     cdef Counters counters
     cdef TurnsFields turns
     cdef set holders                 # of the quota of transactions
-    cdef object transaction, stop_timer, memory_bytes, last_caller
+    cdef object thread, transaction, stop_timer, memory_bytes, last_caller
     cdef bint has_time_limit, is_reader      # the second is of `last_caller`
     # As run(). `is_known`: the caller's key needs no check.
     cdef object admit(self, route, work, cancellation, kind, may_hold_locks, bint is_known)

@@ -39,7 +39,7 @@ class Counters:
         BOUNDS_S and the one before it, and then those beyond the last."""
 
 class ClientFields:
-    """The base of Client."""
+    """The base of Client. `thread` is that of core/support/stopping.py."""
 
     _admission: Admission
     limits: Limits
@@ -51,7 +51,7 @@ class ClientFields:
     _turn: Turn | None  # of the request that runs
     _awaits_login: tuple[Cancellation, Kind, Callable[[], bool]] | None  # it has no turn yet
     _is_late: bool
-    def __init__(self, admission: Admission, limits: Limits, protocol: str, origin: Origin) -> None: ...
+    def __init__(self, admission: Admission, limits: Limits, protocol: str, origin: Origin, thread: object) -> None: ...
     def run(
         self,
         route: str,

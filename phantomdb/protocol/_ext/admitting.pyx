@@ -9,10 +9,6 @@ from cpython.time cimport monotonic
 import logging
 from enum import Enum
 
-from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
-from phantomdb.core.support.stopping import thread
-from phantomdb.protocol.errors import described
-
 cdef enum:
     BOUND_COUNT = 14
 
@@ -78,10 +74,10 @@ cdef class Counters:
 
 
 cdef class ClientFields:
-    def __init__(self, admission, limits, protocol, origin):
+    def __init__(self, admission, limits, protocol, origin, thread):
         self._admission, self.limits, self.protocol, self.origin = admission, limits, protocol, origin
         self.counters, self.turns, self.holders = admission.counters, limits.turns, limits.transactions.holders
-        self.memory_bytes = admission.options.request_memory_bytes
+        self.thread, self.memory_bytes = thread, admission.options.request_memory_bytes
         self.has_time_limit = limits.request_timeout_s is not None
 
     def run(self, route, work, cancellation, kind=STATEMENT, may_hold_locks=bool):
@@ -102,10 +98,9 @@ cdef class ClientFields:
                 return work()
             return self._run_budgeted(self.memory_bytes, cancellation, work)
         except BaseException as error:
-            if self._is_late and isinstance(error, StatementCancelled):
-                status = StatementTimeout.code
-                raise StatementTimeout(f"the request took longer than {self._limit_s(kind):g} s") from None
-            status = described(error)["code"]
+            status, timeout = self._failure(error, kind)
+            if timeout is not None:
+                raise timeout from None
             raise
         finally:
             self.end()
@@ -122,7 +117,7 @@ cdef class ClientFields:
         self._turn, self._awaits_login = turn, None
         if not turn.try_start():
             self._wait_for(turn, cancellation, may_hold_locks())
-        thread.on_wait = turn.set_blocked
+        self.thread.on_wait = turn.set_blocked
         if self.has_time_limit:
             self.stop_timer = self._start_timer(turn, cancellation, kind)
         return 0
@@ -131,7 +126,7 @@ cdef class ClientFields:
         self._awaits_login = None
         if self._turn is not None:
             self._turn.end()
-            self._turn = thread.on_wait = None
+            self._turn = self.thread.on_wait = None
         if self.stop_timer is not None:
             self.stop_timer()
             self.stop_timer = None

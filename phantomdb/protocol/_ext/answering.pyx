@@ -8,8 +8,6 @@ This is the base of the classes in phantomdb/server/node/ that have everything e
 from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_GET_SIZE
 from cpython.bytes cimport PyBytes_FromStringAndSize
 
-from phantomdb.core.errors import LimitExceeded
-
 from . import sending
 
 WAITING_BYTES = 1 << 20
@@ -103,7 +101,7 @@ cdef class Answering(Sender):
                 if not self._is_admitted:
                     self._note_login(answer)
                 if limit is not None and conversation.pending_bytes >= limit:
-                    raise LimitExceeded(f"a message may have at most {limit:,} bytes here")
+                    raise self._too_large(limit)
                 if not conversation.is_open:
                     self._finish(answer)
                     return

@@ -1,16 +1,9 @@
 """What the host of a plug-in does for each request. phantomdb/server/node/hosting.py has everything else."""
 cimport cython
 
-import logging
-
-from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import StatementCancelled
-from phantomdb.core.support.cancellation import Cancellation
-
 from .admitting import Kind
 
 cdef dict KINDS = {one.value: one for one in Kind}
-cdef object log = logging.getLogger("phantomdb.server")
 
 
 cdef class HostFields:
@@ -35,7 +28,7 @@ cdef class HostFields:
     def run(self, route, work, kind="statement"):
         cdef SessionFields session = <SessionFields?> self._session
         cdef Py_ssize_t generation = self._keys.generation
-        cdef CancellationFields running = Cancellation()
+        cdef CancellationFields running = self._new_cancellation()
 
         def admitted():
             self._generation = generation
@@ -48,7 +41,7 @@ cdef class HostFields:
                 self._working.discard(self)
             try:
                 self._client.count_transaction(session.in_transaction)
-            except PhantomError:
+            except Exception:                                # there are too many
                 session.rollback()
                 raise
             return result
@@ -59,16 +52,8 @@ cdef class HostFields:
         try:
             is_known = generation == self._generation        # the loop has looked at the keys since the request came
             return self._client.admit(route, admitted, running, KINDS[kind], self._may_hold_locks, is_known)
-        except StatementCancelled:
-            self._is_cancelled = False
-            if self.ending is None:
-                raise
-            raise self.ending from None
-        except PhantomError:
-            self._is_cancelled = False
-            raise
-        except Exception:
-            log.exception("request", extra={"facts": {"protocol": self._client.protocol, "route": route}})
+        except Exception as error:
+            self._note_failure(route, error)
             raise
         finally:
             session.within = self._running = None

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from phantomdb.core.support.events import Poller
-from phantomdb.server.interpreter import SwitchInterval
+from phantomdb.protocol._ext.turn_taking import SwitchInterval
 
 EAGER_S: float
 """For how long the loop asks again before it sleeps."""

@@ -17,7 +17,9 @@ import threading
 from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
+from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
 from phantomdb.core.support.budgets import Budget
+from phantomdb.core.support.stopping import thread
 from phantomdb.protocol._ext.admitting import OK, ClientFields, Kind
 from phantomdb.protocol.errors import ConnectionLost, Overloaded, Unauthorized, described
 from phantomdb.server.admission.authentication import LOCAL, Caller
@@ -61,7 +63,7 @@ class Client(ClientFields):
         *,
         is_one_request: bool = False,
     ) -> None:
-        super().__init__(admission, limits, protocol, origin)
+        super().__init__(admission, limits, protocol, origin, thread)
         self._hang_up, self._level = hang_up, logging.DEBUG if is_one_request else logging.INFO
         self._mutex = threading.Lock()  # guards `is_closed` and the next two, which close() ends
         self._place: Place | None = None  # among the connections
@@ -126,6 +128,12 @@ class Client(ClientFields):
 
     def _run_budgeted(self, memory_bytes: int, cancellation: Cancellation, work: Callable[[], T]) -> T:
         return run_budgeted(self._admission.watchdog, Budget(memory_bytes), cancellation, work)
+
+    def _failure(self, error: BaseException, kind: Kind) -> tuple[object, StatementTimeout | None]:
+        """Returns the status of a request that has failed, and the error to raise instead if it was late."""
+        if self._is_late and isinstance(error, StatementCancelled):
+            return StatementTimeout.code, StatementTimeout(f"the request took longer than {self._limit_s(kind):g} s")
+        return described(error)["code"], None
 
     def _limit_s(self, kind: Kind) -> float | None:
         limit_s = self.limits.request_timeout_s

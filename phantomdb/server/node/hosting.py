@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -9,7 +10,7 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from phantomdb.core._ext.storage.transactions.open_commits import end_commit, log_commit
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
-from phantomdb.core.errors.statements import UndefinedDatabase
+from phantomdb.core.errors.statements import StatementCancelled, UndefinedDatabase
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.protocol._ext.hosts import HostFields
 from phantomdb.protocol.errors import Unauthorized
@@ -28,6 +29,7 @@ T = TypeVar("T")
 AT_ONCE_WRITES_MAX = 1000  # of a transaction that the loop ends
 EXACT_LOCK_S, EXACT_STATEMENT_S = 1.0, 10.0  # shorter limits leave no time for a wait without a thread
 _TERM_OVER = "the cluster's leader has changed, and what this session held is lost; connect again"
+log = logging.getLogger("phantomdb.server")
 
 
 class Line(Protocol):
@@ -49,6 +51,8 @@ def _has_short_timeout(session: Session) -> bool:
 class NodeHost(HostFields):
     """Belongs to one connection, which has one session. In a cluster that session ends with a term, unless it is idle
     and has no transaction, lock, cursor or temporary table then."""
+
+    _new_cancellation = Cancellation
 
     def __init__(self, server: ServerState, client: Client, line: Line, *, is_encrypted: bool) -> None:
         self._server, self._client, self._line = server, client, line
@@ -134,6 +138,17 @@ class NodeHost(HostFields):
         holds nothing, the session goes on: its client would take an error after the answer for a lost connection."""
         if self.ending is not None and self.ending is self._term_over and not self._may_hold_locks():
             self.ending, self._is_cancelled = None, False
+
+    # ---------------------------------------------------------------- requests
+
+    def _note_failure(self, route: str, error: Exception) -> None:
+        """Called with the error of run(). Raises the connection's ending if that has cancelled the request."""
+        if not isinstance(error, PhantomError):
+            log.error("request", exc_info=error, extra={"facts": {"protocol": self._client.protocol, "route": route}})
+            return
+        self._is_cancelled = False
+        if isinstance(error, StatementCancelled) and self.ending is not None:
+            raise self.ending from None
 
     def _may_hold_locks(self) -> bool:
         return self._session is not None and (self._session.in_transaction or self._session.holds_state)

@@ -616,13 +616,13 @@ def in_transaction(client: Wire) -> Wire:
 
 @pytest.fixture
 def blocked(db: phantomdb.Database, admission: Admission, monkeypatch: pytest.MonkeyPatch) -> Callable[..., None]:
-    """Sends a statement, and returns when it waits without a thread. It does so for as long as a test may take."""
+    """Sends a statement or messages, and returns when they wait without a thread, for as long as a test may take."""
     if not db.stats()["shortcuts"]:
         pytest.skip("fast paths are off")
     monkeypatch.setattr(brief_waits, "HOLDER_S", 10 * PATIENCE_S)
     monkeypatch.setattr(brief_waits, "WHOLE_S", 10 * PATIENCE_S)
 
-    def send(client: Wire, text: str, *values: int) -> None:
+    def send(client: Wire, text: str | bytes, *values: int) -> None:
         (server,) = admission.ports
 
         def count() -> int:
@@ -630,7 +630,7 @@ def blocked(db: phantomdb.Database, admission: Admission, monkeypatch: pytest.Mo
 
         until(lambda: not any(peer.is_answering for peer in list(server._peers.values()) if not peer._blocked))
         before = count()
-        client.socket.sendall(request("simple", text, *values))
+        client.socket.sendall(text if isinstance(text, bytes) else request("simple", text, *values))
         until(lambda: count() == before + 1)
 
     return send
@@ -688,6 +688,31 @@ def test_a_waiting_change_can_be_cancelled(port: int, begun: Callable[[], Wire],
         assert other.ask(message(b"", CANCEL + second.key)) == []
     assert second.ask()[0].fields["C"] == "57014"
     assert [ask(second, "simple", *one) for one in [("ROLLBACK",), (ADD, 1, 2), (READ, 2)]] == [[], [], [1]]
+
+
+@pytest.mark.one_worker("a server's loop hears of ended transactions only through its own store")
+@pytest.mark.parametrize("way", ["prepared"])
+@pytest.mark.parametrize("is_cancelled", [False, True])
+def test_a_batch_goes_on_at_the_statement_that_has_waited(
+    port: int, begun: Callable[[], Wire], client: Wire, way: str, blocked: Callable[..., None], is_cancelled: bool
+) -> None:
+    first = begun()
+    ask(first, "simple", ADD, 10, 1)
+    blocked(client, batch(way, (ADD, 1, 2), (READ, 2), (ADD, 1, 1), (READ, 1)))
+    if is_cancelled:
+        with closing(Wire(port)) as other:
+            other.ask(message(b"", CANCEL + client.key))
+    else:
+        first.ask(query("COMMIT"))
+    assert values_in(client.ask()) == [1, "57014" if is_cancelled else 11]
+    assert ask(first, "simple", READ, 2) == [0 if is_cancelled else 1]
+
+
+@pytest.mark.usefixtures("shortcuts")
+@pytest.mark.parametrize("way", ["prepared"])
+def test_a_long_batch_is_left_to_a_thread(client: Wire, way: str, admission: Admission) -> None:
+    until(lambda: not threads_taken(admission, lambda: client.ask(batch(way, *[(READ, 1)] * 16))))
+    assert threads_taken(admission, lambda: client.ask(batch(way, *[(READ, 1)] * 17)))
 
 
 def test_a_batch_can_be_cancelled_between_its_statements(db: phantomdb.Database, port: int, wire: Wire) -> None:

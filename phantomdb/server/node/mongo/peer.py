@@ -150,6 +150,10 @@ class WirePeer(Answering):
 
     # ---------------------------------------------------------------- in a thread of the pool
 
+    @staticmethod
+    def _too_large(limit: int) -> LimitExceeded:
+        return LimitExceeded(f"a message may have at most {limit:,} bytes here")
+
     def _fail(self, error: BaseException) -> None:
         if not isinstance(error, PhantomError):
             log.error("connection", exc_info=error, extra={"facts": {"protocol": self.client.protocol}})
