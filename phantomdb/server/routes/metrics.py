@@ -1,6 +1,6 @@
 """GET /metrics: metrics for Prometheus, of the requests and of the store.
 
-Requests are counted as they come (admission/counters.py); all other metrics are collected at each scrape.
+Requests are counted as they come (Admission.counters); all other metrics are collected at each scrape.
 """
 
 from __future__ import annotations

@@ -34,6 +34,7 @@ BEGIN, COMMIT, ROLLBACK = map(query, ["BEGIN", "COMMIT", "ROLLBACK"])
 PUT, SOME = "UPDATE t SET n = $1 WHERE id = 1", "SELECT id FROM t WHERE id <= $1 ORDER BY id"
 IN_THREAD = "SELECT n FROM t WHERE name ~ 'e' AND id = $1"
 SAVE = query("SAVEPOINT auto")
+OWN_LOCKS = pytest.mark.one_worker("a server's loop runs FOR UPDATE only with the locks of its own process")
 SET_LEVEL = query("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
 
 
@@ -176,7 +177,7 @@ def fast_count(admission: Admission) -> int:
 
 
 @pytest.mark.usefixtures("shortcuts")
-@pytest.mark.parametrize("name", USES)
+@pytest.mark.parametrize("name", [pytest.param(name, marks=OWN_LOCKS) if name == "job" else name for name in USES])
 def test_a_repeated_use_takes_no_thread(wire: Wire, admission: Admission, name: str) -> None:
     wire.ask(query(SETUP))
 
