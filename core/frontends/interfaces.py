@@ -123,7 +123,8 @@ class Conversation(Protocol):
 
     def answer_at_once(self, data: bytes) -> bytes | None:
         """Called before receive() in the thread that serves all clients, so it must neither block nor take long, and
-        needs no Host.run(). None: nothing has happened, and the bytes go to receive()."""
+        needs no Host.run(). None: the same bytes come again, here or to receive(), so a conversation that has
+        handled some of them must remember how many."""
 
     def refusal(self, error: PhantomError) -> bytes:
         """The last message of a connection that the server ends."""
