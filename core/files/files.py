@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import codecs
 import io
+import os
 import re
 import shutil
+import stat
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from typing import IO, Any
 
 from msgspec import Struct
@@ -83,6 +85,16 @@ def spooled(file: IO[bytes], folder: str | None = None) -> Iterator[str]:
         shutil.copyfileobj(file, copy, BLOCK_BYTES)
         copy.flush()
         yield system.path_of(copy)
+
+
+@contextmanager
+def rereadable(file: str | IO[bytes], folder: str | None = None) -> Iterator[str]:
+    """The path itself, or that of a copy if `file` is an open file or names a pipe, which can be read only once."""
+    if isinstance(file, str) and not (os.path.exists(file) and stat.S_ISFIFO(os.stat(file).st_mode)):
+        yield file
+        return
+    with opened(file) if isinstance(file, str) else nullcontext(file) as source, spooled(source, folder) as path:
+        yield path
 
 
 @contextmanager

@@ -390,6 +390,14 @@ class Backend(BackendFields):
         name, limit = fields.text(), max(fields.number(INT32), 0)
         fields.end()
         portal = self._portal(name)
+        try:
+            self._execute_portal(name, portal, limit)
+        except PhantomError:
+            if portal is not None and portal.result is None and portal.cursor is None:
+                self._portals.pop(name, None)  # its name is free after ROLLBACK TO
+            raise
+
+    def _execute_portal(self, name: str, portal: Portal | None, limit: int) -> None:
         if portal is None or portal.cursor is not None or portal.awaits_cursor:
             self._host.run(
                 "query", partial(self._fetch, name, portal.row_format if portal else self._declared(name), limit)

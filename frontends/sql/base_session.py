@@ -25,7 +25,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
-from phantomdb.core.plans.facts import LOCKS, MODIFIES, facts
+from phantomdb.core.plans.facts import EFFECTS, LOCKS, MODIFIES, facts
 from phantomdb.core.query.fast.dependencies import Dependencies
 from phantomdb.core.query.fast.plans import prepare as prepare_fast
 from phantomdb.core.query.result import Result, RowStream
@@ -137,9 +137,9 @@ class BaseSqlSession(ABC):
             def work(bound: BoundStatement) -> T:
                 self.session.engine.shortcuts.missed("sql_streamed")
                 values = parameter_values(bound.keys, parameters)
-                if isinstance(bound.statement, plan.Query) and not facts(bound.statement.plan).traits & (
-                    LOCKS | MODIFIES
-                ):
+                # Such a query may have to run again, and `use` must get only the rows of its last attempt.
+                repeated = LOCKS | MODIFIES | (EFFECTS if rewrite is None and part is None else 0)
+                if isinstance(bound.statement, plan.Query) and not facts(bound.statement.plan).traits & repeated:
                     query = bound.statement if rewrite is None else rewrite(bound.statement)
                     if part is not None:
                         return self.session.stream_part(query, values, part, use, bound.version, bound.used)

@@ -244,7 +244,8 @@ def test_a_large_load_gives_way(db: phantomdb.Database, one: SqlSession, monkeyp
     monkeypatch.setattr(loading, "FEW_ROWS", 0)
     db.sql("CREATE TABLE wide (a int PRIMARY KEY)")
     one.execute("INSERT INTO wide VALUES (1)")
-    with pytest.raises(RetryableConflict, match="changed during the load"):
+    db.sql("SET lock_timeout = 1")
+    with pytest.raises(RetryableConflict, match="lock timeout"):
         db.load("wide", pa.table({"a": [1, 2]}))
     one.execute("COMMIT")
     assert db.sql("SELECT count(*) FROM wide").scalar() == 1

@@ -12,7 +12,7 @@ Only guesses produce notes. If nothing in the file decides a question, Ambiguous
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager
 from functools import cached_property, partial
 from typing import IO
 from urllib.parse import quote
@@ -29,7 +29,7 @@ from phantomdb.core.files.detection.discovery import NULL_WORDS, Column
 from phantomdb.core.files.detection.json_layouts import Layout, find_layout
 from phantomdb.core.files.detection.readings import Decision, Hints, Reading, TypedColumn, read_batches
 from phantomdb.core.files.detection.recognition import Recognized, recognized
-from phantomdb.core.files.files import FileFormat, Report, location_of, opened, spooled
+from phantomdb.core.files.files import FileFormat, Report, location_of, opened, rereadable
 from phantomdb.core.files.formats import columnar, csv, json
 from phantomdb.core.files.formats.batches import batches_of, header_of
 from phantomdb.core.files.values import Batch, column_type
@@ -109,7 +109,7 @@ def opened_source(
     """Opens a file for reading, and detects what `dialect` leaves open. `file`: a path, or an open file of which the
     rest is read. `folder`: for temporary files. May raise BadFileFormat, CharacterNotInRepertoire or FileMissing."""
     with (
-        nullcontext(file) if isinstance(file, str) else spooled(file, folder) as path,
+        rereadable(file, folder) as path,
         recognized(path, name or path, dialect.kind, dialect.encoding, option, folder) as detected,
     ):
         if detected.kind == "sql":

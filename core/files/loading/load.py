@@ -6,7 +6,7 @@
 A transaction holds its writes in memory, so it has a limit. A session without an open transaction may load more into an
 empty table: rows and index entries are written as finished tables of the store, bypassing log and memtable, and appear
 all at once (storage/ingest.py). At that moment, while commits wait, the load checks that the table and the parents of
-its foreign keys have not changed since it began; otherwise it fails and leaves nothing. A cluster node shares its log
+its foreign keys have not changed since it began; otherwise it inserts the rows instead. A cluster node shares its log
 with the others and cannot ingest tables, so there a load is one large transaction; or several, until the cluster's
 upgrade is finalized.
 """
@@ -177,13 +177,14 @@ def _load_alone(
         return _commit_insert(session, number, columns, few)
     whole, store = Rereading(chain(few, pending), lambda: _stoppable(batches)), session.engine.store
     if is_free and store.engine.routing is None and not store.is_attached:
-        with _transaction(session):
+        may_ingest = False
+        with contextlib.suppress(RetryableConflict), _transaction(session):  # an insert can wait for the others
             may_ingest = session.run(lambda rows: _may_ingest(rows.unguarded, number), writes=False)
             if may_ingest and store.replica is None:  # a node's tables come only from the shared log
                 return session.run(
                     lambda rows: _Ingest(session, rows.unguarded, number, columns).run(whole), target=number
                 )
-        if may_ingest:
+        if may_ingest and store.replica is not None:
             return _load_in_parts(session, number, columns, whole)
     return _commit_insert(session, number, columns, whole)
 
@@ -586,7 +587,7 @@ class _Ingest:
             fences.append(fence_key(key.target))
         # an open transaction that has claimed rows of a table holds a lock on it, or beside older nodes its fence
         holder = self.rows.transaction.holder
-        locks = [(key.target, Mode.SHARE) for key in self.table.foreign_keys] + [
+        locks = [(key.target, Mode.EXCLUSIVE) for key in self.table.foreign_keys] + [
             (self.table.id, Mode.SHARE_ROW_EXCLUSIVE)
         ]
         is_in_use = not holder.has_older_nodes and not all(

@@ -32,7 +32,7 @@ from phantomdb.core.errors.statements import (
     UndefinedColumn,
 )
 from phantomdb.core.files.export import appearing, export, write
-from phantomdb.core.files.files import FileFormat, encoding_named, nesting_checked, spooled
+from phantomdb.core.files.files import FileFormat, encoding_named, nesting_checked, rereadable
 from phantomdb.core.files.formats.batches import batches_of
 from phantomdb.core.files.loading.load import load_batches
 from phantomdb.core.files.loading.replay import Rereading
@@ -102,11 +102,7 @@ def run(sql: BaseSqlSession, statement: Statement, node: pg.CopyStmt, parameters
         sql.session.backend.require_own_node()
     file_format, (table, columns) = _stated(sql, node), _target(sql, node)
     if table is not None and "is_from" in node:
-        with (
-            nullcontext(file)
-            if isinstance(file, str)
-            else spooled(file, sql.session.engine.store.options.temporary_folder) as path
-        ):
+        with rereadable(file, sql.session.engine.store.options.temporary_folder) as path:
             return _load(sql, statement, table, columns, path, file_format)
     if table is not None and table.is_flexible and file_format.kind == "jsonl" and not columns:
         from phantomdb.core.files.documents import export_documents

@@ -198,8 +198,13 @@ class Calls(SessionCalls):
                 return answer
             return self._called(name, call, arguments)
         except NotLeader as error:  # the term is over, or this node can only read
+            self._drop_download()
             raise error if host is None else host.named(error) from None
+        except BaseException:
+            self._drop_download()
+            raise
         finally:
+            self._download = None
             self.count_transaction(number)
             if self.placement.is_loose and self._session is not None and self.state & State.HOLDS_STATE:
                 self.placement.bind()

@@ -31,6 +31,7 @@ class FileCalls:
     def __init__(self) -> None:
         self._files: dict[int, IO[bytes]] = {}
         self._file_numbers = itertools.count(1)
+        self._download: int | None = None  # the file that the running call has written
         self._script: Written | None = None  # the files of the last "script"
 
     @property
@@ -74,13 +75,20 @@ class FileCalls:
     @contextlib.contextmanager
     def _written(self) -> Iterator[tuple[int, IO[bytes]]]:
         """Yields a new file for a download; an error deletes it."""
-        number, file = self._new_file()
+        self._drop_download()  # of an attempt whose commit has met a conflict
+        self._download, file = self._new_file()
         try:
-            yield number, file
+            yield self._download, file
         except BaseException:
-            self._files.pop(number).close()
+            self._drop_download()
             raise
         file.seek(0)
+
+    def _drop_download(self) -> None:
+        """Deletes the file of the running call, whose number the client will not learn."""
+        number, self._download = self._download, None
+        if number is not None and (file := self._files.pop(number, None)) is not None:
+            file.close()
 
     # ---------------------------------------------------------------- calls
 

@@ -29,6 +29,7 @@ from phantomdb.core.files import files
 from phantomdb.core.files.formats import columnar
 from phantomdb.core.files.loading import load as loading
 from phantomdb.core.files.loading.runs import SortedRuns
+from phantomdb.core.tables.agreement import check_tables
 
 
 @pytest.fixture
@@ -535,6 +536,7 @@ def test_foreign_keys_are_checked_in_a_large_load(database: phantomdb.Database) 
     "change",
     [
         "INSERT INTO n VALUES (-1)",
+        "DELETE FROM t WHERE a = 2",
         "DELETE FROM t WHERE a = 3",
         "DROP TABLE n",
         "CREATE INDEX i ON n (a)",
@@ -553,10 +555,16 @@ def test_a_large_load_notices_what_others_do(database: phantomdb.Database, chang
         yield pa.record_batch({"a": pa.array([2], pa.int64())})
 
     reader = pa.RecordBatchReader.from_batches(pa.schema([("a", pa.int64())]), batches())
-    with pytest.raises(RetryableConflict, match="changed during the load"):
-        database.load("n", reader)
-    if "DROP" not in change:
-        assert database.sql("SELECT count(*) FROM n WHERE a > 0").scalar() == 0
+    if "DROP" in change:
+        with pytest.raises(e.UndefinedTable):
+            database.load("n", reader)
+    elif "a = 2" in change:
+        with pytest.raises(e.ForeignKeyViolation):
+            database.load("n", reader)
+        assert database.sql("SELECT count(*) FROM n").scalar() == 0
+    else:
+        assert database.load("n", reader) == database.sql("SELECT count(*) FROM n WHERE a > 0").scalar() == 2
+        database.session().run(check_tables)
 
 
 @pytest.mark.usefixtures("large")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import os
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
@@ -14,6 +15,8 @@ import phantomdb
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.files.loading import load, replay
 from phantomdb.core.query.sessions.session import Session
+from phantomdb.server.node.files import FILES_MAX
+from tests.support.postgresql.wire import served
 from tests.support.waiting import PATIENCE_S, lock_waiters, until
 
 ROWS = 50
@@ -56,6 +59,7 @@ def behind(db: phantomdb.Database, obstacle: str, begin: str, work: Load) -> Fut
         session.sql(begin)
         loaded = threads.submit(work, session)
         until(lambda: loaded.done() or lock_waiters(db.store.term.locks))
+        assert not loaded.done(), loaded.result()
         other.sql("COMMIT")
         loaded.exception(PATIENCE_S)
         session.sql("COMMIT")
@@ -87,6 +91,36 @@ def test_a_long_file_is_read_again_and_a_long_stream_fails(
 def test_a_load_fails_if_its_columns_have_changed(db: phantomdb.Database, change: str) -> None:
     assert isinstance(behind(db, f"ALTER TABLE child {change}", "BEGIN", streaming).exception(), RetryableConflict)
     assert stored(db) == 0
+
+
+@pytest.mark.parametrize("obstacle", ["SELECT FROM parent FOR UPDATE", "LOCK child IN SHARE MODE"])
+def test_a_large_load_into_an_empty_table_waits_too(db: phantomdb.Database, obstacle: str) -> None:
+    db.sql("TRUNCATE child")
+    assert (behind(db, obstacle, "SELECT", LOADS["csv"]).result(), stored(db)) == (ROWS, ROWS)
+
+
+@pytest.mark.parametrize("begin", ["SELECT", "BEGIN"])
+def test_copy_to_writes_only_the_last_attempt(db: phantomdb.Database, begin: str) -> None:
+    db.sql("CREATE FUNCTION marked() RETURNS int LANGUAGE sql AS 'UPDATE parent SET n = n + 1 RETURNING n'")
+    file = io.BytesIO()
+    behind(db, LOCK_PARENT, begin, lambda session: session.sql("COPY (SELECT marked()) TO ?", [file]).row_count)
+    assert file.getvalue() == b"2\n"
+
+
+def test_a_repeated_copy_to_leaves_no_file_at_the_server(db: phantomdb.Database) -> None:
+    with served(db) as port, phantomdb.connect(f"phantomdb://127.0.0.1:{port}") as remote:
+        text = "COPY (UPDATE parent SET n = 2 RETURNING n) TO ?"
+        for _ in range(FILES_MAX + 1):
+            assert behind(db, LOCK_PARENT, "SELECT", lambda _: remote.sql(text, [io.BytesIO()]).row_count).result() == 1
+
+
+@pytest.mark.parametrize("options", ["FORMAT csv", "FORMAT auto, HEADER false"])
+def test_the_path_of_a_pipe_gives_all_rows(db: phantomdb.Database, options: str) -> None:
+    reading, writing = os.pipe()
+    with open(writing, "wb") as file:
+        file.write(LINES)
+    with open(reading, "rb"):
+        assert db.sql(f"COPY child FROM '/dev/fd/{reading}' ({options})").row_count == ROWS
 
 
 def test_two_jobs_of_a_restore_each_empty_and_fill_a_partition(db: phantomdb.Database) -> None:

@@ -47,6 +47,12 @@ def thrice(*requests: bytes) -> list[bytes]:
 
 # Each request is answered up to ReadyForQuery; one in a tuple, up to the letters that follow it.
 SCRIPTS: dict[str, list[bytes | tuple[bytes, str]]] = {
+    "the name of a portal that has failed": [
+        query("BEGIN; SAVEPOINT s"),
+        parse(ADD) + bind(b"1", portal="p") + execute(portal="p") + SYNC,
+        query("ROLLBACK TO s"),
+        parse(ALL) + bind(portal="p") + execute(portal="p") + SYNC,
+    ],
     "empty": [query(""), query(" ; -- nothing"), run("") + SYNC, parse("", "e") + describe("S", "e") + SYNC],
     "tags": [
         query(text)
