@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.rows.keys_ahead import serials_ahead, with_keys_ahead
+from phantomdb.core._ext.rows.ahead.keys import serials_ahead, with_keys_ahead
 from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
 from phantomdb.core.indexes.keys import Row
 from phantomdb.core.indexes.layout import IndexLayout

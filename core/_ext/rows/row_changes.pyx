@@ -26,7 +26,7 @@ from ..storage.transactions.transaction cimport TransactionCore, is_pessimistic
 from ..storage.transactions.write_set cimport write_set_get, write_set_mark
 from ..values.record cimport FIELD_VALUE, Record, record_get, record_open, value_append
 from ..values.scalars cimport VALUE_BYTES, VALUE_TEXT, VALUE_UUID, Buffer, buffer_append, buffer_free, buffer_init
-from .keys_ahead cimport with_keys_ahead
+from .ahead.keys cimport with_keys_ahead
 from .row_expressions cimport RowExpression
 from .row_format cimport RowFormat, RowValues, position_array
 from .sorted_entries cimport delete_sorted

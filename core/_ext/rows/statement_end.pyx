@@ -13,7 +13,7 @@ The children in another table that a role owns are changed with the rights of th
 """
 from contextlib import nullcontext
 
-from .keys_ahead cimport is_sharded
+from .ahead.keys cimport is_sharded
 from .row_writer cimport RowWriter, Unfinished, Work
 from .write_rules cimport Operation, ReferenceRule, RowRules
 

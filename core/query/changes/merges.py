@@ -9,7 +9,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from phantomdb.core import context
-from phantomdb.core._ext.rows.keys_ahead import BATCH_ROWS, with_keys_ahead
+from phantomdb.core._ext.rows.ahead.keys import BATCH_ROWS, with_keys_ahead
 from phantomdb.core._ext.rows.row_changes import require_unchanged, set_checks
 from phantomdb.core._ext.rows.row_expressions import RowExpression, computed_rows
 from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished

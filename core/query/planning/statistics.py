@@ -130,7 +130,7 @@ class PlannerStatistics:
         return found
 
 
-def _distinct_in_runs(values: Sequence[Any], row_count: float) -> float:
+def _distinct_in_runs(values: Sequence[object], row_count: float) -> float:
     """An estimate of the distinct values of a column from pieces of adjacent rows. Equal values often follow each
     other, as in the lines of an order. Each such run counts as one row, or all values would seem to have been seen."""
     runs = [value for value, _ in groupby(values) if value is not None]

@@ -40,7 +40,7 @@ def locked(preparer: Preparer, node: plan.Lock, below: PhysicalNode) -> Physical
         locks = list(zip(node.rows, layouts, assembly.slots_of(row.key for row in node.rows), strict=True))
         if demand is None:
             return FilterRows(operator, [RowFunction(RowLocker(locks).lock)])
-        from phantomdb.core._ext.rows.batch_filter import FilterBatches
+        from phantomdb.core._ext.rows.ahead.batch_filter import FilterBatches
         from phantomdb.core.query.changes.lock_batches import BatchLocker
 
         slots = assembly.unique_slots(below.columns)

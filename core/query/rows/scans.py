@@ -679,7 +679,7 @@ class _Scan:
         for loop, slot in loops:
             values: Operator = loop
             if self._may_rehearse():
-                from phantomdb.core._ext.rows.reads_ahead import ReadAhead
+                from phantomdb.core._ext.rows.ahead.reads import ReadAhead
 
                 values = ReadAhead(loop, [slot], [operator])
             operator = NestedLoop(values, operator, INNER, (), ())

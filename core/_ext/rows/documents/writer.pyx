@@ -15,7 +15,7 @@ from ...storage.transactions.transaction cimport TransactionCore
 from ...values.document cimport document_append_bson, document_append_fields
 from ...values.scalars cimport Buffer, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, fits_32, is_scalar
 from .index cimport first_id
-from ..keys_ahead cimport add_checked_keys, is_sharded
+from ..ahead.keys cimport add_checked_keys, is_sharded
 from ..row_writer cimport NO_ARBITER, RowWriter, Work
 from ..write_rules cimport Operation, RowRules
 

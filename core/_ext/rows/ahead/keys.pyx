@@ -10,11 +10,11 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
-from ..storage.routed cimport routes_key, routing_of
-from ..values.record cimport ValueBytes
-from .documents.index cimport entries_count, entry_at
-from .row_format cimport differ
-from .write_rules cimport IndexRule, ReferenceRule
+from ...storage.routed cimport routes_key, routing_of
+from ...values.record cimport ValueBytes
+from ..documents.index cimport entries_count, entry_at
+from ..row_format cimport differ
+from ..write_rules cimport IndexRule, ReferenceRule
 
 BATCH_ROWS = 2048
 

@@ -6,8 +6,8 @@ It takes a batch of outer rows, and rehearses the inner reads for all of them, s
 cimport cython
 from libc.stdint cimport uint64_t
 
-from ..storage.routed cimport routing_of
-from .row_operators cimport Execution, Operator, pick, pull, restore, start
+from ...storage.routed cimport routing_of
+from ..row_operators cimport Execution, Operator, pick, pull, restore, start
 
 cdef enum:
     MOST_ROWS = 1024

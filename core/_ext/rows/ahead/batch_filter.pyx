@@ -4,7 +4,7 @@ The locks of FOR UPDATE are such a test in a cluster: a trip for each row is slo
 """
 cimport cython
 
-from .row_operators cimport Execution, Operator, pick, pull, restore, start
+from ..row_operators cimport Execution, Operator, pick, pull, restore, start
 
 cdef enum:
     MOST_ROWS = 1024
