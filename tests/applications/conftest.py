@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.applications import Program, need
-from tests.support.cluster.servers import Server
+from tests.support.cluster.servers import Server, are_equal, eventually, spread
 from tests.support.postgresql.server import PostgresServer, folder_of_programs, folder_with_pgvector
 
 
@@ -20,6 +20,21 @@ def url(tmp_path: Path) -> Iterator[str]:
         yield f"postgresql://postgres@{host}:{port}/main"
     finally:
         server.kill()
+
+
+@pytest.fixture
+def cluster_url(tmp_path: Path) -> Iterator[str]:
+    """The last of three nodes that have groups."""
+    servers = [first := Server(tmp_path / "1")]
+    try:
+        for name in "23":
+            servers.append(Server(tmp_path / name, "--join", first.address))
+        eventually(lambda: are_equal(first, 3))
+        spread(first)
+        yield f"postgresql://postgres@{servers[-1].address}/main"
+    finally:
+        for server in servers:
+            server.kill()
 
 
 @pytest.fixture

@@ -17,6 +17,11 @@ SETUPS = {
     "GRANT ALL PRIVILEGES ON DATABASE shop TO app; GRANT ALL ON SCHEMA public TO app": ("knex", "pg_boss"),
     "CREATE SCHEMA AUTHORIZATION app": ("sqlalchemy",),
 }
+SHARDED = ("celery", "graphile_worker", "knex", "pg_boss", "procrastinate", "sqlalchemy", "typeorm")
+FIRST_KEY_COLUMNS = """
+    SELECT c.oid::regclass::text, quote_ident(attname)
+    FROM pg_constraint JOIN pg_class c ON c.oid = conrelid JOIN pg_attribute ON (attrelid, attnum) = (c.oid, conkey[1])
+    WHERE contype = 'p' AND NOT relispartition AND relnamespace::regnamespace::text !~ '^(pg_|information_schema)'"""
 
 
 @pytest.mark.long
@@ -56,6 +61,21 @@ def test_a_program_runs_as_an_ordinary_user(
         application.day()
         owners = "SELECT DISTINCT tableowner FROM pg_tables WHERE schemaname !~ '^(pg_|information_schema)'"
         assert admin.execute(owners).fetchall() == [("app",)]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("program", [one for one in programs() if one.name in SHARDED], ids=lambda one: one.name)
+def test_a_program_runs_with_all_its_tables_sharded(program: Program, cluster_url: str, tmp_path: Path) -> None:
+    application = Application(installed(program.script, program.packages), cluster_url, tmp_path)
+    application.run("migrate")
+    with psycopg.connect(cluster_url, autocommit=True) as connection:
+        keys = connection.execute(FIRST_KEY_COLUMNS).fetchall()
+        assert keys
+        for table, column in keys:
+            connection.execute(f"ALTER TABLE {table} PARTITION BY HASH ({column})")
+    application.run("migrate")
+    program.fill(cluster_url, LEAST_ROWS)
+    application.day()
 
 
 def test_the_manual_lists_each_program_with_its_version() -> None:
