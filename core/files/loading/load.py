@@ -177,13 +177,13 @@ def _load_alone(
         return _commit_insert(session, number, columns, few)
     whole, store = Rereading(chain(few, pending), lambda: _stoppable(batches)), session.engine.store
     if is_free and store.engine.routing is None and not store.is_attached:
-        may_ingest = False
-        with contextlib.suppress(RetryableConflict), _transaction(session):  # an insert can wait for the others
+        with _transaction(session):
             may_ingest = session.run(lambda rows: _may_ingest(rows.unguarded, number), writes=False)
             if may_ingest and store.replica is None:  # a node's tables come only from the shared log
-                return session.run(
-                    lambda rows: _Ingest(session, rows.unguarded, number, columns).run(whole), target=number
-                )
+                with contextlib.suppress(RetryableConflict):  # it has left nothing, and an insert can wait
+                    return session.run(
+                        lambda rows: _Ingest(session, rows.unguarded, number, columns).run(whole), target=number
+                    )
         if may_ingest and store.replica is not None:
             return _load_in_parts(session, number, columns, whole)
     return _commit_insert(session, number, columns, whole)
@@ -200,6 +200,8 @@ def _commit_insert(session: Session, number: int, columns: Sequence[Column], bat
                     transaction = session.transaction_state.transaction
                     return _run_insert(session, number, columns, batches)
             except RetryableConflict as conflict:
+                if transaction is None:  # of an earlier statement of the same call, whose commit was deferred
+                    raise
                 attempts.drop()
                 tries.wait(conflict, transaction)
 

@@ -123,6 +123,24 @@ def test_the_path_of_a_pipe_gives_all_rows(db: phantomdb.Database, options: str)
         assert db.sql(f"COPY child FROM '/dev/fd/{reading}' ({options})").row_count == ROWS
 
 
+@pytest.mark.own_store("expects a load to be installed as tables")
+@pytest.mark.parametrize(("step", "count", "left"), [("begin", 1, 0), ("commit", ROWS, ROWS)])
+def test_a_conflict_outside_of_the_load_does_not_repeat_it(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, step: str, count: int, left: int
+) -> None:
+    """begin() commits what a server has deferred, and commit() follows tables that are installed already."""
+
+    def conflict(*_arguments: object, **_named: object) -> None:
+        monkeypatch.undo()
+        raise RetryableConflict
+
+    db.sql("CREATE TABLE log (n int)")
+    monkeypatch.setattr(Session, step, conflict)
+    with pytest.raises(RetryableConflict):
+        db.load("log", pa.table({"n": range(count)}))
+    assert db.sql("SELECT count(*) FROM log").fetchall() == [(left,)]
+
+
 def test_two_jobs_of_a_restore_each_empty_and_fill_a_partition(db: phantomdb.Database) -> None:
     db.sql("""CREATE TABLE whole (n int) PARTITION BY LIST (n);
         CREATE TABLE one PARTITION OF whole FOR VALUES IN (1); CREATE TABLE two PARTITION OF whole DEFAULT""")
