@@ -1,18 +1,20 @@
 """A page of sharded tables looks its partners up, however many groups that asks."""
 
+from contextlib import closing
+
 import pytest
 
 import phantomdb
-from tests.support import shard_everything
+from phantomdb.core.tables.sharding import shard_tables
+from phantomdb.testing.local_groups import LocalGroups
 
 
 @pytest.mark.slow
-def test_a_page_with_children_does_not_read_all_children(monkeypatch, request):
-    monkeypatch.setattr(shard_everything, "GROUPS", 8)
-    if not request.config.getoption("--spread"):
-        shard_everything.shard_everything(monkeypatch)
-    with phantomdb.open(":memory:") as db:
-        db.sql("CREATE TABLE post (id int PRIMARY KEY); CREATE TABLE comment (id int PRIMARY KEY, post int)")
+def test_a_page_with_children_does_not_read_all_children() -> None:
+    with phantomdb.open(":memory:") as db, closing(LocalGroups(db.store, 8)):
+        shard_tables(db.queries.tables)
+        db.sql("CREATE TABLE post (id int PRIMARY KEY) PARTITION BY HASH (id)")
+        db.sql("CREATE TABLE comment (id int PRIMARY KEY, post int) PARTITION BY HASH (id)")
         db.sql("CREATE INDEX ON comment (post); INSERT INTO post SELECT generate_series(1, 10000)")
         db.sql("INSERT INTO comment SELECT n, n / 2 FROM generate_series(1, 20000) n")
         db.sql("ANALYZE")
