@@ -19,6 +19,7 @@ releases know. If a crash prevents that, the new counter stays in use.
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 import threading
 import time
@@ -48,9 +49,9 @@ if TYPE_CHECKING:
 
 BLOCK = 32  # fewest values reserved at a time
 ROW_ID_BLOCK = 4096
-LARGEST_BLOCK = 8192  # of a node in a cluster, whose blocks double while each lasts less than BLOCK_S
+LARGEST_BLOCK = 8192  # the blocks of a sequence double while each lasts less than BLOCK_S
 BLOCK_S = 0.25
-BLOCKS_MIN = 1024  # in a sequence of a cluster, so that one node cannot reserve all of a short one
+BLOCKS_MIN = 1024  # in a sequence, so that neither one node nor a crash uses up a short one
 RESERVE_TIMEOUT_S = 30.0
 GIVE_BACK_WAIT_S = 1.0  # for a counter that another thread is using
 
@@ -85,7 +86,7 @@ class _Counter:
         self.next = self.left = 0
         self.last: int | None = None  # the last value given out
         self.restart: bytes | None = None  # the restart row when they were reserved
-        self.block, self.reserved_s = BLOCK, 0.0  # size and time of the last reservation
+        self.block, self.reserved_s = BLOCK, -math.inf  # size and time of the last reservation
         self.loan: Callable[[], int] | None = None  # ends the loan of the values before `next`; see lend()
 
     def recall(self) -> None:
@@ -122,7 +123,7 @@ class SequenceStore:
         if skipping is not None:
             return self._on_counter(sequence, partial(self._next_passing, skipping=skipping))
         if self._store.replica is None and not sequence.restart_counter:
-            return self._take(sequence, 1, BLOCK)
+            return self._take(sequence, 1)
         return (self._at_leader("next", sequence, 0, 1) or self._on_counter(sequence, self._next_run))[0]
 
     def next_values(self, sequence: Sequence, count: int) -> list[int]:
@@ -156,11 +157,12 @@ class SequenceStore:
 
     def _block(self, counter: _Counter, sequence: Sequence) -> int:
         """How many values to reserve, if the counter has none left."""
-        if self._store.replica is None or counter.left:
+        if counter.left:
             return BLOCK
-        before_s, counter.reserved_s = counter.reserved_s, time.monotonic()  # each is a round of consensus
+        before_s, counter.reserved_s = counter.reserved_s, time.monotonic()  # each is a sync, or a round of consensus
         counter.block = min(2 * counter.block, LARGEST_BLOCK) if counter.reserved_s - before_s < BLOCK_S else BLOCK
-        return min(counter.block, (sequence.maximum - sequence.minimum) // abs(sequence.increment) // BLOCKS_MIN)
+        block = min(counter.block, (sequence.maximum - sequence.minimum) // abs(sequence.increment) // BLOCKS_MIN)
+        return max(block, BLOCK) if self._store.replica is None else block
 
     def lend(self, sequence: Sequence, offer: Offer, count_max: int) -> int:
         """next(), after which other processes may give out the rest of the block, until this one needs the counter."""
@@ -418,12 +420,12 @@ class SequenceStore:
     def _restart_row(self, sequence: Sequence) -> bytes | None:
         return KeySpace(self._store.engine, CATALOG_PREFIX).get(restart_key(sequence.id))
 
-    def _take(self, sequence: Sequence, count: int, block: int, counter: _Counter | None = None) -> int:
+    def _take(self, sequence: Sequence, count: int, block: int | None = None, counter: _Counter | None = None) -> int:
         """The first of `count` consecutive values; more than one only if the increment is 1."""
         counter = counter or self._store.term.part(self._counters).get(sequence.id) or self._counter(sequence)
         with counter.lock:
             if counter.sequence is not sequence or counter.left < count or counter.loan is not None:
-                self._fill(counter, sequence, count, block)
+                self._fill(counter, sequence, count, block or self._block(counter, sequence))
             return _give(counter, count)
 
     def _fill(self, counter: _Counter, sequence: Sequence, count: int, block: int) -> None:

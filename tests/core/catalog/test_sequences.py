@@ -225,3 +225,12 @@ def test_no_value_is_given_out_twice_across_crashes(steps: list[tuple[str, int]]
         assert len(set(values)) == count and not seen[step] & set(values)
         seen[step] |= set(values)
     db.close()
+
+
+@pytest.mark.parametrize(("busy_s", "skipped"), [(1e9, 32), (0.0, 1)])
+def test_only_a_busy_sequence_reserves_larger_blocks(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, busy_s: float, skipped: int
+) -> None:
+    monkeypatch.setattr("phantomdb.core.catalog.sequences.BLOCK_S", busy_s)
+    assert take(counters(db), PLAIN, 31 * BLOCK + 1) == list(range(1, 31 * BLOCK + 2))
+    assert counters(db).next(PLAIN) == (31 + skipped) * BLOCK + 1
