@@ -2,45 +2,71 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from bisect import bisect_right
+from collections.abc import Callable, Iterable, Sequence
+from functools import cached_property
 from typing import Any, cast
 
 from phantomdb.core._ext.values import document
 from phantomdb.core.query.result import Row, RowStream
+from phantomdb.core.query.vector.arrow.results import ReceivedRows
 from phantomdb.core.query.vector.arrow.values import encoder, item_decoder
+from phantomdb.core.query.vector.results import VectorResult
 from phantomdb.core.query.vector.values import is_document
 from phantomdb.core.query.workspace import TemporaryRows, Workspace
 
 PORTION_ROWS = 1000
+PORTION_BYTES = 1 << 17  # of rows that come as Arrow
 
 
 class StoredRows:
-    """All rows of a stream, by their index from 0."""
+    """All rows of a stream, by their index from 0. One portion of them is in memory, so a short result needs no file.
+    Arrow is stored as it comes, and only the portions that are read become Python's values."""
 
     def __init__(self, stream: RowStream, workspace: Workspace) -> None:
-        self._types, self._count = stream.types, 0
-        self._file, self._portions = TemporaryRows(workspace), list[tuple[int, int]]()
+        self._names, self._types, self._workspace = stream.names, stream.types, workspace
+        self._portions, self._starts = list[tuple[int, int]](), [0]  # `_starts` ends with the number of all rows
         self._read: tuple[int, list[Row]] = -1, []  # the portion that was read last
-        encode = _each([encoder(type_) if is_document(type_) else None for type_ in self._types])
-        while rows := stream.fetchmany(PORTION_ROWS):
-            self._portions.append(self._file.write(document.encode(encode(row)) for row in rows))
-            self._count += len(rows)
+        self._is_arrow = isinstance(stream, VectorResult) and bool(self._types)
+        if isinstance(stream, VectorResult) and self._is_arrow:
+            for data in stream.streams(PORTION_BYTES):
+                self._write([data], sum(map(len, ReceivedRows(self._names, self._types, [data]).raw_batches)))
+        elif len(rows := stream.fetchmany(PORTION_ROWS)) < PORTION_ROWS:
+            self._read, self._starts = (0, rows), [0, len(rows)]
+        else:
+            encode = _each([encoder(type_) if is_document(type_) else None for type_ in self._types])
+            while rows:
+                self._write((document.encode(encode(row)) for row in rows), len(rows))
+                rows = stream.fetchmany(PORTION_ROWS)
+
+    @cached_property
+    def _file(self) -> TemporaryRows:
+        return TemporaryRows(self._workspace)
+
+    def _write(self, portion: Iterable[bytes], row_count: int) -> None:
+        self._portions.append(self._file.write(portion))
+        self._starts.append(len(self) + row_count)
 
     def __len__(self) -> int:
-        return self._count
+        return self._starts[-1]
 
     def __getitem__(self, index: int) -> Row:
-        portion = index // PORTION_ROWS
-        if portion != self._read[0]:
-            decode = _each([item_decoder(type_, False) if is_document(type_) else None for type_ in self._types])
-            self._read = (
-                portion,
-                [
-                    tuple(decode(cast(list[object], document.decode(data))))
-                    for data in self._file.read(self._portions[portion])
-                ],
-            )
-        return self._read[1][index % PORTION_ROWS]
+        return self.between(index, index + 1)[0]
+
+    def between(self, start: int, stop: int) -> list[Row]:
+        rows: list[Row] = []
+        while (index := start + len(rows)) < stop:
+            portion = bisect_right(self._starts, index) - 1
+            if portion != self._read[0]:
+                self._read = portion, self._decoded(self._file.read(self._portions[portion]))
+            rows += self._read[1][index - self._starts[portion] : stop - self._starts[portion]]
+        return rows
+
+    def _decoded(self, portion: Iterable[bytes]) -> list[Row]:
+        if self._is_arrow:
+            return ReceivedRows(self._names, self._types, list(portion)).fetchall()
+        decode = _each([item_decoder(type_, False) if is_document(type_) else None for type_ in self._types])
+        return [tuple(decode(cast(list[object], document.decode(data)))) for data in portion]
 
 
 def _each(converters: Sequence[Callable[[Any], Any] | None]) -> Callable[[Sequence[Any]], list[Any]]:

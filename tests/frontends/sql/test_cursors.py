@@ -109,3 +109,15 @@ def test_a_cursor_ends_with_its_transaction_unless_it_is_held(sql: SqlSession) -
     assert ids(sql, "FETCH 2 FROM held") == [2, 3]
     sql.execute("CLOSE ALL")
     assert not sql.session.cursors
+
+
+@pytest.mark.parametrize("executor", ["row", "vector"])
+def test_a_cursor_scrolls_across_its_portions(sql: SqlSession, executor: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(stored, "PORTION_ROWS", 7)
+    monkeypatch.setattr(stored, "PORTION_BYTES", 300)
+    sql.execute(f"INSERT INTO c SELECT generate_series(6, 99); SET phantomdb.executor = '{executor}'")
+    query = "SELECT id, id * 1.50, ARRAY[id], jsonb_build_array(id, NULL) -> (id % 3) FROM c ORDER BY id"
+    rows = sql.execute(query).fetchall()
+    sql.execute(f"DECLARE a CURSOR WITH HOLD FOR {query}")
+    for direction, expected in (("40", rows[:40]), ("BACKWARD 30", rows[38:8:-1]), ("ALL", rows[10:])):
+        assert repr(sql.execute(f"FETCH {direction} a").fetchall()) == repr(expected)
