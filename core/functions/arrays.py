@@ -16,11 +16,12 @@ from typing import Any, TypeVar
 
 from phantomdb.core.errors.statements import ArraySubscriptError, FeatureNotSupported, NullValueNotAllowed
 from phantomdb.core.functions import long_arrays
-from phantomdb.core.functions.duckdb_sql import once, text_of
+from phantomdb.core.functions.duckdb_sql import SHORT_TEXT, once, text_of
 from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import DuckDBSql, Like, Volatility, resolve, scalar
-from phantomdb.core.values import BOOL, INT, TEXT, Kind, Type, array
+from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, Kind, Type, array
 from phantomdb.core.values.casts import output_writer
+from phantomdb.core.values.coercion import unlimited
 from phantomdb.core.values.lengths import joined
 from phantomdb.core.values.ordering import sort_key
 
@@ -28,6 +29,9 @@ T = TypeVar("T")
 
 TEXTS = array(TEXT)
 MAX_ITEMS = 134_217_727  # as PostgreSQL
+_PLAIN = (Kind.INT, Kind.TEXT, Kind.UUID, Kind.DATE)
+# DuckDB passes over NULL among the wanted elements, which no array has for us.
+_HAS_ALL = "CASE WHEN {0} IS NOT NULL THEN list_has_all({0}, {1}) AND len({1}) = list_count({1}) END"
 
 
 # ---- shape
@@ -88,7 +92,7 @@ def _dimension_count(types: Sequence[Type], items: list[object]) -> int | None:
 
 
 def _item_count(types: Sequence[Type], items: list[object]) -> int:
-    return sum(1 for _ in flat(items, types[0]))
+    return sum(1 for _ in flat(items, types[0])) if _is_nested(types[0]) else len(items)
 
 
 def _count_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
@@ -204,6 +208,18 @@ def _flat_sql(text: str) -> DuckDBSql:
     return to_sql
 
 
+def _plain_sql(text: str) -> DuckDBSql:
+    """DuckDB's SQL for arrays of one dimension whose elements it compares as we do."""
+
+    def to_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
+        elements = [type_.element or type_ for type_ in types]
+        if len(types) > 2 or any(one.kind not in _PLAIN or one.is_padded or not one.is_canonical for one in elements):
+            return None
+        return once(arguments, lambda names: text.format(*names))
+
+    return to_sql
+
+
 def _construct_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
     return None if not types or types[0].kind is Kind.ARRAY else f"[{', '.join(arguments)}]"
 
@@ -254,6 +270,7 @@ for _name in ("array_cat", "||"):
         _concatenate,
         _flat_sql("CASE WHEN {0} IS NOT NULL OR {1} IS NOT NULL THEN list_concat({0}, {1}) END"),
         "the two arrays joined",
+        operation=Operation.APPEND,
         is_strict=False,
         takes_types=True,
     )
@@ -265,6 +282,7 @@ for _name in ("array_append", "||"):
         _append,
         _flat_sql("list_append(coalesce({0}, []), {1})"),
         "the array with an element added at the end",
+        operation=Operation.APPEND,
         is_strict=False,
         takes_types=True,
     )
@@ -492,7 +510,7 @@ scalar(
     (Like.ARRAY, Like.ELEMENT),
     Like.ARRAY,
     _remove,
-    None,
+    _plain_sql("list_filter({0}, lambda kept: kept IS DISTINCT FROM {1})"),
     "the array without elements equal to one",
     is_strict=False,
     takes_types=True,
@@ -539,7 +557,7 @@ scalar(
     (Like.ARRAY, Like.ARRAY),
     BOOL,
     partial(_of_elements, long_arrays.has_all),
-    None,
+    _plain_sql(_HAS_ALL),
     "whether the first array has all elements of the second",
     is_made_for_types=True,
     operation=Operation.CONTAINS,
@@ -550,7 +568,7 @@ scalar(
     (Like.ARRAY, Like.ARRAY),
     BOOL,
     _contained,
-    None,
+    _plain_sql(_HAS_ALL.format("{1}", "{0}")),
     "whether the second array has all elements of the first",
     is_made_for_types=True,
     operation=Operation.CONTAINED,
@@ -561,7 +579,7 @@ scalar(
     (Like.ARRAY, Like.ARRAY),
     BOOL,
     partial(_of_elements, long_arrays.has_any),
-    None,
+    _plain_sql("list_has_any({0}, {1})"),
     "whether the arrays have an element in common",
     is_made_for_types=True,
     operation=Operation.OVERLAPS,
@@ -631,6 +649,7 @@ for _operator in ("=", "<>", "<", "<=", ">", ">="):
         "true for at least one element",
         is_strict=False,
         takes_types=True,
+        any_of=_operator,
         operation=Operation.EQUAL_ANY if _operator == "=" else Operation.OTHER,
         is_leakproof=True,
     )
@@ -643,6 +662,7 @@ for _operator in ("=", "<>", "<", "<=", ">", ">="):
         "true for all elements",
         is_strict=False,
         takes_types=True,
+        all_of=_operator,
         operation=Operation.NOT_EQUAL_ALL if _operator == "<>" else Operation.OTHER,
         is_leakproof=True,
     )
@@ -659,6 +679,8 @@ for _operator in ("like", "not like", "ilike", "not ilike", "~", "!~", "~*", "!~
             takes_types=True,
             searches_text=True,
             sees_padding=True,
+            any_of=_operator if _is_any else "",
+            all_of="" if _is_any else _operator,
         )
 
 
@@ -679,6 +701,7 @@ scalar(
     takes_types=True,
     volatility=Volatility.STABLE,
     is_internal=True,
+    operation=Operation.QUANTIFIED,
     shown_as="quantified({0}, {rest})",
 )
 
@@ -695,6 +718,15 @@ def _to_text(
     if null_text is None:
         return joined((write(item) for item in flat(items, types[0]) if item is not None), separator)
     return joined((null_text if item is None else write(item) for item in flat(items, types[0])), separator)
+
+
+def _to_text_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
+    """A long separator is left to the definition, which limits the length of its result."""
+    separator, element = text_of(arguments[1]), unlimited(_element_type(types))
+    if len(arguments) != 2 or separator is None or len(separator) > SHORT_TEXT or element not in (TEXT, INT, BIGINT):
+        return None
+    template = "CASE WHEN {0} IS NOT NULL THEN coalesce(list_aggregate({0}, 'string_agg', {1}), '') END"
+    return once(arguments[:1], lambda names: template.format(*names, arguments[1]))
 
 
 def split(text: str | None, separator: str | None, null_text: str | None = None) -> list[str | None] | None:
@@ -720,7 +752,7 @@ scalar(
     (Like.ARRAY, TEXT, TEXT),
     TEXT,
     _to_text,
-    None,
+    _to_text_sql,
     "the elements joined by a separator",
     optional=1,
     is_strict=False,

@@ -80,6 +80,7 @@ _TEXT_ALIKE = (Kind.BOOL, Kind.INT, Kind.UUID, Kind.DATE, Kind.TIME, Kind.TIMEST
 _DATE = r"(?:[1-9]\d{3}|0[1-9]\d\d|00[1-9]\d|000[1-9])-\d\d-\d\d"
 _TIME = r"[ T](?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d{1,6})?"
 _PLAIN_TEXTS = {
+    Kind.INTERVAL: r"-?\d{1,8} (?:year|month|week|day|hour|minute|second)s?",
     Kind.BOOL: "true|false",
     Kind.DATE: _DATE,
     Kind.TIMESTAMP: _DATE + _TIME,

@@ -95,6 +95,7 @@ def int_of(argument: str) -> int | None:
     return None if match is None else int(match.group(1))
 
 
+SHORT_TEXT = 8  # characters that DuckDB may insert many times, although it does not limit the length of its result
 ASCII = "strlen({0}) = length({0})"
 FINITE = "isfinite({value})"
 

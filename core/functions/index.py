@@ -456,6 +456,7 @@ NAMES: dict[str, set[str]] = {
         "ilike",
         "like",
         "like end",
+        "like prefix",
         "like start",
         "not ilike",
         "not like",

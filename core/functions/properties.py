@@ -29,6 +29,7 @@ class Operation(StrEnum):
     EXTREME = auto()  # greatest() and least()
     EQUAL_ANY = auto()
     NOT_EQUAL_ALL = auto()
+    QUANTIFIED = auto()  # of a value, an array, the name of an operator, and whether it is ANY
     IS_NULL = auto()
     IS_NOT_NULL = auto()
     NULL_IF = auto()
@@ -56,9 +57,12 @@ class Operation(StrEnum):
 
     # of texts, arrays, ranges, rows and documents
     LIKE = auto()
+    STARTS_WITH = auto()
     MATCH = auto()  # of a regular expression
     CONCATENATE = auto()
     ARRAY = auto()
+    APPEND = auto()  # an element, or those of another array
+    SET_ELEMENT = auto()
     CONTAINS = auto()
     CONTAINED = auto()
     OVERLAPS = auto()

@@ -111,6 +111,8 @@ class Overload(PublicStruct, frozen=True):
     operation: Operation = Operation.OTHER
     commutator: str = ""  # the operator that gives the same for swapped arguments: ">" for "<"
     negator: str = ""  # the operator that gives the opposite for the same arguments: ">=" for "<"
+    any_of: str = ""  # the operator that must hold with some element of the second argument: "<" for "< any"
+    all_of: str = ""  # ... with each element
     depends_on: Source | None = None
     digits: Digits = Digits.UNKNOWN
     is_leakproof: bool = False  # no argument makes it fail, so it may see the rows that a policy hides

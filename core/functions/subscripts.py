@@ -10,6 +10,7 @@ from __future__ import annotations
 from phantomdb.core.errors.statements import ArraySubscriptError, InvalidParameterValue, NullValueNotAllowed
 from phantomdb.core.functions.arrays import MAX_ITEMS, TEXTS
 from phantomdb.core.functions.json.documents import inner
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Like, scalar
 from phantomdb.core.values import INT, JSON
 
@@ -69,6 +70,7 @@ scalar(
     _with_element,
     None,
     "array[n] = value",
+    operation=Operation.SET_ELEMENT,
     is_strict=False,
     is_internal=True,
     shown_as="array_set({0}, {rest})",

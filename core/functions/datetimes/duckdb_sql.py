@@ -14,6 +14,7 @@ from phantomdb.core.functions.duckdb_sql import (
     IS_UTC,
     LOCAL,
     PYTHON,
+    fast,
     local,
     once,
     text_of,
@@ -135,6 +136,29 @@ def multiplied_span(position: int) -> DuckDBSql:
         return f"isfinite({factor}) AND abs({factor}) < 1e9 AND {factor} = trunc({factor}) AND {parts}"
 
     return _guarded(test, lambda names: f"({names[position]} * CAST({names[1 - position]} AS BIGINT))")
+
+
+def binned(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
+    """date_bin(), in microseconds since 1970."""
+    step, make = "epoch_us({0})", "make_timestamptz" if result.kind is Kind.TIMESTAMPTZ else "make_timestamp"
+    start = f"(epoch_us({{1}}) - ((epoch_us({{1}}) - epoch_us({{2}})) % {step} + {step}) % {step})"
+    test = f"{_months('{0}')} = 0 AND epoch({{0}}) BETWEEN 0.001 AND 1e9 AND epoch_us({{1}}) > -6e16"
+    return fast(test, f"{make}({start})")(arguments, types, result)
+
+
+# ---- made of numbers
+
+MADE_DATE = fast("{0} BETWEEN 1 AND 9999 AND {1} BETWEEN 1 AND 12 AND {2} BETWEEN 1 AND 28", "make_date({0}, {1}, {2})")
+FROM_EPOCH = fast("abs({0}) < 5e10", "make_timestamptz(CAST(({0} - 946684800) * 1e6 AS BIGINT) + 946684800000000)")
+_UNITS_OF_SPAN = ("years", "months", "weeks", "days", "hours", "minutes", "seconds")
+
+
+def made_span(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
+    """make_interval() of whole numbers that cannot overflow."""
+    units = list(enumerate(_UNITS_OF_SPAN[: len(arguments)]))
+    test = " AND ".join(f"{{{at}}} BETWEEN -1e8 AND 1e8 AND {{{at}}} = trunc({{{at}}})" for at, _ in units)
+    value = " + ".join(f"to_{unit}({{{at}}})" for at, unit in units)
+    return fast(test, f"({value})")(arguments, types, result) if arguments else None
 
 
 # ---- fields

@@ -302,6 +302,7 @@ for _type in (TIMESTAMP, TIMESTAMPTZ):
         (INTERVAL, _type, _type),
         _type,
         arithmetic.date_bin,
+        duckdb_sql.binned,
         summary="the start of the bin that the timestamp is in; bins begin at the third argument",
     )
 for _type in (DATE, TIMESTAMP, TIMESTAMPTZ):
@@ -416,6 +417,7 @@ _scalar(
     (INT, INT, INT, INT, INT, INT, DOUBLE),
     INTERVAL,
     _make_interval,
+    duckdb_sql.made_span,
     optional=7,
     summary="an interval from years, months, weeks, days, hours, minutes, seconds",
 )
@@ -497,7 +499,7 @@ def _from_epoch(seconds: float) -> datetime:
 
 
 _NUMBERS = (INT, INT, INT, INT, INT, DOUBLE)
-_scalar("make_date", (INT, INT, INT), DATE, _make_date, summary="a date from year, month, day")
+_scalar("make_date", (INT, INT, INT), DATE, _make_date, duckdb_sql.MADE_DATE, summary="a date from year, month, day")
 _scalar("make_time", (INT, INT, DOUBLE), TIME, _make_time, summary="a time from hour, minute, seconds")
 _scalar(
     "make_timestamp",
@@ -513,6 +515,7 @@ _scalar(
     (DOUBLE,),
     TIMESTAMPTZ,
     _from_epoch,
+    duckdb_sql.FROM_EPOCH,
     summary="the timestamp n seconds after 1970 began",
     is_stable_in_postgresql=True,
 )

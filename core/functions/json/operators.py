@@ -293,9 +293,9 @@ for _name in ("?", "jsonb_exists"):
         operation=Operation.HAS_KEY,
     )
 for _name in ("?|", "jsonb_exists_any"):
-    _register(_name, (JSON, TEXTS), BOOL, _has_any, None, "whether the document has any of the keys")
+    _register(_name, (JSON, TEXTS), BOOL, _has_any, None, "whether the document has any of the keys", any_of="?")
 for _name in ("?&", "jsonb_exists_all"):
-    _register(_name, (JSON, TEXTS), BOOL, _has_all, None, "whether the document has all of the keys")
+    _register(_name, (JSON, TEXTS), BOOL, _has_all, None, "whether the document has all of the keys", all_of="?")
 
 
 def _is_json(kinds: tuple[type, ...]) -> Callable[[str], bool]:

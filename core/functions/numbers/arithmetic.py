@@ -620,13 +620,16 @@ def _numeric_power(base: Decimal, exponent: Decimal) -> Decimal:
     if base < 0 and not is_whole:
         raise InvalidPowerArgument("a negative number raised to a non-integer power yields a complex result")
     magnitude = 0.0  # about the number of digits before the point; negative for small results
-    if base and abs(base) != 1 and exponent:
+    is_integer = is_whole and abs(exponent) < 2**31
+    if is_integer and 0 < (size := abs(float(base))) < math.inf:  # the exact logarithm costs more than such a power
+        magnitude = math.log10(size) * float(exponent)
+    elif base and abs(base) != 1 and exponent:
         magnitude = (
             float(abs(base).log10()) * float(exponent)
             if abs(exponent) < 10**12
             else math.copysign(math.inf, (abs(base) - 1) * exponent)
         )
-    if is_whole and abs(exponent) < 2**31:
+    if is_integer:
         digits = min(max(SIGNIFICANT_DIGITS, scale_of(base)), SCALE_MAX)
     else:
         digits = scales.of_exponential(magnitude * math.log(10), base, exponent)

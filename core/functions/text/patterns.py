@@ -8,13 +8,11 @@ from types import EllipsisType
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import InvalidParameterValue
-from phantomdb.core.functions.duckdb_sql import ASCII, fast
 from phantomdb.core.functions.properties import Operation
-from phantomdb.core.functions.registry import DuckDBSql, scalar
-from phantomdb.core.functions.text.duckdb_patterns import match_sql, replace_sql
+from phantomdb.core.functions.registry import scalar
+from phantomdb.core.functions.text.duckdb_patterns import like_sql, match_sql, replace_sql, substring_sql
 from phantomdb.core.functions.text.pattern_syntax import like_pattern, regular_expression, similar_pattern
-from phantomdb.core.support.pattern import pattern
-from phantomdb.core.values import BOOL, INT, TEXT, Type, array
+from phantomdb.core.values import BOOL, INT, TEXT, array
 from phantomdb.core.values.lengths import limited
 
 if TYPE_CHECKING:
@@ -36,10 +34,6 @@ def _ilike(text: str, pattern: str, escape: str = "\\") -> bool:
     return like_pattern(pattern, escape, True).fullmatch(text) is not None
 
 
-_LITERAL = pattern(r"'(?:[^']|'')*'")
-_NO_ESCAPE = "instr({1}, '\\') = 0"
-
-
 def like_start(pattern: str, escape: str = "\\") -> str:
     """The text with which every match of a LIKE pattern begins."""
     prefix, letters = "", iter(pattern)
@@ -59,32 +53,13 @@ def like_end(pattern: str, escape: str = "\\") -> str | EllipsisType:
     return start[:-1] + chr(0xE000 if last == 0xD800 else last)  # half a surrogate pair is not a character
 
 
-def _like_sql(prefix: str) -> DuckDBSql:
-    def to_sql(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
-        if len(arguments) > 2:
-            return None
-        if _LITERAL.fullmatch(arguments[1]) and "\\" not in arguments[1]:
-            return f"({arguments[0]} {prefix}LIKE {arguments[1]})"  # DuckDB optimizes a plain LIKE
-        return fast(_NO_ESCAPE, f"({{0}} {prefix}LIKE {{1}})")(arguments, types, result)
-
-    return to_sql
-
-
-def _ilike_sql(prefix: str) -> DuckDBSql:
-    def to_sql(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
-        test = f"{ASCII} AND strlen({{1}}) = length({{1}}) AND {_NO_ESCAPE}"
-        return fast(test, f"({{0}} {prefix}ILIKE {{1}})")(arguments, types, result) if len(arguments) == 2 else None
-
-    return to_sql
-
-
 def _not(function: Callable[..., bool]) -> Callable[..., bool]:
     return lambda *arguments: not function(*arguments)
 
 
-for _names, _python, _duckdb_sql, _summary in (
-    (("like", "~~"), _like, _like_sql, "whether the text matches; % is any text, _ any character"),
-    (("ilike", "~~*"), _ilike, _ilike_sql, "LIKE that ignores case"),
+for _names, _python, _summary in (
+    (("like", "~~"), _like, "whether the text matches; % is any text, _ any character"),
+    (("ilike", "~~*"), _ilike, "LIKE that ignores case"),
 ):
     for _name in _names:
         _is_symbol = _name.startswith("~")
@@ -94,7 +69,7 @@ for _names, _python, _duckdb_sql, _summary in (
             _arguments,
             BOOL,
             _python,
-            _duckdb_sql(""),
+            like_sql(_names[0].upper()),
             _summary,
             optional=len(_arguments) - 2,
             operation=Operation.LIKE if _python is _like else Operation.OTHER,
@@ -106,7 +81,7 @@ for _names, _python, _duckdb_sql, _summary in (
             _arguments,
             BOOL,
             _not(_python),
-            _duckdb_sql("NOT "),
+            like_sql(f"NOT {_names[0].upper()}"),
             "the opposite of " + _name,
             optional=len(_arguments) - 2,
             searches_text=True,
@@ -114,6 +89,16 @@ for _names, _python, _duckdb_sql, _summary in (
         )
 
 
+scalar(
+    "like prefix",
+    (TEXT,),
+    TEXT,
+    lambda start: re.sub(r"[%_\\]", r"\\\g<0>", start) + "%",
+    None,
+    "the LIKE pattern for all texts with this start; for indexes",
+    is_internal=True,
+    shown_as="{0}",
+)
 scalar(
     "like start",
     (TEXT, TEXT),
@@ -374,7 +359,7 @@ scalar(
     (TEXT, TEXT, TEXT),
     BOOL,
     _regexp_like,
-    None,
+    match_sql(ignores_case=False, is_negated=False),
     "whether there is a match",
     optional=1,
     is_long=True,
@@ -429,7 +414,7 @@ scalar(
     (TEXT, TEXT),
     TEXT,
     _substring_by,
-    None,
+    substring_sql,
     "the first match, or its first group",
     is_long=True,
     is_not_longer=True,

@@ -298,6 +298,7 @@ for _name in ("starts_with", "^@"):
         str.startswith,
         "starts_with({0}, {1})",
         "whether the first begins with the second",
+        operation=Operation.STARTS_WITH,
         searches_text=True,
     )
 

@@ -228,18 +228,21 @@ class PreparedQuery(PreparedRun):
 
     def exact_plan(self, *, is_stored: bool = False, is_own: bool = False) -> RowPlan | None:
         """The plan for a query that the estimates leave to the vector executor, although its numerics would get other
-        digits there, or the rows of a function another order. None: they would not, or the row executor cannot run it.
-        `is_stored`: the rows are written to a table."""
+        digits there, the rows of a function another order, or a window quadratic time. None: they would not, or the row
+        executor cannot run it. `is_stored`: the rows are written to a table."""
         return self.row_plan(is_forced=True, is_own=is_own) if self.is_exact(is_stored=is_stored) else None
 
     def is_exact(self, *, is_stored: bool) -> bool:
         """Whether the query needs exact_plan()."""
         if is_stored not in self._needs_rows:
             from phantomdb.core.query.planning.digits import needs_own_digits
+            from phantomdb.core.query.planning.frames import needs_running_aggregate
             from phantomdb.core.query.planning.orders import needs_order_of_function
 
             needs_digits = needs_own_digits(self.query, is_stored=is_stored)
-            self._needs_rows[is_stored] = needs_digits or needs_order_of_function(self.query)
+            self._needs_rows[is_stored] = (
+                needs_digits or needs_order_of_function(self.query) or needs_running_aggregate(self.query)
+            )
         return self._needs_rows[is_stored]
 
     def dividing_plan(self, parameters: Sequence[object], *, is_own: bool = False) -> RowPlan | None:

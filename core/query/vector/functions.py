@@ -60,7 +60,15 @@ from phantomdb.core.functions.registry import FunctionKind, Resolved, Volatility
 from phantomdb.core.plans.evaluate import is_immutable_cast
 from phantomdb.core.plans.facts import writes_in_zone
 from phantomdb.core.query.vector import zones as vector_zones
-from phantomdb.core.query.vector.arrow.values import Convert, arrow_type, decoder, encoder, exact_decimal, have_infinite
+from phantomdb.core.query.vector.arrow.values import (
+    Convert,
+    arrow_type,
+    decoder,
+    encoder,
+    exact_decimal,
+    have_infinite,
+    require_short_intervals,
+)
 from phantomdb.core.query.vector.kernels import (
     Kernel,
     average_kernel,
@@ -69,6 +77,7 @@ from phantomdb.core.query.vector.kernels import (
     number_texts,
     of_present_rows,
 )
+from phantomdb.core.query.vector.repeats import is_constant, of_distinct_rows
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import (
     BIGINT,
@@ -91,6 +100,8 @@ if TYPE_CHECKING:
     import duckdb
     import pyarrow as pa
 
+# DuckDB would hash a long array anew for each row.
+SHARING = (Operation.OVERLAPS, Operation.CONTAINED, Operation.CONTAINS)
 _VARIANCE = "variance of sums"
 _NUMBER_TEXT = "text of a number of jsonb"
 _RAISED_MAX = 1000  # the most errors kept, in case translate() never collects them
@@ -135,7 +146,7 @@ class VectorFunctions:
             encode, arrow_result, named = _returned(result, scale)
             self._register(
                 name,
-                _row_by_row(self, python, arguments, encode, arrow_result, is_strict, asks_context),
+                _row_by_row(self, python, arguments, encode, arrow_result, is_strict, asks_context, is_volatile),
                 [_parameter_type(type_) for type_ in parameter_types],
                 named,
                 has_side_effects=is_volatile or asks_context,
@@ -280,7 +291,7 @@ class StatementFunctions:
         """SQL text of a scalar function; the arguments have the types of `resolved`. `lists`: long constant arrays, by
         argument position. A definition gets them directly instead of once for each row."""
         text = self._duckdb_sql(resolved, arguments)
-        if text is None and lists and json_kernel(resolved) is None:
+        if (text is None or resolved.overload.operation in SHARING) and lists and json_kernel(resolved) is None:
             return self._call_with_lists(resolved, arguments, lists)
         if text is None:
             return f"{self._definition(resolved)}{self._list(arguments, resolved.arguments, _asks(resolved))}"
@@ -585,6 +596,7 @@ def _row_by_row(
     arrow_result: pa.DataType,
     is_strict: bool,
     asks: bool,
+    is_volatile: bool,
 ) -> Callable[..., pa.Array]:
     decoders = [decoder(type_, numerics_are_texts=True) for type_ in arguments]
     is_padded = asks or not arguments
@@ -610,12 +622,17 @@ def _row_by_row(
         if is_strict and is_per_row and any(2 * column.null_count > len(column) for column in inputs):
             return of_present_rows(run, columns, arrow_result)
         try:
+            for column in inputs:
+                require_short_intervals(column)
             if of_columns is not None and len(columns[0]):
                 if not is_padded:
                     return of_columns(inputs)
                 with context.use(functions.contexts[columns[0][0].as_py()]):
                     return of_columns(inputs)
-            values = [decode(column) for decode, column in zip(decoders, inputs, strict=True)]
+            values = [
+                decode(column[:1]) * len(column) if is_per_row and is_constant(column) else decode(column)
+                for decode, column in zip(decoders, inputs, strict=True)
+            ]
             if of_lists is not None and values and values[0]:
                 with context.use(functions.contexts[columns[0][0].as_py()]):
                     return _as_array(of_lists(values), encode, arrow_result)
@@ -632,7 +649,7 @@ def _row_by_row(
         except Exception as error:
             raise _stash(error) from error
 
-    return run
+    return (lambda *columns: of_distinct_rows(run, *columns)) if is_per_row and not is_volatile else run
 
 
 def _group_by_group(
@@ -644,6 +661,7 @@ def _group_by_group(
         import pyarrow as pa
 
         try:
+            require_short_intervals(column)
             results = []
             for group in column:
                 state = python()

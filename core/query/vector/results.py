@@ -15,9 +15,11 @@ from phantomdb.core.errors.statements import OutOfQueryMemory
 from phantomdb.core.plans.plan import Query
 from phantomdb.core.query.vector import values
 from phantomdb.core.query.vector.arrow.results import ArrowRows, Row
+from phantomdb.core.query.vector.arrow.values import require_short_intervals
 from phantomdb.core.query.vector.bounds import Outgrown
 from phantomdb.core.query.vector.functions import translate
 from phantomdb.core.support import interruptible
+from phantomdb.core.values import Kind
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -180,12 +182,11 @@ class VectorResult(ArrowRows):
                 raise Outgrown(self.watch.grown_bytes)
             self.watch.cancellation.check()  # the watchdog may be later than this reader
             try:
-                return reader.read_next_batch()
+                return self._converted(reader.read_next_batch())
             except StopIteration:
                 return None
 
-        batch = self._call(read)
-        return None if batch is None else self._converted(batch)
+        return self._call(read)
 
     def _result_schema(self, schema: pa.Schema) -> pa.Schema:
         import pyarrow as pa
@@ -202,6 +203,9 @@ class VectorResult(ArrowRows):
         assert self._schema is not None
         if not self.types:
             return batch
+        for position, type_ in enumerate(self.types):
+            if type_.innermost.kind is Kind.INTERVAL:
+                require_short_intervals(batch.column(position))
         columns = [
             column if column.type == field.type else column.cast(field.type)
             for column, field in zip(batch.columns, self._schema, strict=True)

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 
 Convert = Callable[[Any], Any]
 _NANOSECONDS_MAX = 2**63 - 1
+_TOO_LONG = "an interval of more than 292 years in hours is not supported by this query"
 # pyarrow takes microseconds for each value of these kinds.
 _SLOW_IN_PYARROW = frozenset({Kind.DECIMAL, Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.UUID})
 
@@ -87,8 +88,28 @@ def _to_interval(value: pa.MonthDayNano) -> Interval:
 def _from_interval(value: Interval) -> tuple[int, int, int]:
     nanoseconds = value.microseconds * 1000
     if abs(nanoseconds) > _NANOSECONDS_MAX:
-        raise NumericTooWide("an interval of more than 292 years in hours is not supported by this query")
+        raise NumericTooWide(_TOO_LONG)
     return value.months, value.days, nanoseconds
+
+
+def require_short_intervals(column: pa.Array | pa.ChunkedArray) -> None:
+    """Raises NumericTooWide if DuckDB has let the nanoseconds of an interval wrap around. It has whole microseconds,
+    so a fraction shows that, for every time below 72,000 years."""
+    import pyarrow as pa
+
+    if not column.type.num_fields and not pa.types.is_interval(column.type):
+        return
+    if isinstance(column, pa.ChunkedArray):
+        parts = column.chunks
+    elif column.type.num_fields:
+        parts = column.flatten() if pa.types.is_struct(column.type) else [column.flatten()]
+    else:
+        parts, spans = [], column.drop_null()
+        data = memoryview(spans.buffers()[1] or b"")[16 * spans.offset : 16 * (spans.offset + len(spans))]
+        if any(nanoseconds % 1000 for nanoseconds in data.cast("q")[1::2]):
+            raise NumericTooWide(_TOO_LONG)
+    for part in parts:
+        require_short_intervals(part)
 
 
 def item_decoder(type_: Type, numerics_are_texts: bool) -> Convert | None:

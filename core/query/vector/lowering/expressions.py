@@ -44,7 +44,7 @@ from phantomdb.core.plans.plan import (
 )
 from phantomdb.core.plans.rewrite import along, chain, walk
 from phantomdb.core.query.planning.digits import SHOWING, is_free, rounded_digits
-from phantomdb.core.query.vector.functions import asks_context
+from phantomdb.core.query.vector.functions import SHARING, asks_context
 from phantomdb.core.query.vector.lowering.literals import literal, parameter_type_name, parameter_value
 from phantomdb.core.query.vector.lowering.scales import (
     common_scale,
@@ -62,7 +62,6 @@ MANY_ITEMS = 50  # an array this long becomes a table, in which DuckDB looks val
 _CHAINED = ("and", "or")  # with all their terms at once
 _COMPARING = COMPARISONS | {Operation.DISTINCT, Operation.NOT_DISTINCT}
 _MEMBERSHIP = {Operation.EQUAL_ANY: "IN", Operation.NOT_EQUAL_ALL: "NOT IN"}
-_SHARING = (Operation.OVERLAPS, Operation.CONTAINED, Operation.CONTAINS)
 _SUMS_AND_PRODUCTS = (Operation.ADD, Operation.SUBTRACT, Operation.MULTIPLY)
 _LOOKED_UP = frozenset(
     {
@@ -269,7 +268,9 @@ class ExpressionPrinter(Struct):
             return text
         if call.operation is Operation.IN and call.arguments[1:] and call.arguments[0].type.for_equality.has_key:
             return self.among_keys(call)
-        if call.operation in _SHARING and (text := self.array_overlap(call)) is not None:
+        if call.operation in SHARING and (text := self.array_overlap(call)) is not None:
+            return text
+        if call.operation not in _MEMBERSHIP and (text := self.for_each_item(call)) is not None:
             return text
         if call.type.kind in SHOWING and any(is_free(argument.type) for argument in call.arguments):
             call = replace(call, arguments=tuple(map(self.declared, call.arguments)))
@@ -347,6 +348,20 @@ class ExpressionPrinter(Struct):
         keys = self.many_keys(items)
         return None if keys is None else f"({self.equality_key(value)} {_MEMBERSHIP[call.operation]} ({keys}))"
 
+    def for_each_item(self, call: Call) -> str | None:
+        """`x LIKE ANY (array)` and its kin as one test for each element of a short constant array; else None."""
+        operator = call.overload.any_of or call.overload.all_of
+        if not operator or facts(call).traits & (VOLATILE | SUBQUERY):
+            return None
+        value, items = call.arguments
+        element, values = items.type.element, self.constant_items(items)
+        if element is None or element.element is not None or not values or len(values) >= MANY_ITEMS:
+            return None
+        if call.overload.is_strict and None in values:  # ?| and ?& pass over NULL
+            return None
+        tests = [self.print(Call(BOOL, operator, (value, Literal(element, item)))) for item in values]
+        return f"({(' OR ' if call.overload.any_of else ' AND ').join(tests)})"
+
     def array_overlap(self, call: Call) -> str | None:
         """Overlap with a long constant array, or containment in it; None for any other array."""
         value, items = call.arguments
@@ -385,13 +400,16 @@ class ExpressionPrinter(Struct):
 
     def many_items(self, items: Expression) -> Items | None:
         """The elements of a long constant array; else None."""
+        values = self.constant_items(items)
+        return None if values is None or len(values) < MANY_ITEMS else values
+
+    def constant_items(self, items: Expression) -> Items | None:
         if not self.is_constant(items):
             return None
         try:
-            values: Any = self.environment.evaluate(items)
+            return cast(Items | None, self.environment.evaluate(items))
         except QueryError:  # raises when it is reached
             return None
-        return None if values is None or len(values) < MANY_ITEMS else values
 
     def float_arithmetic(self, call: Call) -> str:
         """Sums, differences and products of several floats, checked once at the end, since an intermediate infinity

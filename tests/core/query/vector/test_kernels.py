@@ -199,6 +199,16 @@ def test_texts_become_the_same_moments(db, type_):
         "(doc ->> 'price')::numeric",
         "(doc::jsonb -> 'price')::numeric",
         "(doc ->> 'at')::timestamptz",
+        "to_date(left(doc ->> 'at', 9) || (1 + (doc ->> 'n')::int % 9), 'YYYY-MM-DD')",
+        "date_bin('1 hour', to_timestamp((doc ->> 'n')::int), 'epoch')",
+        "make_date((doc ->> 'n')::int, 1, 1) + make_interval(days => (doc ->> 'n')::int)",
+        "(doc ->> 'n' || ' days')::interval",
+        "jsonb_exists_any(doc::jsonb, '{a,n}')",
+        "ARRAY[doc ->> 'n'] @> '{1}'",
+        "array_to_string(array_remove(ARRAY[doc ->> 'n'], '1'), ',')",
+        "doc ->> 'n' LIKE ANY ('{1%,%2}')",
+        "doc ->> 'n' ILIKE '1/_%' ESCAPE '/'",
+        "regexp_replace(substring(doc ->> 'n' FROM '[0-9]+'), '1+', '', 'g')",
     ],
 )
 def test_usual_reports_over_documents_call_no_python_for_each_row(db, value):
@@ -232,8 +242,9 @@ def test_patterns_that_duckdb_gets_match_and_replace_alike(db):
         replacement = r"'<\1>'" if "(" in quoted else "'-'"
         if replace_sql(["s", quoted, replacement], (), None):
             replacements.append(f"regexp_replace(s, {quoted}, {replacement})")
+            replacements += [f"regexp_replace(s, {quoted}, {replacement}, 'g')", f"substring(s FROM {quoted})"]
     assert len(matches) > 200 and len(replacements) > 100
-    assert_alike(db, f"SELECT {', '.join(matches[:400] + replacements[:300])} FROM t ORDER BY id")
+    assert_alike(db, f"SELECT {', '.join(matches[:400] + replacements[:600])} FROM t ORDER BY id")
 
 
 @pytest.mark.parametrize("pattern", ["(a", "a**", "[b-a]", "a{2,1}"])
@@ -241,3 +252,83 @@ def test_an_invalid_pattern_has_our_error(db, pattern):
     db.sql("CREATE TABLE t AS SELECT 'a' AS s; SET phantomdb.executor = 'vector'")
     with pytest.raises(InvalidRegularExpression):
         db.sql(f"SELECT s ~ '{pattern}' FROM t").fetchall()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("escape", ["\\", "/", ""])
+def test_patterns_with_an_escape_match_alike(db, escape):
+    letters = ["a", "é", "%", "_", escape or "\\"]
+    pieces = ["A", *letters[:4], *[escape + letter for letter in letters]]
+    for table, parts in (("texts", letters), ("patterns", pieces)):
+        values = ["".join(some) for count in range(4) for some in itertools.product(parts, repeat=count)]
+        db.sql(f"CREATE TABLE {table} AS SELECT unnest(?::text[]) AS s", [[*values, None]])
+    for operator in ("LIKE", "NOT ILIKE"):
+        test = f"t.s {operator} p.s ESCAPE '{escape}'"
+        assert_alike(db, f"SELECT p.s, count(*) FROM texts t, patterns p WHERE {test} GROUP BY 1 ORDER BY 1")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("type_", ["int", "text", "varchar(3)", "char(3)", "citext", "numeric", "float8"])
+def test_tests_of_arrays_treat_nulls_alike(db, type_):
+    one, other = ("a", "A") if "text" in type_ else ("1", "2")
+    arrays = ["{}", "{NULL}", f"{{{one}}}", f"{{{other},NULL}}", f"{{{one},{other},{one}}}"]
+    db.sql(f"CREATE EXTENSION citext; CREATE TABLE t (id int PRIMARY KEY, a {type_}[])")
+    db.executemany(f"INSERT INTO t VALUES (?, ?::text::{type_}[])", list(enumerate([*arrays, None])))
+    values = ["x.a @> y.a", "x.a <@ y.a", "x.a && y.a", "array_remove(x.a, y.a[1])", "array_to_string(x.a, ', ')"]
+    operators = ["< ANY", "= ALL", "<> ANY", *(["LIKE ANY", "!~ ALL"] if "text" in type_ or "char" in type_ else [])]
+    values += [f"x.a[1] {operator} ('{array}')" for operator in operators for array in arrays]
+    values += ["(SELECT min(cardinality(array_remove(a, x.a[1]))) FROM t WHERE a && y.a)"]
+    assert_alike(db, f"SELECT {', '.join(values)} FROM t x, t y ORDER BY x.id, y.id")
+
+
+def test_repeated_values_keep_their_rows_and_signs(db):
+    db.sql("""CREATE TABLE t AS SELECT n, nullif(n % 5, 0) AS k, 0::float8 * (n % 2 - 0.5) AS zero,
+        CASE WHEN n % 2 = 0 THEN interval '1 day' ELSE '24 hours' END AS span FROM generate_series(1, 200) n""")
+    values = "quote_nullable(k), gcd(k, 4), gcd(k, n), float8send(zero), format('%s', ARRAY[zero]), format('%s', span)"
+    assert_alike(db, f"SELECT {values} FROM t ORDER BY n")
+    db.sql("SET phantomdb.executor = 'vector'")
+    assert db.sql("SELECT count(DISTINCT gen_random_bytes(16)) FROM t").scalar() == 200
+
+
+@pytest.mark.slow
+def test_times_are_made_of_numbers_alike(db):
+    db.sql("""SET TIME ZONE 'Europe/Berlin';
+        CREATE TABLE t AS SELECT nullif(n, 7) AS n, to_timestamp(n * 999999.7) AS at FROM generate_series(-99, 99) n""")
+    values = ["to_timestamp(946684800 + n / 128::float8)", "to_timestamp(n * 1e8::float8 / 7)"]
+    values += ["make_date(2024, 1, 1 + abs(n) % 31)"]
+    values += ["make_interval(n, -n, n, 1, n, -n, n * 499999.5)::text", "make_interval(secs => n)::text"]
+    for stride in ("7 min", "1 day -1 hour", "14 days", "1 us"):
+        values += [f"date_bin('{stride}', at{cast}, '1970-02-03 04:05')" for cast in ("", "::timestamp")]
+    for unit in ("years", "month", "weeks", "day", "hours", "minutes", "seconds"):
+        values += [f"(n * 9983 || ' {unit}')::interval{fields}::text" for fields in ("", " day")]
+    assert_alike(db, f"SELECT {', '.join(values)} FROM t ORDER BY n")
+
+
+def test_lists_of_keys_pass_over_null(db):
+    db.sql("""CREATE TABLE t AS SELECT unnest(ARRAY['{"a": 1}', '["a", "b"]', '1', NULL]::jsonb[]) AS doc""")
+    values = [f"doc {operator} '{keys}'" for operator in ("?|", "?&") for keys in ("{a,b}", "{a,NULL}", "{}")]
+    assert_alike(db, f"SELECT {', '.join(values)} FROM t ORDER BY doc")
+
+
+@pytest.mark.parametrize("value", ["sum(d)", "ARRAY[NULL, -sum(d)]", "sum(d)::text", "json_agg(sum(d)) OVER ()"])
+def test_a_sum_of_hours_that_arrow_cannot_hold_is_right(db, value):
+    db.sql("CREATE TABLE t AS SELECT interval '1000 hours' AS d FROM generate_series(1, 10000)")
+    expected = db.sql(f"SELECT {value} FROM (SELECT interval '10000000 hours' AS d) t").fetchall()
+    assert db.sql(f"SELECT {value} FROM t").fetchall() == expected
+    db.sql("SET phantomdb.executor = 'vector'")
+    with pytest.raises(phantomdb.PhantomError, match="292 years"):
+        db.sql(f"SELECT {value} FROM t").fetchall()
+
+
+@pytest.mark.parametrize(
+    ("window", "executor"),
+    [
+        ("avg(n * interval '1 s') OVER (ORDER BY n)", "rows"),
+        ("corr(n, n) OVER (PARTITION BY n % 2)", "rows"),
+        ("corr(n, n) OVER (ORDER BY n ROWS 2 PRECEDING)", "vector"),
+        ("sum(n) OVER (ORDER BY n)", "vector"),
+    ],
+)
+def test_python_does_not_get_a_growing_frame_for_each_row(db, window, executor):
+    db.sql("CREATE TABLE t AS SELECT generate_series(1, 20000) AS n")
+    assert f"Executor: {executor}" in str(db.sql(f"EXPLAIN SELECT {window} FROM t").fetchall())
