@@ -49,6 +49,7 @@ from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Scope, Variables
 from phantomdb.frontends.sql.binding.subscripts import with_subscripts
 from phantomdb.frontends.sql.plan_cache import BoundStatement
+from phantomdb.frontends.sql.routines.array_changes import Evaluate, in_place
 from phantomdb.frontends.sql.routines.calls import bind_procedure
 from phantomdb.frontends.sql.routines.frame import FOUND, Frame, Namespace, Target, converted, held_value
 from phantomdb.frontends.sql.routines.inlining import inlined
@@ -139,7 +140,7 @@ class Plan:
     def __init__(self, frame: Frame) -> None:
         self.version, self.scope = frame.rows.catalog.version, frame.session.scope
         self.types: list[tuple[int, Type | None]] = []
-        self.evaluate: Callable[[list[object]], object] | None = None
+        self.evaluate: Evaluate | None = None
         self.needs_context = self.needs_session = self.is_volatile = self.writes_beside_calls = False
         self.row = self.type = TEXT
 
@@ -303,6 +304,7 @@ class EmbeddedExpression(EmbeddedStatement):
         target = namespace.find(self._names) if len(self._names) == 1 else None
         self.slot = None if target is None else target.variable.slot  # a variable alone needs no plan
         self.is_null = "isnull" in only.get("A_Const", ())  # nor does NULL
+        self.assigned_slot: int | None = None  # of the variable that always takes its value
 
     def value(self, frame: Frame) -> tuple[Any, Type]:
         """Returns (its value as a variable holds it, its type). May raise CardinalityViolation."""
@@ -360,12 +362,25 @@ class EmbeddedExpression(EmbeddedStatement):
             return
         value = inlined(queries, tree.items[0].expression) if queries.calls_routines else tree.items[0].expression
         assert isinstance(queries.variables, FrameVariables)
-        planned.evaluate = _compiled(value, queries.variables.inputs)
+        inputs = queries.variables.inputs
+        planned.evaluate, planned.type = self._in_place(frame, value, inputs) or (
+            _compiled(value, inputs),
+            planned.type,
+        )
         planned.needs_context, planned.needs_session = bool(facts(value).traits & CONTEXT), needs_session(value)
         planned.is_volatile = bool(facts(value).traits & VOLATILE)
         planned.writes_beside_calls = (
             bool(facts(value).traits & WRITES) and len([*filter(plan.called_routine, walk(value))]) > 1
         )
+
+    def _in_place(self, frame: Frame, value: plan.Expression, inputs: Sequence[_Input]) -> tuple[Evaluate, Type] | None:
+        """A variable with a domain is left out: it must keep its value if the check fails."""
+        slot = self.assigned_slot
+        if slot is None or (slot, WHOLE) not in inputs or slot in frame.domains:
+            return None
+        variable = plan.Parameter(frame.types[slot] or TEXT, inputs.index((slot, WHOLE)))
+        evaluate = in_place(value, variable, slot, partial(_compiled, inputs=inputs))
+        return None if evaluate is None else (evaluate, variable.type)
 
     def _query(self, queries: BaseQueryBinder) -> plan.Query:
         return queries.resolve_types(queries.bind(self.statement.node))
@@ -381,7 +396,7 @@ def _is_current(running: context.StatementContext, frame: Frame) -> bool:
     )
 
 
-def _compiled(value: plan.Expression, inputs: Sequence[_Input]) -> Callable[[list[object]], object]:
+def _compiled(value: plan.Expression, inputs: Sequence[_Input]) -> Evaluate:
     """Parameters become columns, since threads share the compiled expression."""
     value = substitute(
         value, lambda part, _: plan.Column(part.type, part.index) if isinstance(part, plan.Parameter) else None

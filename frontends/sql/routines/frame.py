@@ -154,7 +154,7 @@ class Frame:
         if not variable.is_record:
             assert type_ is not None
             if source is not type_:
-                if source.element is not None and type_.element is not None:
+                if source.element is not None and type_.element is not None and dimensions(source) != dimensions(type_):
                     type_ = self.types[slot] = _as_deep(type_, source)
                 value = converted(value, source, type_)
         elif source.composite is not None:

@@ -725,6 +725,7 @@ def _assigning(target: Target, expression: EmbeddedExpression) -> Run:
     types."""
     slot, name = target.variable.slot, target.field
     if name is None:
+        expression.assigned_slot = slot
         return lambda frame: frame.assign(target, *expression.value(frame))
     cached: tuple[Type | None, Type | None, int, Callable[[object], object]] = None, None, 0, bool
 
