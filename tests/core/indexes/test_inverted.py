@@ -53,6 +53,24 @@ def test_containment_of_documents(filled: phantomdb.Database, operator_class: st
         assert_same(filled, "doc @> ?::text::jsonb", [value])
 
 
+@pytest.mark.parametrize("operator_class", ["jsonb_ops", "jsonb_path_ops"])
+def test_paths_in_documents(filled: phantomdb.Database, operator_class: str) -> None:
+    filled.sql(f"CREATE INDEX i ON t USING gin (doc {operator_class})")
+    with_leaves = [
+        *("$.k == 7.0", "1 == $.tags", "$.tags[0] == 2 && $.k > 9", "$.a == null", '$ == "k"', "$.in.deep[*].n == 3"),
+        *("$.k == 1 || $.k == 2 && $.tags == 2", "($.k == 1 || $.k == 2) && $.k > 0", "exists($.in ? (@.deep.n == 1))"),
+        *("$.* ? ($.k == 3) == 3", f'$.{"long" * 40} == "{"text" * 40}"', "$ ? (@.k == 4).tags.size() == 2"),
+    ]
+    without = ["!($.k == 1)", "$.k == 1 || $.k > 30", "$.**.n == 1", "exists($.* ? (@ == 7))", "-$.k == -1", "$.k != 1"]
+    for predicate in with_leaves:
+        assert_same(filled, f"doc @@ '{predicate}'")
+    for predicate in (*with_leaves, *without):
+        assert column(filled, f"SELECT id FROM plain WHERE doc @@ '{predicate}'")
+        assert_same(filled, "doc @@ $1::jsonpath", [predicate])
+        for path in (predicate, f"$ ? ({predicate})", f"strict $ ? ({predicate}).k"):
+            assert_same(filled, "doc @? $1::jsonpath", [path])
+
+
 def test_keys_of_documents(filled: phantomdb.Database) -> None:
     filled.sql("CREATE INDEX i ON t USING gin (doc)")
     for condition in ("? 'k'", "? 'deep'", "?| '{a,k,NULL}'", "?| '{}'", "?& '{k,in}'", "?& '{k,a}'"):
