@@ -16,9 +16,9 @@ from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.objects import Index
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.functions.properties import COMPARISONS, Operation
-from phantomdb.core.indexes.terms import Sources, column_of, is_stored, stored_expression
+from phantomdb.core.indexes.terms import Sources, column_of, elements_of, is_stored, stored_expression
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.conditions import conjuncts
+from phantomdb.core.plans.conditions import conjuncts, rejects_nulls
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import facts
 from phantomdb.core.values import Kind, Type
@@ -100,6 +100,8 @@ def _holds_for_each_value(premise: plan.Expression, conclusion: plan.Expression)
             values = [value]
         case plan.Call(operation=Operation.EQUAL | Operation.IN, arguments=(side, *values)):
             pass
+        case plan.Call(operation=Operation.EQUAL_ANY, arguments=(side, array)) if items := elements_of(array):
+            values = list(items)
         case _:
             return False
     if (column := column_of(side)) is None or facts(conclusion).columns != {column.id}:
@@ -123,14 +125,10 @@ def _implies(premise: plan.Expression, conclusion: plan.Expression) -> bool:
     if not isinstance(premise, plan.Call) or not isinstance(conclusion, plan.Call):
         return False
     if conclusion.operation is Operation.IS_NOT_NULL:
-        compared = (
-            premise.arguments
-            if premise.operation in COMPARISONS
-            else premise.arguments[:1]
-            if premise.operation in (Operation.IN, Operation.EQUAL_ANY)
-            else ()
-        )
-        return any(column_of(side) == conclusion.arguments[0] or side == conclusion.arguments[0] for side in compared)
+        if isinstance(column := conclusion.arguments[0], plan.Column) and column.type.composite is None:
+            return rejects_nulls(premise, {column.id})
+        is_list = premise.operation in (Operation.IN, Operation.EQUAL_ANY)
+        return column in (premise.arguments if premise.operation in COMPARISONS else premise.arguments[:is_list])
     have, want = _constant_comparison(premise), _constant_comparison(conclusion)
     if have is None or want is None or have[0] != want[0]:
         return False

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from phantomdb.core.catalog.objects import Index, IndexColumn, Table
 from phantomdb.core.indexes.access import SKIP_COST, Access, Bound, KeyOrder, Request
 from phantomdb.core.indexes.keys import finds_equal, format_at
-from phantomdb.core.indexes.selectivity import FEW_ROWS, fraction_of, fraction_of_rest, is_guessed
+from phantomdb.core.indexes.selectivity import FEW_ROWS, fraction_between, fraction_of, fraction_of_rest, is_guessed
 from phantomdb.core.indexes.terms import Choice, KeyTerm
 from phantomdb.core.plans import plan
 from phantomdb.core.types.keys import key_format
@@ -78,11 +78,11 @@ def range_access(
             used.append(term)
         if access.is_null:
             fraction *= fraction_of(about[0], statistics.column)
-        bounds = [fraction_of(term, statistics.column) for term in used if term.operator[0] in "<>"]
-        if len(bounds) == 2:  # the bounds of a range are not independent
-            fraction *= max(sum(bounds) - 1, min(bounds) / 20) if sum(bounds) > 1 else bounds[0] * bounds[1]
+        bounds = [term for term in used if term.operator[0] in "<>"]
+        if len(bounds) == 2:
+            fraction *= fraction_between(bounds[0], bounds[1], statistics.column)
         elif bounds:
-            fraction *= bounds[0]
+            fraction *= fraction_of(bounds[0], statistics.column)
         break
     exact = [id(term.condition) for term in used if term.exact]
     access.rest = [condition for condition in conditions if id(condition) not in exact]

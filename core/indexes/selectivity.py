@@ -17,10 +17,9 @@ from typing import Any
 
 from phantomdb.core.catalog.objects import ColumnStatistics
 from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.functions.properties import Operation
-from phantomdb.core.indexes.terms import Choice, KeyTerm
+from phantomdb.core.indexes.terms import Choice, KeyTerm, elements_of
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import facts
+from phantomdb.core.plans.facts import PARAMETER, facts
 from phantomdb.core.values.ordering import Key, sort_key
 
 # (column, path) -> the statistics of a stored column, or of a field of the documents in it.
@@ -29,6 +28,7 @@ StatisticsOfColumn = Callable[[int, tuple[str | int, ...]], ColumnStatistics | N
 DISTINCT_VALUES = 50.0  # assumed for an expression, or a column without statistics
 BOUND_FRACTION = 0.2  # for each bound with an unknown value
 CONDITION_FRACTION = 0.3  # for each condition of any other form
+NARROW_FRACTION = 0.001  # for a range whose bounds the histogram cannot tell apart
 DOMINANT_FRACTION = 0.8
 FEW_ROWS = 20.0  # that an optimistic plan assumes to meet a guessed term
 ARRAY_ITEMS = 8  # assumed for an array with an unknown value
@@ -37,10 +37,7 @@ _ORDERS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator
 
 def fraction_of(term: KeyTerm, columns: StatisticsOfColumn) -> float:
     """The fraction of all rows that meet the term."""
-    if not isinstance(term.side, plan.Column) or term.is_element:
-        statistics = None
-    else:
-        statistics = columns(term.side.id, term.path)
+    statistics = _statistics(term, columns)
     if term.operator == "not null":
         return 1.0 if statistics is None else 1 - statistics.null_fraction
     if term.operator == "null":
@@ -48,11 +45,9 @@ def fraction_of(term: KeyTerm, columns: StatisticsOfColumn) -> float:
     if term.operator != "=":
         return _below(term, statistics)
     if isinstance(term.value, Choice):
-        choices = term.value.items
-        if term.value.is_array and isinstance(choices[0], plan.Call) and choices[0].operation is Operation.ARRAY:
-            choices = choices[0].arguments
-        elif term.value.is_array:
-            items = choices[0]
+        choices = elements_of(term.value.items[0]) if term.value.is_array else term.value.items
+        if not choices:
+            items = term.value.items[0]
             count = (
                 len(items.value) if isinstance(items, plan.Literal) and isinstance(items.value, list) else ARRAY_ITEMS
             )
@@ -60,6 +55,19 @@ def fraction_of(term: KeyTerm, columns: StatisticsOfColumn) -> float:
         some = choices[:ARRAY_ITEMS]  # the first items stand for a long list
         return min(1.0, sum([_equal(item, statistics) for item in some]) * len(choices) / max(1, len(some)))
     return _equal(term.value, statistics)
+
+
+def fraction_between(one: KeyTerm, other: KeyTerm, columns: StatisticsOfColumn) -> float:
+    """The fraction of all rows within the two bounds of a range, which are not independent."""
+    first, second = fraction_of(one, columns), fraction_of(other, columns)
+    statistics = _statistics(one, columns)
+    if statistics is not None and isinstance(one.value, plan.Literal) and isinstance(other.value, plan.Literal):
+        return min(first, second, max(first + second - (1 - statistics.null_fraction), NARROW_FRACTION))
+    return max(first + second - 1, min(first, second) / 20) if first + second > 1 else first * second
+
+
+def _statistics(term: KeyTerm, columns: StatisticsOfColumn) -> ColumnStatistics | None:
+    return columns(term.side.id, term.path) if isinstance(term.side, plan.Column) and not term.is_element else None
 
 
 def is_guessed(term: KeyTerm, columns: StatisticsOfColumn) -> bool:
@@ -71,7 +79,9 @@ def is_guessed(term: KeyTerm, columns: StatisticsOfColumn) -> bool:
 
 
 def _is_dominated(term: KeyTerm, columns: StatisticsOfColumn) -> bool:
-    if not isinstance(term.side, plan.Column) or term.is_element or isinstance(term.value, plan.Literal | Choice):
+    if not isinstance(term.side, plan.Column) or term.is_element or isinstance(term.value, plan.Literal):
+        return False
+    if isinstance(term.value, Choice) and not (term.value.is_array and facts(term.value.items[0]).traits & PARAMETER):
         return False
     statistics = columns(term.side.id, term.path)
     return statistics is not None and any(fraction > DOMINANT_FRACTION for _, fraction in statistics.most_common)

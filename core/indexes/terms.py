@@ -17,7 +17,7 @@ A term that is not `exact` finds all rows that meet its condition and perhaps ot
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from decimal import Decimal
 from typing import Any, NoReturn
@@ -25,13 +25,16 @@ from typing import Any, NoReturn
 from msgspec import Struct
 from msgspec.structs import replace
 
+from phantomdb.core._ext.rows.row_expressions import Constant, EvaluationContext
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.objects import IndexColumn, Table
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.functions.properties import RANGE_COMPARISONS, Operation
 from phantomdb.core.functions.registry import resolve
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.conditions import branches, conjunction, conjuncts
+from phantomdb.core.plans.evaluate import compile_expression
+from phantomdb.core.plans.facts import NULL, SUBQUERY, VOLATILE, facts, is_computed_once
 from phantomdb.core.plans.rewrite import substitute
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import (
@@ -54,7 +57,10 @@ from phantomdb.core.values import (
     Value,
 )
 
+MOST_ELEMENTS = 100  # of a constant array that planning looks at one by one
 _OF_A_SCALAR = pattern(r"\d+[:-]\d\d[:-]|[\da-f]{8}-|\\x|-?[iI]nfinity$|NaN$")
+# No alternative may follow the start. A quantifier, also after a comment in parentheses, may drop its last letter.
+_ANCHORED = pattern(r"(?![^|]*\|)\^([\w /@:,=-]+)(?![*?{(])")
 _LOCAL_TIMES = ((Kind.TIMESTAMP, TIMESTAMPTZ), (Kind.DATE, TIMESTAMPTZ), (Kind.DATE, TIMESTAMP))  # (from, to)
 _UNORDERED = (Kind.JSON, Kind.ARRAY, Kind.ANY)
 _NULL_NEGATORS = {Operation.IS_NULL: "is not null", Operation.IS_NOT_NULL: "is null"}
@@ -118,6 +124,10 @@ def terms(conditions: Iterable[plan.Expression], sources: Sources) -> list[KeyTe
     for condition in conditions:
         if isinstance(condition, plan.Call):
             operation, arguments = condition.operation, condition.arguments
+            if (test := _meant_test(condition)) is not None:
+                collected += [
+                    replace(term, condition=condition, exact=False) for term in terms(conjuncts(test), sources)
+                ]
             if operation in RANGE_COMPARISONS:
                 left, right = arguments
                 if is_fixed(right, sources):  # if both are, neither reads the scan
@@ -129,6 +139,23 @@ def terms(conditions: Iterable[plan.Expression], sources: Sources) -> list[KeyTe
         elif isinstance(condition, plan.Column) and condition.type.kind is Kind.BOOL and _is_read(condition, sources):
             collected.append(_column_term(condition, condition, "=", plan.TRUE, sources))
     return collected
+
+
+def _meant_test(condition: plan.Call) -> plan.Expression | None:
+    """The plainer form of a condition that a query builder has wrapped, as `(a = 1) = true` or `NOT (a < 1 OR b)`."""
+    test = condition.arguments[0] if condition.arguments else None
+    if not isinstance(test, plan.Call) or test.type.kind is not Kind.BOOL:
+        return None
+    match condition.operation, condition.arguments[1:], test.operation:
+        case (Operation.IS_TRUE, _, _) | (Operation.EQUAL, (plan.TRUE,), _):
+            return test
+        case (Operation.IS_FALSE, _, _) | (Operation.EQUAL, (plan.FALSE,), _):
+            return plan.Call(test.type, "not", (test,))
+        case Operation.NOT, _, Operation.NOT:
+            return test.arguments[0]
+        case Operation.NOT, _, Operation.OR:
+            return conjunction([plan.Call(test.type, "not", (branch,)) for branch in branches(test)])
+    return None
 
 
 def _negated(condition: plan.Expression, column: plan.Expression, *, sources: Sources) -> Iterator[KeyTerm]:
@@ -192,6 +219,23 @@ def _like(
             bound = plan.Literal(TEXT, limit)
         for term in _comparison(condition, side, operator, bound, sources):
             yield replace(term, exact=False)
+
+
+def _starts_with(
+    condition: plan.Expression, side: plan.Expression, start: plan.Expression, *, sources: Sources
+) -> Iterator[KeyTerm]:
+    like = plan.Call(TEXT, "like prefix", (start,))
+    if isinstance(start, plan.Literal) and start.value is not None:
+        return _like(condition, side, plan.Literal(TEXT, like.overload.python(start.value)), sources=sources)
+    return _like(condition, side, like, sources=sources)
+
+
+def _matches(
+    condition: plan.Expression, side: plan.Expression, expression: plan.Expression, *, sources: Sources
+) -> Iterator[KeyTerm]:
+    """The range of texts for a constant regular expression like '^abc'."""
+    if isinstance(expression, plan.Literal) and (match := _ANCHORED.match(str(expression.value))):
+        yield from _starts_with(condition, side, plan.Literal(TEXT, match[1]), sources=sources)
 
 
 def _in(
@@ -424,6 +468,8 @@ _TERMS: dict[Operation, Callable[..., Iterator[KeyTerm]]] = {
     Operation.IS_NOT_NULL: _not_null,
     Operation.IS_NULL: _null,
     Operation.LIKE: _like,
+    Operation.STARTS_WITH: _starts_with,
+    Operation.MATCH: _matches,
     Operation.IN: _in,
     Operation.EQUAL_ANY: _any,
     Operation.CONTAINS: _contains,
@@ -458,7 +504,11 @@ def is_fixed(expression: plan.Expression, sources: Sources) -> bool:
     if expression.__class__ is plan.Literal:
         return True
     expression_facts = facts(expression)
-    return not expression_facts.traits & VOLATILE and sources.keys().isdisjoint(expression_facts.columns)
+    if expression_facts.traits & VOLATILE:
+        if isinstance(expression, plan.Cast):
+            return is_fixed(expression.argument, sources)
+        return is_computed_once(expression) and not expression.left
+    return sources.keys().isdisjoint(expression_facts.columns)
 
 
 def is_stored(side: plan.Expression, sources: Sources) -> bool:
@@ -467,6 +517,21 @@ def is_stored(side: plan.Expression, sources: Sources) -> bool:
     return not side_facts.traits & (SUBQUERY | VOLATILE) and all(
         sources.get(number) not in (None, plan.ROW_KEY) for number in side_facts.columns
     )
+
+
+def elements_of(array: plan.Expression) -> Sequence[plan.Expression]:
+    """The elements of an array of one dimension, if the plan tells them and they are not many; else none."""
+    element = array.type.element
+    if element is None or element.element is not None:
+        return ()
+    if isinstance(array, plan.Call) and array.operation is Operation.ARRAY:
+        return array.arguments
+    if facts(array).columns or facts(array).traits & ~NULL:
+        return ()
+    compiled = compile_expression(array, {}, EvaluationContext())
+    if not (isinstance(compiled, Constant) and isinstance(values := compiled.constant, list)):
+        return ()
+    return [plan.Literal(element, value) for value in values] if len(values) <= MOST_ELEMENTS else ()
 
 
 def column_of(side: plan.Expression) -> plan.Column | None:

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from functools import lru_cache
-from typing import Any
+from typing import Any, TypeGuard
 
 from msgspec import Struct
 
@@ -106,6 +106,14 @@ def changes_rows(statement: plan.Statement) -> bool:
 def only_reads(query: plan.Query) -> bool:
     """Whether the query has neither a Lock nor a Modify."""
     return not facts(query.plan).traits & (LOCKS | MODIFIES)
+
+
+def is_computed_once(expression: plan.Expression) -> TypeGuard[plan.Subquery]:
+    """Whether it is a subquery whose rows a run keeps, so that even `(SELECT random())` has one value. One that may
+    write is left out: it must not run before the rows around it have been read."""
+    if not isinstance(expression, plan.Subquery):
+        return False
+    return not facts(expression.plan).columns and not facts(expression).traits & (WRITES | MODIFIES)
 
 
 def has_guarded_subquery(tree: plan.Part) -> bool:

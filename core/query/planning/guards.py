@@ -2,6 +2,7 @@
 
     $1 IS NULL OR id = $1        CASE WHEN $1 THEN id = $2 ELSE true END
     $1 = '' OR name = $1         id = coalesce($1, id)
+    $1 = 'posts' AND ...         ORDER BY CASE WHEN $1 = 'name' THEN name END
 
 A query gets a variant (variants.py) for each outcome of these guards, in which an index can serve what is left.
 """
@@ -9,8 +10,6 @@ A query gets a variant (variants.py) for each outcome of these guards, in which 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-
-from msgspec.structs import replace
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.errors.statements import QueryError
@@ -20,7 +19,7 @@ from phantomdb.core.plans.conditions import branches, conjuncts
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import NULL, PARAMETER, facts
 from phantomdb.core.plans.rewrite import transform
-from phantomdb.core.query.planning.optimizer.constants import constant_truth
+from phantomdb.core.query.planning.optimizer.constants import fold_case
 from phantomdb.core.values import BOOL, Kind
 
 
@@ -52,7 +51,8 @@ class Guard:
 
 
 def guards_of(condition: plan.Expression) -> Iterator[Guard]:
-    tests: list[plan.Expression] = []
+    """The guards of a condition, or of a key of ORDER BY."""
+    tests = [condition]
     if isinstance(condition, plan.Case):
         tests += [test for test, _ in condition.branches]
     elif len(either := branches(condition)) > 1:
@@ -68,15 +68,11 @@ def decided(part: plan.Expression, outcomes: Mapping[str, bool | None]) -> plan.
     """What is left of `part` if guards have these outcomes, by their repr(). Its own parts are decided already."""
     if (test := _as_guard(part)) is not None and (text := repr(test)) in outcomes:
         return plan.Literal(BOOL, outcomes[text])
-    chosen: plan.Expression | None = None
     if isinstance(part, plan.Case) and part.type == BOOL:
-        left = tuple([branch for branch in part.branches if constant_truth(branch[0]) is not False])
-        chosen = (
-            part.default if not left else left[0][1] if constant_truth(left[0][0]) else replace(part, branches=left)
-        )
-    elif isinstance(part, plan.Call) and part.operation is Operation.COALESCE:
-        chosen = part.arguments[0] if decided(_is_null(part.arguments[0]), outcomes) == plan.FALSE else None
-    return chosen if chosen is not None and chosen.type == part.type else part
+        return fold_case(part)
+    if isinstance(part, plan.Call) and part.operation is Operation.COALESCE and part.arguments[0].type == part.type:
+        return part.arguments[0] if decided(_is_null(part.arguments[0]), outcomes) == plan.FALSE else part
+    return part
 
 
 def _is_null(value: plan.Expression) -> plan.Call:

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts, filtered
-from phantomdb.core.plans.facts import VOLATILE, facts
+from phantomdb.core.plans.facts import VOLATILE, facts, is_computed_once
 from phantomdb.core.values import BIGINT, BOOL, Kind, Type, array
 
 _KINDS = frozenset({Kind.INT, Kind.TEXT, Kind.UUID, Kind.BYTES, Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ})
@@ -39,7 +39,9 @@ def membership(
     """Takes apart a condition that looks some of the columns `own` up in a subquery. Returns the subquery's rows, which
     depend on none of those columns, and each value that is looked up with the column of these rows that must equal it.
     Returns None for any other condition."""
-    if not isinstance(condition, plan.Subquery) or facts(condition).traits & VOLATILE:
+    if not isinstance(condition, plan.Subquery) or (
+        facts(condition).traits & VOLATILE and not is_computed_once(condition)
+    ):
         return None
     node, pairs = condition.plan, list[tuple[plan.Expression, plan.Expression]]()
     if condition.kind is plan.SubqueryKind.ANY and condition.operator == "=":

@@ -50,6 +50,7 @@ from phantomdb.core.plans.rewrite import reading_names, walk
 from phantomdb.core.query.planning.optimizer import optimize
 from phantomdb.core.query.planning.optimizer.constants import constant_truth
 from phantomdb.core.query.planning.optimizer.pushdown import push_into
+from phantomdb.core.query.rows import gates
 from phantomdb.core.query.rows.ahead import ahead, first_rows, without_effects
 from phantomdb.core.query.rows.common import CommonTables, with_dependencies
 from phantomdb.core.query.rows.parts import (
@@ -287,12 +288,14 @@ class _Preparer:
 
     def subplans(self, expressions: Iterable[plan.Expression]) -> list[PhysicalNode]:
         """The plans of all subqueries in expressions, which run each time the expressions are computed."""
-        return [
-            self.subplan(subquery)[0]
-            for expression in expressions
-            if facts(expression).traits & SUBQUERY
-            for subquery in _subqueries(expression)
-        ]
+        plans: list[PhysicalNode] = []
+        for expression in expressions:
+            if facts(expression).traits & SUBQUERY:
+                plans += [self.subplan(subquery)[0] for subquery in _subqueries(expression)]
+                for subquery in chain.from_iterable(map(_subqueries, gates.skippable(expression))):
+                    physical, _ = self.subplan(subquery)
+                    physical.once *= gates.counted_share(self, physical.once)
+        return plans
 
     def subplan(self, subquery: plan.Subquery) -> tuple[PhysicalNode, bool]:
         """(the plan of a subquery in an expression, whether its result may differ for each outer row)"""
@@ -509,7 +512,10 @@ class _Preparer:
             last = [condition for condition in conditions if facts(condition).traits & WRITES]
             first = [condition for condition in conditions if not facts(condition).traits & WRITES]
             return self.filtered(self.node(filtered(node.input, first)), last)
-        if self._has_effects and isinstance(node.input, plan.Scan):
+        if (once := list(filter(gates.is_gate, conditions))) and not facts(node.input).traits & _IN_ORDER:
+            others = [condition for condition in conditions if not gates.is_gate(condition)]
+            return gates.gated(self, self.node(filtered(node.input, others), wanted), once)
+        if (self._has_effects or facts(node.condition).traits & VOLATILE) and isinstance(node.input, plan.Scan):
             conditions = [self._by_keys(condition, node.input) for condition in conditions]
         if any(map(_is_semi_join, conditions)):
             from phantomdb.core.query.rows import semi_joins

@@ -26,7 +26,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
-from phantomdb.core.plans.facts import EFFECTS, MODIFIES, facts
+from phantomdb.core.plans.facts import EFFECTS, MODIFIES, VOLATILE, facts
 from phantomdb.core.values.ordering import equated_by
 
 if TYPE_CHECKING:
@@ -209,7 +209,7 @@ def cost_of_all(nodes: Iterable[PhysicalNode]) -> float:
 class Preparer(Protocol):
     """Finds physical nodes. `is_repeated`: the node being prepared runs for each outer row; `is_forced`: the vector
     executor must not take over; `may_give_up`: it may do so even during a run; `has_changes`: the plan has a Modify.
-    `has_guessed`: a scan has a range whose size only a run knows; `is_optimistic`: such ranges count as small.
+    `has_guessed`: only a run knows the size of a range, or if a part is reached; `is_optimistic`: both count as small.
     `counts_trips`: the rows of a sharded table have to be fetched from its groups (planning/trips.py).
     `may_look_up`: a scan may keep its column (lookups.py); `cost_without_lookup`: the least that a scan which has
     offered to could cost otherwise, in another order of joins.
@@ -263,6 +263,7 @@ class Assembly:
         self.made: dict[PhysicalNode, Operator] = {}
         self.width = 0
         self.subqueries: list[SubqueryRows] = []
+        self._volatile: dict[PhysicalNode, SubqueryRows] = {}  # a key and a test must get the same rows of these
         self.needs_rows = False  # a RowTransaction, for more than its core
         self.common: dict[int, CommonRows] = {}  # the rows of WITH tables that are computed once
         self.latest: dict[int, CommonRows] = {}  # ... the rows that the step of a recursive table reads
@@ -345,7 +346,11 @@ class Assembly:
     def _subquery(self, subquery: plan.Subquery, columns: Mapping[int, int]) -> Callable[[Any], list[Any]]:
         """Creates the rows of a subquery in an expression; all `columns` are in the frame."""
         physical, is_correlated = self._subplan(subquery)
+        if physical in self._volatile:
+            return self._volatile[physical]
         rows = self.subquery_rows(self.operator(physical), subquery.outputs, subquery.kind, is_correlated)
+        if not is_correlated and facts(subquery.plan).traits & VOLATILE:
+            self._volatile[physical] = rows
         if is_correlated and self._only_reads and physical.cost >= REMEMBERED_COST:
             from phantomdb.core.query.rows.memos import may_remember, remembered
 

@@ -45,9 +45,10 @@ from phantomdb.core.indexes.terms import (
     widened,
 )
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.conditions import Conditions, branches, conjuncts, filtered
+from phantomdb.core.plans.conditions import Conditions, conjuncts, filtered
 from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.query.planning.access import candidates, key_column, order_match, search_candidates
+from phantomdb.core.query.planning.alternatives import alternatives, cases_of, is_list_of_values, leading_bounds
 from phantomdb.core.query.planning.barriers import is_leakproof
 from phantomdb.core.query.planning.variants import deciding_parameters
 from phantomdb.core.query.rows.ahead import MOST_ROWS
@@ -74,7 +75,6 @@ if TYPE_CHECKING:
     from phantomdb.core.query.planning.trips import Trips
 
 MOST_KEYS = 1000  # that a subquery is expected to give, for a branch of an OR to read by
-MOST_MERGED = 8  # branches of an OR
 KEPT_GROUPS = 10  # the assumed number of different keys among stored rows
 FEW_ROWS = 16  # a scan reads more rows at first unless the query needs at most this many
 PAIR_COST = 0.01  # of comparing two rows in the vector executor
@@ -131,24 +131,28 @@ def _cheapest(table_scan: _Scan, wanted: Preference | None) -> PhysicalNode:
         return physical
     physical = table_scan.physical()
     for condition in table_scan.conditions:
-        if condition.__class__ is plan.Call and condition.name == "or" and not facts(condition).traits & VOLATILE:
-            physical = _by_branches(table_scan, condition, physical, wanted) or physical
-            if wanted is not None and table_scan.wanted and physical.cost > GOOD_COST:
-                physical = _by_ordered_branches(table_scan, condition, physical, wanted) or physical
+        is_or = condition.__class__ is plan.Call and condition.name == "or"
+        if not (is_or or physical.cost_for(wanted) > GOOD_COST) or not (either := alternatives(condition)):
+            continue
+        others = [other for other in table_scan.conditions if other is not condition]
+        others += list(leading_bounds(others))
+        if not is_list_of_values(condition, facts(table_scan.node).created):
+            physical = _by_branches(table_scan, either, others, physical, wanted) or physical
+        if wanted is not None and table_scan.wanted and physical.cost > GOOD_COST:
+            physical = _by_ordered_branches(table_scan, either, others, physical, wanted) or physical
     return physical
 
 
 def _by_ordered_branches(
-    whole: _Scan, either: plan.Expression, other: PhysicalNode, wanted: Preference
+    whole: _Scan, either: Conditions, others: Conditions, other: PhysicalNode, wanted: Preference
 ) -> PhysicalNode | None:
     """Reads a range for each branch of an OR in the wanted order, and merges them; None: a branch has no such range.
 
     It is preferred to an `other` scan that only seems to be cheaper. That one assumes that the matching rows are evenly
     spread, but those of a later page all come after the earlier pages."""
     preparer, node = whole.preparer, whole.node
-    if wanted.row_count is None or (cases := _cases(either)) is None:
+    if wanted.row_count is None or (cases := cases_of(either)) is None:
         return None
-    others = [condition for condition in whole.conditions if condition is not either]
     is_by_columns = facts(node).created.issuperset([number for number, _, _ in wanted.order])
     if not is_by_columns or any(facts(condition).traits & VOLATILE for condition in others):
         return None
@@ -173,27 +177,11 @@ def _by_ordered_branches(
     return physical if physical.cost_for(wanted) <= other.cost_for(wanted) + GOOD_COST else None
 
 
-def _cases(either: plan.Expression) -> list[Conditions] | None:
-    """The branches of an OR, each as its conditions. One that ends in another OR, as a comparison of rows does, gives
-    several. None: they are more than MOST_MERGED."""
-    cases, waiting = list[Conditions](), [[either]]
-    while waiting:
-        *first, last = case = waiting.pop()
-        if len(own := branches(last)) == 1:
-            cases.append(case)
-        else:
-            waiting += [[*first, *(conjuncts(branch) or [branch])] for branch in own]
-        if len(cases) + len(waiting) > MOST_MERGED:
-            return None
-    return cases
-
-
 def _by_branches(
-    whole: _Scan, either: plan.Expression, other: PhysicalNode, wanted: Preference | None
+    whole: _Scan, either: Conditions, others: Conditions, other: PhysicalNode, wanted: Preference | None
 ) -> PhysicalNode | None:
     """Finds the rows for each branch of an OR by a key or an index; None: that is not cheaper than `other`."""
     preparer, node = whole.preparer, whole.node
-    others = [condition for condition in whole.conditions if condition is not either]
     keyed = replace(node, columns=(*node.columns, plan.ScanColumn(_OWN_KEY, plan.ROW_KEY)))
     limit = None if wanted is None else wanted.row_count
     sort_cost = SORT_COST if wanted is not None and wanted.order else 0.0
@@ -209,7 +197,7 @@ def _by_branches(
         among = as_array(condition, {column.id for column in whole.columns})
         return among if among is not None and preparer.subplans([among])[0].rows <= MOST_KEYS else condition
 
-    for branch in branches(either):
+    for branch in either:
         branch_scan = _Scan(preparer, keyed, [*others, *map(by_index, conjuncts(branch))], None)
         part = branch_scan.physical()
         rows += part.rows

@@ -17,7 +17,8 @@ from phantomdb.core._ext.rows.row_expressions import Constant, RowFunction
 from phantomdb.core._ext.rows.row_operators import LimitRows, Operator
 from phantomdb.core.errors.statements import InvalidLimit, InvalidOffset
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import LOCKS, ROUTINE, SUBQUERY, facts
+from phantomdb.core.plans.facts import LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
+from phantomdb.core.query.planning.optimizer.constants import fold_case
 from phantomdb.core.query.planning.optimizer.effects import after_sort
 from phantomdb.core.query.rows.common import once_for_a_run
 from phantomdb.core.query.rows.groups import Collect, by_groups
@@ -64,6 +65,8 @@ def _calls_last(node: plan.Node) -> plan.Project | None:
 
 
 def _sort(preparer: Preparer, node: plan.Sort, row_count: float | None) -> PhysicalNode:
+    if row_count is not None:
+        node = _without_constants(preparer, node)
     order = order_of(node.keys)
     is_by_columns = len(order) == len(node.keys)
     below = preparer.node(node.input, Preference(order, row_count) if is_by_columns else None)
@@ -79,6 +82,27 @@ def _sort(preparer: Preparer, node: plan.Sort, row_count: float | None) -> Physi
     elif order and len(node.keys) > 1:
         others.append(by_groups(preparer, node.input, order[0], row_count, over) or physical)
     return min(others, key=lambda other: other.cost_of(row_count))
+
+
+def _without_constants(preparer: Preparer, node: plan.Sort) -> plan.Sort:
+    """The sort without the keys that are the same for all rows, so that an index may have the order of the others.
+    Programs with fixed texts choose an order so: `ORDER BY CASE WHEN $1 THEN name END, CASE WHEN $2 THEN day END`."""
+    if not isinstance(source := node.input, plan.Project):
+        return node
+    items, keys = {item.column.id: item for item in source.items}, list[plan.SortKey]()
+    for key in node.keys:
+        item = items.get(key.expression.id) if isinstance(key.expression, plan.Column) else None
+        meaning = key.expression if item is None else item.expression
+        if item is not None and isinstance(meaning, plan.Case):
+            from phantomdb.core.query.planning.guards import guards_of
+
+            preparer.deciding.update(guards_of(meaning))
+            if (meaning := fold_case(meaning)) is not item.expression:
+                items[item.column.id] = plan.Item(item.column, meaning)
+                source = plan.Project(source.input, tuple(items.values()))
+        if facts(meaning).columns or facts(meaning).traits & (VOLATILE | SUBQUERY):
+            keys.append(key)
+    return node if source is node.input and len(keys) == len(node.keys) else plan.Sort(source, tuple(keys))
 
 
 def sorted_by(

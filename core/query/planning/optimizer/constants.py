@@ -33,6 +33,15 @@ def constant_truth(condition: plan.Expression) -> bool | None:
         return None
 
 
+def fold_case(case: plan.Case) -> plan.Expression:
+    """What is left of a CASE without the branches that constants decide."""
+    left = tuple([branch for branch in case.branches if constant_truth(branch[0]) is not False])
+    if left and not constant_truth(left[0][0]):
+        return case if len(left) == len(case.branches) else replace(case, branches=left)
+    chosen = left[0][1] if left else case.default
+    return chosen if chosen.type == case.type else case
+
+
 def _in_condition(node: object) -> object:
     if node.__class__ is not plan.Filter and node.__class__ is not plan.Join:
         return node

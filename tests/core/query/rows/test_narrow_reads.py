@@ -71,9 +71,24 @@ NARROW = [
     "SELECT id FROM sale WHERE ctid IN (SELECT ctid FROM sale WHERE shop = 7) AND id > 7 ORDER BY id",
     r"""SELECT id FROM sale WHERE ctid = ANY ((SELECT ARRAY[ctid, ctid, NULL, '', ctid || '\x00',
         repeat('x', 99999)::bytea] FROM sale WHERE id = 7)::bytea[])""",
+    "SELECT id FROM sale WHERE 7 IN (id, shop) ORDER BY id",
+    "SELECT id FROM sale WHERE (shop = 7) = true ORDER BY id",
+    "SELECT id FROM sale WHERE size IN ('small', 'large', 'small', NULL) ORDER BY id DESC LIMIT 9",
+    "SELECT id FROM sale WHERE price > ANY ('{698,700}') ORDER BY id",
+    "SELECT id FROM sale WHERE id = (SELECT 7 + floor(random())::int)",
+    "SELECT id FROM sale ORDER BY CASE WHEN 1 = 2 THEN n END, CASE WHEN 1 = 1 THEN at END DESC, id DESC LIMIT 9",
+    "SELECT coalesce((SELECT n FROM sale WHERE id = 7), (SELECT sum(n) FROM sale))",
+    "SELECT sum(n) FROM sale WHERE (SELECT parent = 0 FROM shop WHERE id = 7)",
 ]
 # Narrowing these in the same ways would change the answer, or raise an error.
 WIDE = {
+    "SELECT count(*) FROM sale WHERE (shop = 7) = false": 5988,
+    "SELECT count(*) FROM sale WHERE (shop = 7) IS NOT TRUE": 5994,
+    "SELECT count(*) FROM sale WHERE NOT (id > 9 OR shop < 3)": 6,
+    "SELECT count(*) FROM sale WHERE (shop, n) BETWEEN (7, 2) AND (9, 4)": 18,
+    "SELECT count(*) FROM sale WHERE (SELECT parent = 3 FROM shop WHERE id = 7)": 6000,
+    "SELECT count(*) FROM sale WHERE (id = (SELECT ceil(random() * 5000)::int)) = true": 1,
+    "SELECT coalesce((SELECT n FROM sale WHERE id = 0), (SELECT sum(n) FROM sale))": 12000,
     'SELECT id FROM shop ORDER BY upper(mail) COLLATE "de-x-icu" LIMIT 1': 1,
     "SELECT s.id FROM sale s LEFT JOIN shop p ON p.id = s.id ORDER BY upper(mail) DESC, s.id LIMIT 1": 1001,
     "SELECT count(*) FROM (SELECT n FROM sale EXCEPT SELECT 0) x WHERE 8 / n > 2": 2,
@@ -180,3 +195,46 @@ def test_merged_branches_are_tested_after_the_other_conditions(db: phantomdb.Dat
     query = "SELECT id FROM sale WHERE n + 0 > 0 AND (id > 4999 AND 4 / n > 0 OR id < 2) ORDER BY id LIMIT 2"
     assert "Merge Union" in str(db.sql(f"EXPLAIN {query}").fetchall())
     assert db.sql(query).fetchall() == [(1,), (5001,)]
+
+
+@pytest.mark.parametrize(
+    "condition",
+    [
+        "7 IN (id, shop)",
+        "(shop = 7) = true",
+        "(shop > 1) = false",
+        "NOT (shop > 1 OR n = 9)",
+        "price > ANY ('{698,700}')",
+        "(shop, n) BETWEEN (7, 2) AND (9, 4)",
+        "id IN (SELECT ceil(random() * 5000)::int FROM generate_series(1, 3))",
+    ],
+)
+def test_a_roundabout_condition_reads_by_keys(db: phantomdb.Database, condition: str) -> None:
+    plan = str(db.sql(f"EXPLAIN SELECT weight FROM sale WHERE {condition}").fetchall())
+    assert "Executor: rows" in plan and re.search("equal|bound", plan), plan
+
+
+def test_a_parameter_chooses_the_index_that_has_the_order(db: phantomdb.Database) -> None:
+    query = (
+        "SELECT id FROM sale ORDER BY CASE WHEN $1 = 1 THEN at END DESC, CASE WHEN $1 = 2 THEN price END, id LIMIT 1"
+    )
+    assert "sale_price_idx" in str(db.sql(f"EXPLAIN {query}", [2]).fetchall())
+    assert [db.sql(query, [way]).scalar() for way in (1, 2, 3) * 3] == [6000, 700, 1] * 3
+
+
+@pytest.mark.parametrize(
+    ("condition", "count"),
+    [
+        ("starts_with(mail, '77')", 11),
+        ("mail ^@ (SELECT '77@')", 1),
+        ("mail ^@ '7_'", 0),
+        ("mail ~ '^77.@'", 10),
+        ("mail ~ '^777?@'", 2),
+        ("mail ~ '^778{0}@'", 1),
+        ("mail ~ '^77@|888'", 2),
+    ],
+)
+def test_the_start_of_a_text_bounds_its_index(db: phantomdb.Database, condition: str, count: int) -> None:
+    query = f"SELECT count(*) FROM shop WHERE {condition}"
+    assert db.sql(query).scalar() == count
+    assert ("bound" in str(db.sql(f"EXPLAIN {query}").fetchall())) == ("|" not in condition)
