@@ -1,7 +1,7 @@
 """Background work on tables: one thread for each open database that has tables.
 
     at the start of a term     removes temporary tables left by a crash or an earlier leader     (temporary.py)
-                               continues index builds that a crash or close has interrupted      (work.py)
+                               continues index builds that a crash or close has interrupted      (work/)
     after a worker's end       the same for what that worker has left
     every sweep_interval_s     removes expired rows                                              (sweep.py)
 

@@ -11,8 +11,9 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import CorruptionError
 from phantomdb.core.errors.statements import QueryError, UniqueViolation
-from phantomdb.core.tables import partitions, rules
+from phantomdb.core.tables import rules
 from phantomdb.core.tables.constraints import Reference
+from phantomdb.core.tables.work import partitions
 
 SCHEMA = """
 CREATE EXTENSION btree_gist;

@@ -12,8 +12,8 @@ from phantomdb.core.catalog.storage import CatalogCache
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import CheckViolation, DependentObjects, UniqueViolation
 from phantomdb.core.indexes.layout import IndexLayout
-from phantomdb.core.tables import partitions
 from phantomdb.core.tables.layout import TableLayout
+from phantomdb.core.tables.work import partitions
 from phantomdb.frontends.sql.routines import replacing
 
 ON_EMPTY_TABLES = [

@@ -50,11 +50,12 @@ from phantomdb.core.indexes.keys import ID_BYTES, picker
 from phantomdb.core.indexes.layout import IndexLayout
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.storage.transactions import KeyTransaction, run
-from phantomdb.core.tables import partitions, violations
+from phantomdb.core.tables import violations
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import DEFAULT, RowTransaction, TableStore
 from phantomdb.core.tables.rules import new_reference
 from phantomdb.core.tables.statement import RowStatement
+from phantomdb.core.tables.work import partitions
 from phantomdb.core.tables.writer import TableWriter
 
 if TYPE_CHECKING:
@@ -113,7 +114,7 @@ def execute(rows: RowTransaction, work: Iterable[RowWork]) -> Catalog:
             case TransferRows():
                 partitions.transfer_rows(rows, item)
             case CopyRows():
-                from phantomdb.core.tables.templates import copy_rows
+                from phantomdb.core.tables.work.templates import copy_rows
 
                 copy_rows(rows, item)
             case CopyCounter():
