@@ -6,8 +6,12 @@ A new column costs nothing when one value serves all existing rows: the rows sta
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from datetime import timedelta
+
 from msgspec.structs import replace
 
+from phantomdb.core import context
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.columns import column_named
@@ -21,18 +25,21 @@ from phantomdb.core.catalog.definition import (
     new_column,
     with_sequence_type,
 )
-from phantomdb.core.catalog.dependencies import columns_of, uses_column
+from phantomdb.core.catalog.dependencies import columns_of, index_columns_of, uses_column
 from phantomdb.core.catalog.domains import with_domain_checks
 from phantomdb.core.catalog.kinds import describe
 from phantomdb.core.catalog.kinds.dropping import drop_column as drop_column  # noqa: PLC0414  for frontends
 from phantomdb.core.catalog.kinds.dropping import drop_objects
-from phantomdb.core.catalog.objects import Column, StoredExpression, Table
+from phantomdb.core.catalog.objects import Column, IndexState, StoredExpression, Table
 from phantomdb.core.catalog.policies import describe_policy, policies_using
 from phantomdb.core.catalog.work import (
     Change,
     ConvertColumn,
+    DropStatistics,
     FillColumn,
+    RebuildIndex,
     RowWork,
+    ValidateCheck,
     ValidateForeignKey,
     ValidateNotNull,
 )
@@ -47,6 +54,7 @@ from phantomdb.core.errors.statements import (
     SyntaxFailure,
 )
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.types import unchanged
 from phantomdb.core.types.keys import key_format
 from phantomdb.core.values import Kind, Type, Value
@@ -168,7 +176,23 @@ def set_not_null(catalog: Catalog, table: int, name: str) -> Change:
     column = column_named(of, name)
     if not column.is_nullable:
         return Change(catalog)
-    return Change(_with_column(catalog, of, replace(column, is_nullable=False)), (ValidateNotNull(table, column.id),))
+    work = () if _is_checked_for_null(of, column) else (ValidateNotNull(table, column.id),)
+    return Change(_with_column(catalog, of, replace(column, is_nullable=False)), work)
+
+
+def _is_checked_for_null(table: Table, column: Column) -> bool:
+    """Whether a valid check says that the column IS NOT NULL. Migrations add one first, as it can be validated while
+    others write."""
+    return any(
+        isinstance(part, plan.Call) and part.name == "is not null" and _is_column(part.arguments[0], column)
+        for check in table.checks
+        if check.is_valid and check.domain is None and check.partition is None
+        for part in conjuncts(check.condition.bound)
+    )
+
+
+def _is_column(expression: plan.Expression, column: Column) -> bool:
+    return isinstance(expression, plan.Column) and expression.id == column.id
 
 
 def drop_not_null(catalog: Catalog, table: int, name: str) -> Catalog:
@@ -230,12 +254,12 @@ def change_type(catalog: Catalog, after: Table, column: Column, conversion: Stor
                     table=user.name,
                     constraint=key.name,
                 )
-    if isinstance(conversion.bound, plan.Column) or (
-        isinstance(conversion.bound, plan.Cast)
-        and isinstance(conversion.bound.argument, plan.Column)
-        and _holds_all_of(changed.type, column.type)
-    ):
+    if _only_casts(conversion.bound, column, _holds_all_of):
         return Change(catalog.with_object(after))
+    if _only_casts(conversion.bound, column, _has_same_timestamps) and can_change_in_place(catalog, of, {column.id}):
+        from phantomdb.core.values.casts import cast  # it loads the code of every type
+
+        return _reinterpreted(catalog, after, replace(changed, missing=cast(column.missing, column.type, changed.type)))
     after = _with_all_stored(after, changed)
     return Change(
         catalog.with_object(after),
@@ -244,6 +268,54 @@ def change_type(catalog: Catalog, after: Table, column: Column, conversion: Stor
             *(ValidateForeignKey(user.id, key.name) for user, key in keys if user.id != of.id),
         ),
     )
+
+
+def _only_casts(value: plan.Expression, column: Column, is_allowed: Callable[[Type, Type], bool]) -> bool:
+    """Whether the value is the column, with any number of casts for which is_allowed(new type, old type)."""
+    while isinstance(value, plan.Cast) and is_allowed(value.type, value.argument.type):
+        value = value.argument
+    return _is_column(value, column)
+
+
+def _has_same_timestamps(new: Type, old: Type) -> bool:
+    """In UTC, a timestamp has the same bytes with and without time zone, in records and in keys."""
+    return (
+        all(type_.is_primitive and type_.kind in (Kind.TIMESTAMP, Kind.TIMESTAMPTZ) for type_ in (new, old))
+        and _second_digits(old) <= _second_digits(new)
+        and context.current().zone.utcoffset(None) == timedelta()
+    )
+
+
+def _second_digits(type_: Type) -> int:
+    return 6 if type_.precision is None else type_.precision
+
+
+def can_change_in_place(catalog: Catalog, table: Table, columns: set[int]) -> bool:
+    """Whether other values in these columns concern only the records of the table, and indexes that RebuildIndex can
+    replace: no row moves, expires or loses its parent."""
+    bound = {*table.key_columns, *table.primary_key, *table.spread_by}
+    for key in table.foreign_keys:
+        bound.update(key.columns, key.target_columns if key.target == table.id else ())
+    for _, key in catalog.referencing(table.id):
+        bound.update(key.target_columns)
+    return bound.isdisjoint(columns) and all(
+        index.state is IndexState.PUBLIC and index.ttl_s is None for index in table.indexes
+    )
+
+
+def _reinterpreted(catalog: Catalog, table: Table, column: Column) -> Change:
+    """The stored bytes of the column are read as its new type. Expressions over it may have other results now. The
+    rule that shards an index names its types, and changes only together with its entries."""
+    work: list[RowWork] = [DropStatistics(table.id)]
+    for check in table.checks:
+        if check.is_valid and column.id in columns_of(check.condition):
+            work.append(ValidateCheck(table.id, check.name))
+    for index in table.indexes:
+        expressions = [index.predicate, *[part.expression for part in index.columns]]
+        is_computed = not index.is_ordered or any(column.id in columns_of(item) for item in expressions)
+        if (is_computed or table.spread_by) and column.id in index_columns_of(index):
+            work.append(RebuildIndex(table.id, index.id))
+    return Change(_with_column(catalog, table, column), tuple(work))
 
 
 def _with_all_stored(table: Table, column: Column) -> Table:
@@ -268,6 +340,8 @@ def _holds_all_of(new: Type, old: Type) -> bool:
             return new.length is None or (old.length is not None and old.length <= new.length)
         case Kind.INT:
             return old.bits <= new.bits
+        case Kind.TIME | Kind.TIMESTAMP | Kind.TIMESTAMPTZ:
+            return _second_digits(old) <= _second_digits(new)
         case Kind.DECIMAL:
             return new.precision is None or (
                 old.precision is not None and old.scale == new.scale and old.precision <= new.precision

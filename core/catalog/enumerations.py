@@ -7,18 +7,21 @@ applied to all of them. Rows hold the texts of labels and are rewritten only whe
 from __future__ import annotations
 
 from decimal import Decimal
+from functools import reduce
+from itertools import chain, repeat
 from typing import Any
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from phantomdb.core.catalog import names
+from phantomdb.core.catalog.alteration import can_change_in_place
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.kinds import describe
 from phantomdb.core.catalog.kinds.renaming import replace_object
-from phantomdb.core.catalog.objects import CatalogObject, Column, Domain, StoredExpression, Table
-from phantomdb.core.catalog.work import Change, ConvertColumn, RowWork
+from phantomdb.core.catalog.objects import CatalogObject, Column, Domain, Index, StoredExpression, Table
+from phantomdb.core.catalog.work import Change, ConvertColumn, DropStatistics, RebuildIndex, RowWork, UpdateRows
 from phantomdb.core.errors.statements import (
     DuplicateObject,
     FeatureNotSupported,
@@ -78,7 +81,7 @@ def _positions_with(enumeration: Enumeration, index: int) -> tuple[Decimal, ...]
 
 
 def rename_label(catalog: Catalog, enumeration: Enumeration, old: str, new: str) -> Change:
-    """Renames the label in expressions and in rows, which are rewritten. May raise DuplicateObject or
+    """Renames the label in expressions and in rows. May raise DuplicateObject or
     InvalidParameterValue."""
     labels = enumeration.labels
     if old not in labels:
@@ -104,12 +107,46 @@ def rename_label(catalog: Catalog, enumeration: Enumeration, old: str, new: str)
             catalog = catalog.with_object(after)
     for table in [item for item in catalog.objects.values() if isinstance(item, Table)]:
         columns = [column for column in table.columns if _enumeration_of(column.type) == renamed]
-        if columns:
+        if not columns:
+            continue
+        is_computed = any(_uses(column.generated, renamed) for column in table.columns)
+        if not is_computed and can_change_in_place(catalog, table, {column.id for column in columns}):
+            work += _relabelling(table, columns, renamed, old, new)
+        else:
             stored = replace(table, columns=tuple([replace(column, missing=None) for column in table.columns]))
             catalog = catalog.with_object(stored)
             first, *others = [(column.id, _renamed(column, old, new)) for column in columns]
             work.append(ConvertColumn(before.table(table.id), stored, *first, tuple(others)))
     return Change(catalog, tuple(work))
+
+
+def _relabelling(table: Table, columns: list[Column], enumeration: Enumeration, old: str, new: str) -> list[RowWork]:
+    """The work that changes only the rows that have the label."""
+    values = tuple([(column.id, _renamed(column, old, new)) for column in columns])
+    condition = reduce(lambda a, b: plan.Call(BOOL, "or", (a, b)), [_has_label(column, old, new) for column in columns])
+    stale = [index for index in table.indexes if _may_depend_on_texts(index, table, enumeration)]
+    return [
+        UpdateRows(table.id, values, condition),
+        DropStatistics(table.id),
+        *[RebuildIndex(table.id, index.id) for index in stale],
+    ]
+
+
+def _has_label(column: Column, old: str, new: str) -> plan.Expression:
+    value = plan.Column(column.type, column.id, column.name)
+    if column.type.element is None:
+        return plan.Call(BOOL, "=", (value, plan.Literal(column.type, old)))
+    return plan.Call(BOOL, "<>", (value, _renamed(column, old, new).bound))
+
+
+def _may_depend_on_texts(index: Index, table: Table, enumeration: Enumeration) -> bool:
+    """Whether renaming a label may change an entry. An ordered index of a column has only the labels' positions, unless
+    an earlier release has made it."""
+    return _uses(index, enumeration) or any(
+        not (index.is_ordered and key_format.startswith("enum "))
+        for part, key_format in zip(index.columns, chain(index.key_formats, repeat("")), strict=False)
+        if part.column is not None and _uses(table.column_by_id(part.column).type, enumeration)
+    )
 
 
 def _enumeration_of(type_: Type) -> Enumeration | None:

@@ -75,6 +75,21 @@ class ConvertColumn(Struct, frozen=True):
     others: tuple[tuple[int, StoredExpression], ...] = ()  # more columns that change at once, with their conversions
 
 
+class UpdateRows(Struct, frozen=True):
+    """Gives the rows that meet the condition new `values`, by the id of the column. It leaves index entries as they
+    are, and tests no foreign key."""
+
+    table: int
+    values: tuple[tuple[int, StoredExpression], ...]
+    condition: Expression
+
+
+class DropStatistics(Struct, frozen=True):
+    """Forgets what ANALYZE has found in the table with this id."""
+
+    id: int
+
+
 class ValidateNotNull(Struct, frozen=True):
     """Checks that no row has NULL in the column. May raise NotNullViolation."""
 
@@ -152,6 +167,8 @@ RowWork = (
     | ValidateCheck
     | ValidateForeignKey
     | ConvertColumn
+    | UpdateRows
+    | DropStatistics
     | MoveRows
     | MarkParents
     | RefuseRows
@@ -166,7 +183,7 @@ RowWork = (
 def relations_of(work: RowWork) -> tuple[int, ...]:
     """The ids of all that the work reads or writes, the source first; of DropRange, a table's or an index's."""
     match work:
-        case DropRange():
+        case DropRange() | DropStatistics():
             return (work.id,)
         case RewriteRows() | ConvertColumn():
             return work.before.id, work.after.id

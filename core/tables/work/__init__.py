@@ -15,15 +15,14 @@ correct.
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable
-from typing import TYPE_CHECKING, TypeVar, cast
+from typing import TYPE_CHECKING, TypeVar
 
 from phantomdb.core._ext.rows.documents.rows import DocumentRows
-from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.rows.sorted_entries import SortedEntries
 from phantomdb.core.catalog import constraints as catalog_constraints
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, id_prefix, id_range, statistics_key
-from phantomdb.core.catalog.objects import ForeignKey, IndexState, Table
+from phantomdb.core.catalog.objects import IndexState, Table
 from phantomdb.core.catalog.work import (
     BuildIndex,
     Change,
@@ -31,6 +30,7 @@ from phantomdb.core.catalog.work import (
     CopyCounter,
     CopyRows,
     DropRange,
+    DropStatistics,
     EndAtCommit,
     FillColumn,
     MarkParents,
@@ -41,21 +41,20 @@ from phantomdb.core.catalog.work import (
     RewriteRows,
     RowWork,
     TransferRows,
+    UpdateRows,
     ValidateCheck,
     ValidateForeignKey,
     ValidateNotNull,
 )
 from phantomdb.core.errors.statements import ExclusionViolation, UniqueViolation
-from phantomdb.core.indexes.keys import ID_BYTES, picker
 from phantomdb.core.indexes.layout import IndexLayout
-from phantomdb.core.plans.evaluate import compile_expression
+from phantomdb.core.plans.plan import ROW_KEY
 from phantomdb.core.storage.transactions import KeyTransaction, run
-from phantomdb.core.tables import violations
-from phantomdb.core.tables.layout import TableLayout
-from phantomdb.core.tables.rows import DEFAULT, RowTransaction, TableStore
-from phantomdb.core.tables.rules import new_reference
+from phantomdb.core.tables.rows import RowTransaction, TableStore
 from phantomdb.core.tables.statement import RowStatement
-from phantomdb.core.tables.work import partitions
+from phantomdb.core.tables.work import partitions, rewriting
+from phantomdb.core.tables.work.reading import is_empty
+from phantomdb.core.tables.work.validation import validate
 from phantomdb.core.tables.writer import TableWriter
 
 if TYPE_CHECKING:
@@ -85,18 +84,22 @@ def execute(rows: RowTransaction, work: Iterable[RowWork]) -> Catalog:
             case DropRange():
                 rows.delete_ranges([id_range(item.id)])
                 rows.catalog_space.delete(_progress_key(item.id))
-            case RefuseRows() | TransferRows() if _is_empty(rows, item.table):
+            case RefuseRows() | TransferRows() if is_empty(rows, item.table):
                 pass
             case BuildIndex():
-                if _is_building(rows.catalog, item.table, item.index) or not _is_empty(rows, item.table):
+                if _is_building(rows.catalog, item.table, item.index) or not is_empty(rows, item.table):
                     _build_all(rows, item)
             case RebuildIndex():
                 rows.delete_ranges([id_range(item.index)])
                 _build_all(rows, BuildIndex(item.table, item.index))
             case FillColumn():
-                _fill(rows, item)
+                rewriting.fill(rows, item)
+            case UpdateRows():
+                rewriting.update(rows, item)
+            case DropStatistics():
+                rows.catalog_space.delete(statistics_key(item.id))
             case RewriteRows():
-                _rewrite(rows, item)
+                rewriting.rewrite(rows, item)
             case MoveRows():
                 from phantomdb.core.tables.sharding import move_rows
 
@@ -106,9 +109,9 @@ def execute(rows: RowTransaction, work: Iterable[RowWork]) -> Catalog:
 
                 mark_parents(rows, item)
             case ConvertColumn():
-                _convert(rows, item)
+                rewriting.convert(rows, item)
             case ValidateNotNull() | ValidateCheck() | ValidateForeignKey():
-                _validate(rows, item)
+                validate(rows, item)
             case RefuseRows():
                 partitions.refuse_rows(rows, item)
             case TransferRows():
@@ -144,16 +147,11 @@ def put_off_builds(
     for item in change.work:
         if not isinstance(item, BuildIndex):
             continue
-        if _is_empty(rows, item.table):
+        if is_empty(rows, item.table):
             catalog = catalog_constraints.set_index_state(catalog, item.table, item.index, IndexState.PUBLIC)
         elif item.table not in own and not _is_small(rows, item.table):
             later.append(item)
     return Change(catalog, tuple([item for item in change.work if item not in later]), change.created), tuple(later)
-
-
-def _is_empty(rows: RowTransaction, table: int) -> bool:
-    """Most tables of a migration are, and work on them needs no layout. This is a read like that of the work itself."""
-    return next(iter(rows.space.scan(*id_range(table), False, 1)), None) is None
 
 
 def _is_small(rows: RowTransaction, table: int) -> bool:
@@ -209,11 +207,13 @@ def _add_computed_entries(
     """_add_entries() for an index whose entries Python computes. They are written together and in order, unless a row
     has to see those of the rows before it."""
     layout, core = writer.layout, rows.transaction.core
-    is_alive, skipped = rows.life_test(layout), len(layout.keys.prefix)
+    is_alive = rows.life_test(layout)
     is_row_by_row = index.index.is_unique or index.index.is_exclusion or index.reads_own_entries
     gathered, count = SortedEntries(len(index.keys.prefix)), 0
-    for key, record in rows.space.scan(start, stop, False, SLOW_BATCH_ROWS):
-        row, row_key = layout.decode(key, record), key[skipped:]
+    is_whole = is_row_by_row or is_alive is not None
+    sources = [number if is_whole or at in index.inputs else None for number, at in layout.positions.items()]
+    for found in layout.reader(core.engine, [*sources, ROW_KEY]).range(core, start, stop, SLOW_BATCH_ROWS):
+        row, row_key = found[:-1], found[-1]
         if is_alive is not None and not is_alive(row):
             writer.delete(row_key)  # so that every stored row has its entries
         elif is_row_by_row:
@@ -221,102 +221,11 @@ def _add_computed_entries(
         else:
             gathered.add(index.new_entries(core, row, row_key))
         count += 1
-        start = key + b"\0"
+        start = layout.key_of(row_key) + b"\0"
         if gathered.is_full:
             break
     gathered.write(core)
     return count, start if count == SLOW_BATCH_ROWS or gathered.is_full else None
-
-
-def _fill(rows: RowTransaction, item: FillColumn) -> None:
-    statement = RowStatement(rows)
-    layout, writer = rows.layout(item.table), statement.writer(item.table, is_upkeep=True)
-    position = layout.positions[item.column]
-    for row_key, row in rows.scan(layout):
-        values: list[object] = list(row)
-        values[position] = DEFAULT
-        writer.update(row_key, row, values)
-    statement.finish()
-
-
-def _rewrite(rows: RowTransaction, item: RewriteRows) -> None:
-    """Rows keep their values; their keys and all entries are replaced."""
-    if _is_empty(rows, item.before.id):
-        rows.delete_ranges(map(id_range, item.before.stored_ids))
-        return
-    statement = RowStatement(rows)
-    before = TableLayout(item.before)
-    writer = statement.writer(item.after.id, is_upkeep=True)
-    is_alive = rows.life_test(before)
-    records = rows.space.scan(*before.range(), False)  # reads the rows as they were before their removal
-    rows.delete_ranges(map(id_range, item.before.stored_ids))
-    pick = picker([before.positions[column.id] for column in writer.layout.table.columns])
-    inserting = writer.rules.inserting(tuple(range(len(writer.layout.table.columns))))
-    keeps_row_ids = before.has_hidden_key and writer.layout.has_hidden_key
-    writer.validates = False  # a validator does not concern stored documents
-    stored = (
-        (*pick(row), before.row_id(key[ID_BYTES:]) if keeps_row_ids else None)
-        for key, row in ((key, before.decode(key, record)) for key, record in records)
-        if is_alive is None or is_alive(row)
-    )
-    for values in writer.expecting(stored):
-        writer.insert_one(inserting, values[:-1], cast("int | None", values[-1]))
-    statement.finish()
-
-
-def _convert(rows: RowTransaction, item: ConvertColumn) -> None:
-    """Converts row by row; the result uses the transaction's memory and must fit its limit."""
-    statement = RowStatement(rows)
-    before, writer = TableLayout(item.before), statement.writer(item.after.id, is_upkeep=True)
-    conversions = [
-        (before.positions[column], compile_expression(conversion.bound, before.positions, EvaluationContext()))
-        for column, conversion in ((item.column, item.conversion), *item.others)
-    ]
-    is_alive = rows.life_test(before)
-    records = rows.space.scan(*before.range(), False)  # reads the rows as they were before their removal
-    rows.delete_ranges(map(id_range, item.before.stored_ids))
-    rows.catalog_space.delete(statistics_key(item.after.id))
-    for key, record in records:
-        row = before.decode(key, record)
-        if is_alive is None or is_alive(row):
-            values: list[object] = list(row)
-            for position, evaluate in conversions:
-                values[position] = evaluate(row)
-            writer.insert(values)
-    statement.finish()
-
-
-def _validate(rows: RowTransaction, item: ValidateNotNull | ValidateCheck | ValidateForeignKey) -> None:
-    table = rows.catalog.table(item.table)
-    rows.fence(table.id)
-    if isinstance(item, ValidateForeignKey):
-        _validate_key(rows, table, next(key for key in table.foreign_keys if key.name == item.name))
-        return
-    if _is_empty(rows, table.id):
-        return
-    layout = rows.layout(table.id)
-    if isinstance(item, ValidateNotNull):
-        position = layout.positions[item.column]
-        for _, row in rows.scan(layout):
-            if row[position] is None:
-                raise violations.null_in_column(table, position)
-    else:
-        holds = dict(layout.checks)[item.name]
-        for _, row in rows.scan(layout):
-            if holds(row) is False:
-                raise violations.check_of_some_row(*violations.declared(rows.catalog, table, item.name))
-
-
-def _validate_key(rows: RowTransaction, table: Table, key: ForeignKey) -> None:
-    rows.fence(key.target)
-    if _is_empty(rows, table.id):
-        return
-    layout = rows.layout(table.id)
-    reference = new_reference(layout, key, rows.layout(key.target))
-    writer = RowStatement(rows).writer(table.id, is_upkeep=True) if rows.transaction.core.engine.has_rules else None
-    stored = (row for _, row in rows.scan(layout))
-    for row in stored if writer is None else writer.expecting(stored):
-        reference.require_parent(rows.transaction.core, rows, row)
 
 
 # -------------------------------------------------------------------- in steps

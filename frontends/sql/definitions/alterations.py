@@ -202,11 +202,11 @@ def _add_constraint(ddl: DdlContext, table: int, node: pg.Constraint) -> _InPass
 
 def _add_column(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InPass]:
     """Binds ADD COLUMN as several actions: the column, then each of its constraints."""
-    node, was_there = command["def"]["ColumnDef"], False
+    node, was_there, is_all_null = command["def"]["ColumnDef"], False, False
     name = node["colname"]
 
     def apply(catalog: Catalog) -> Change:
-        nonlocal was_there
+        nonlocal was_there, is_all_null
         of = catalog.table(table)
         if "missing_ok" in command and of.column(name) is not None:
             ddl.notice(f'column "{name}" of relation "{of.name}" already exists, skipping')
@@ -215,15 +215,16 @@ def _add_column(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[
         bound = bind_column(ddl, node, x.Columns.of(of))
         missing, is_constant = x.constant(bound.default) if bound.default is not None else (None, True)
         change = add_column(catalog, table, bound, missing, fill=not is_constant)
+        is_all_null = missing is None and not change.work
         return filled.with_sequences(ddl.names, table, change)
 
-    def unless_there(pass_number: int, add: _Apply) -> _InPass:
-        return pass_number, lambda catalog: Change(catalog) if was_there else add(catalog)
+    def constrain(add: _Apply, catalog: Catalog) -> Change:
+        change = Change(catalog) if was_there else add(catalog)
+        work = [item for item in change.work if not (is_all_null and isinstance(item, ValidateForeignKey))]
+        return change._replace(work=tuple(work))
 
-    return [
-        (_ADD_COLUMN, apply),
-        *(unless_there(*_add_constraint(ddl, table, item)) for item in own_constraints(node)),
-    ]
+    constraints = [_add_constraint(ddl, table, item) for item in own_constraints(node)]
+    return [(_ADD_COLUMN, apply), *[(pass_number, partial(constrain, add)) for pass_number, add in constraints]]
 
 
 def _drop(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InPass]:

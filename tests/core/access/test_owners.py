@@ -189,7 +189,7 @@ def test_each_kind_of_work_needs_the_owner(app: Any) -> None:
         *(work.TransferRows(table, secret, None, mine.id), work.TransferRows(mine.id, mine, None, table)),
         *(work.CopyRows(table, mine.id), work.RefuseRows(table, secret, plan.TRUE, "")),
         work.ConvertColumn(secret, secret, 1, StoredExpression("", plan.TRUE)),
-        work.MarkParents(table, ""),
+        *(work.MarkParents(table, ""), work.UpdateRows(table, (), plan.TRUE), work.DropStatistics(table)),
     ]
     assert set(map(type, items)) == set(get_args(work.RowWork))
     changes = [work.Change(app.catalog, (item,)) for item in items]

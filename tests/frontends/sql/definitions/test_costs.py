@@ -7,13 +7,19 @@ from typing import Any
 import pytest
 
 import phantomdb
+from phantomdb.core._ext.rows.row_operators import RowProgram
+from phantomdb.core.catalog.keys import id_range
 from phantomdb.core.catalog.kinds import dependencies, renaming
 from phantomdb.core.catalog.storage import CatalogCache
+from phantomdb.core.catalog.work import DropStatistics
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import CheckViolation, DependentObjects, UniqueViolation
 from phantomdb.core.indexes.layout import IndexLayout
+from phantomdb.core.tables import work
+from phantomdb.core.tables.constraints import Reference
 from phantomdb.core.tables.layout import TableLayout
-from phantomdb.core.tables.work import partitions
+from phantomdb.core.tables.rows import RowTransaction
+from phantomdb.core.tables.work import reading
 from phantomdb.frontends.sql.routines import replacing
 
 ON_EMPTY_TABLES = [
@@ -38,6 +44,18 @@ def calls_of(monkeypatch: pytest.MonkeyPatch, owner: object, name: str) -> list[
 
     monkeypatch.setattr(owner, name, noted)
     return calls
+
+
+def scans(monkeypatch: pytest.MonkeyPatch) -> list[RowProgram]:
+    """The programs by which definitions read rows from now on."""
+    programs = list[RowProgram]()
+
+    def noted(*arguments: Any) -> RowProgram:
+        programs.append(RowProgram(*arguments))
+        return programs[-1]
+
+    monkeypatch.setattr(reading, "RowProgram", noted)
+    return programs
 
 
 @pytest.mark.parametrize("statement", ON_EMPTY_TABLES)
@@ -145,13 +163,63 @@ def test_the_rows_of_a_partition_are_found_by_the_start_of_the_key(
     db.sql(f"""CREATE TABLE whole (a {type_}, b int, PRIMARY KEY ({key})) PARTITION BY {strategy} (a);
         CREATE TABLE part PARTITION OF whole FOR VALUES {bound}; CREATE TABLE rest PARTITION OF whole DEFAULT;
         INSERT INTO whole SELECT n, -n FROM generate_series(0, 11) n""")
-    tested, compiled = list[object](), partitions.compile_expression
-
-    def noting(*arguments: Any) -> Any:
-        holds = compiled(*arguments)
-        return lambda row: tested.append(row) or holds(row)
-
-    monkeypatch.setattr(partitions, "compile_expression", noting)
+    programs = scans(monkeypatch)
     db.sql(removal)
     assert db.sql("SELECT -b FROM whole ORDER BY 1").fetchall() == [(n,) for n in range(12) if n not in gone]
-    assert len(tested) == read
+    assert sum(program.read_count for program in programs) == read
+
+
+FILLED = """CREATE TYPE mood AS ENUM ('sad', 'ok'); CREATE TABLE parent (id int PRIMARY KEY);
+    CREATE TABLE t (id int PRIMARY KEY, a int, b int CHECK (b > 0 AND b IS NOT NULL), at timestamp(3), m mood);
+    CREATE INDEX ON t (a); CREATE INDEX ON t (m); INSERT INTO parent VALUES (0), (1);
+    INSERT INTO t SELECT n, n % 2, n, '2020-01-01', 'ok' FROM generate_series(1, 20) n"""
+
+
+@pytest.mark.parametrize(
+    "action",
+    ["ADD c int REFERENCES parent", "ALTER b SET NOT NULL", "ALTER at TYPE timestamptz", "ALTER at TYPE timestamp(6)"],
+)
+def test_what_no_row_can_break_or_notice_reads_none(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, action: str
+) -> None:
+    db.sql(FILLED)
+    calls = calls_of(monkeypatch, work, "execute")
+    db.sql(f"ALTER TABLE t {action}")
+    assert {type(item) for _, items in calls for item in items} <= {DropStatistics}
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "ALTER TABLE t ALTER a SET NOT NULL",
+        "ALTER TABLE t ADD CHECK (a < 2)",
+        "ALTER TABLE t ADD c serial",
+        "ALTER TABLE t ALTER a TYPE text",
+        "ALTER TABLE t DROP CONSTRAINT t_pkey",
+        "CREATE INDEX ON t ((a + 1))",
+    ],
+)
+def test_python_decodes_no_row(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, statement: str) -> None:
+    db.sql(FILLED)
+    decoded = calls_of(monkeypatch, TableLayout, "decode")
+    db.sql(statement)
+    assert not decoded
+
+
+def test_a_new_foreign_key_looks_for_each_parent_once(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+    db.sql(FILLED)
+    searches = calls_of(monkeypatch, Reference, "parent_exists")
+    db.sql("ALTER TABLE t ADD FOREIGN KEY (a) REFERENCES parent")
+    assert len(searches) == 2
+
+
+def test_a_renamed_label_and_a_new_type_leave_other_entries_alone(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    db.sql(FILLED)
+    table = db.session().catalog.find_table("main", "public", "t")
+    deletes = calls_of(monkeypatch, RowTransaction, "delete_ranges")
+    db.sql("ALTER TYPE mood RENAME VALUE 'ok' TO 'fine'")
+    assert not deletes
+    db.sql("ALTER TABLE t ALTER a TYPE text")
+    assert [ranges for _, ranges in deletes] == [[id_range(table.id), id_range(table.indexes[0].id)]]

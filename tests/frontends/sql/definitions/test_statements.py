@@ -488,7 +488,7 @@ def test_adding_an_existing_column_is_skipped_or_refused(sql: Sql) -> None:
 
 
 def test_an_added_column_brings_its_constraints(sql: Sql) -> None:
-    sql.run("alter table item add owner bigint references customer on delete cascade unique check (owner > 3)")
+    sql.run("alter table item add owner bigint default 4 references customer unique check (owner > 3)")
     made = sql.table("item")
     assert [key.name for key in made.foreign_keys] == ["item_owner_fkey"]
     assert [type(work) for work in sql.work] == [BuildIndex, ValidateForeignKey, ValidateCheck]
