@@ -177,7 +177,7 @@ FILLED = """CREATE TYPE mood AS ENUM ('sad', 'ok'); CREATE TABLE parent (id int 
 
 @pytest.mark.parametrize(
     "action",
-    ["ADD c int REFERENCES parent", "ALTER b SET NOT NULL", "ALTER at TYPE timestamptz", "ALTER at TYPE timestamp(6)"],
+    ["ADD c int REFERENCES parent", "ALTER b SET NOT NULL", "ALTER at TYPE timestamptz", "ALTER at TYPE timestamp(5)"],
 )
 def test_what_no_row_can_break_or_notice_reads_none(
     db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, action: str
