@@ -53,6 +53,7 @@ from phantomdb.core.errors.statements import (
     ProgramLimitExceeded,
     SyntaxFailure,
 )
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.types import unchanged
@@ -184,7 +185,9 @@ def _is_checked_for_null(table: Table, column: Column) -> bool:
     """Whether a valid check says that the column IS NOT NULL. Migrations add one first, as it can be validated while
     others write."""
     return any(
-        isinstance(part, plan.Call) and part.name == "is not null" and _is_column(part.arguments[0], column)
+        isinstance(part, plan.Call)
+        and part.operation is Operation.IS_NOT_NULL
+        and _is_column(part.arguments[0], column)
         for check in table.checks
         if check.is_valid and check.domain is None and check.partition is None
         for part in conjuncts(check.condition.bound)

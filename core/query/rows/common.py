@@ -19,12 +19,21 @@ from msgspec.structs import replace
 from phantomdb.core._ext.rows.common_rows import CommonRows, CommonScanRows, WithRows
 from phantomdb.core._ext.rows.row_operators import Operator
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import COMMON, LOCKS, VOLATILE, facts
+from phantomdb.core.plans.facts import COMMON, LOCKS, SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import walk, with_parts
-from phantomdb.core.query.rows.parts import ROW_COST, Assembly, NotForRows, PhysicalNode, Preference, Preparer
+from phantomdb.core.query.rows.parts import (
+    GOOD_COST,
+    ROW_COST,
+    Assembly,
+    NotForRows,
+    PhysicalNode,
+    Preference,
+    Preparer,
+)
 from phantomdb.core.values.ordering import equated_by
 
 GENERATIONS = 10.0  # assumed for a recursive query
+MANY_GENERATIONS = 10_000.0  # assumed for the pairs that the vector executor would compare, since a step may be one row
 
 
 def with_dependencies(tree: plan.Node) -> plan.Node:
@@ -147,7 +156,11 @@ class CommonTables:
         once = 0.0 if kept.is_correlated else computing
         name = f"Common Table Scan on w{node.table}{'' if step is None else ' (recursive)'}"
         inputs = [first, *([] if step is None else [step])]
-        return PhysicalNode(name, make, node.columns, rows, ROW_COST * rows + computing - once, inputs, once=once)
+        cost = ROW_COST * rows + computing - once
+        physical = PhysicalNode(name, make, node.columns, rows, cost, inputs, once=once, loops=MANY_GENERATIONS)
+        if step and step.cost <= GOOD_COST and kept.table.recursive and facts(kept.table.recursive).traits & SUBQUERY:
+            physical.pair_cost += MANY_GENERATIONS * GOOD_COST  # DuckDB reads the tables of a subquery at each step
+        return physical
 
     @staticmethod
     def _rows(assembly: Assembly, kept: _Kept) -> CommonRows:

@@ -78,6 +78,10 @@ MOST_KEYS = 1000  # that a subquery is expected to give, for a branch of an OR t
 KEPT_GROUPS = 10  # the assumed number of different keys among stored rows
 FEW_ROWS = 16  # a scan reads more rows at first unless the query needs at most this many
 PAIR_COST = 0.01  # of comparing two rows in the vector executor
+# ... if a hash join has paired them, by the number of bounds on the index. Two bounds around a row's value usually hold
+# far fewer rows than estimated, so the other way counts for more.
+HASHED_PAIR_COSTS = (0.0, 0.05, 0.3)
+FEW_HASHED_ROWS = 100  # of one key, up to which those pairs do not count
 SEARCHED_PAIR_COST = 1.0  # ... by an operator that indexes search for, such as @>
 # Kinds whose exact value an index entry holds; for others it may hold another value that is equal.
 _SAME_IN_KEYS = frozenset(
@@ -478,17 +482,24 @@ class _Scan:
         return physical
 
     def pair_cost(self, each: float) -> float:
-        """What the vector executor spends on one outer row, if it has no equality to hash and so compares all rows."""
+        """What the vector executor spends on one outer row, unless equalities leave it few rows to compare."""
         sources = {item.column.id: item.source for item in self.node.columns}
-        own, local = set(sources), []
+        own, narrowing, is_hashed = set(sources), [], False
         for condition in self.conditions:
             if facts(condition).columns <= own:
-                local.append(condition)
+                narrowing.append(condition)
             elif isinstance(condition, plan.Call) and condition.operation is Operation.EQUAL:
-                return 0.0
-        if len(local) == len(self.conditions):
+                narrowing.append(condition)
+                is_hashed = True
+        if len(narrowing) == len(self.conditions):
             return 0.0
-        return each * self.statistics.row_count * fraction_of_rest(local, terms(local, sources), self.statistics.column)
+        rows = self.statistics.row_count * fraction_of_rest(
+            narrowing, terms(narrowing, sources), self.statistics.column
+        )
+        if not is_hashed:
+            return each * rows
+        bound_count = (self.access.low is not None) + (self.access.high is not None)
+        return HASHED_PAIR_COSTS[bound_count] * rows if rows > FEW_HASHED_ROWS else 0.0
 
     def _rejected_rows(self) -> float:
         """How many rows of a range of the primary key are dropped by the plain comparisons that its conditions begin

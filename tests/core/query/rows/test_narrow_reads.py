@@ -238,3 +238,17 @@ def test_the_start_of_a_text_bounds_its_index(db: phantomdb.Database, condition:
     query = f"SELECT count(*) FROM shop WHERE {condition}"
     assert db.sql(query).scalar() == count
     assert ("bound" in str(db.sql(f"EXPLAIN {query}").fetchall())) == ("|" not in condition)
+
+
+@pytest.mark.parametrize("step", ["min(shop) FROM sale WHERE shop > x", "shop FROM sale WHERE id = x + 1"])
+def test_a_recursion_that_steps_through_an_index_keeps_to_it(db: phantomdb.Database, step: str) -> None:
+    query = f"""WITH RECURSIVE t (x) AS (SELECT 990 UNION ALL SELECT (SELECT {step}) FROM t WHERE x < 999)
+        SELECT count(x), (SELECT sum(n) FROM sale) FROM t"""
+    assert "Executor: rows" in str(db.sql(f"EXPLAIN {query}").fetchall())
+    assert db.sql(query).fetchall() == [(10, 12000)]
+
+
+@pytest.mark.parametrize(("column", "executor"), [("size", "rows"), ("shop", "vector")])
+def test_the_row_before_is_found_by_index_in_large_groups(db: phantomdb.Database, column: str, executor: str) -> None:
+    before = f"SELECT weight FROM sale b WHERE b.{column} = a.{column} AND b.id < a.id ORDER BY id DESC LIMIT 1"
+    assert f"Executor: {executor}" in str(db.sql(f"EXPLAIN SELECT count(({before})) FROM sale a").fetchall())

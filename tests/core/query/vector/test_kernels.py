@@ -321,14 +321,17 @@ def test_a_sum_of_hours_that_arrow_cannot_hold_is_right(db, value):
 
 
 @pytest.mark.parametrize(
-    ("window", "executor"),
+    ("value", "executor"),
     [
         ("avg(n * interval '1 s') OVER (ORDER BY n)", "rows"),
         ("corr(n, n) OVER (PARTITION BY n % 2)", "rows"),
         ("corr(n, n) OVER (ORDER BY n ROWS 2 PRECEDING)", "vector"),
         ("sum(n) OVER (ORDER BY n)", "vector"),
+        ("(SELECT jsonb_build_object(1, 2)) ->> n::text", "rows"),
+        ("(SELECT doc ->> t.n FROM (SELECT jsonb_agg(n) AS doc FROM t) a)", "rows"),
+        ("to_jsonb(ARRAY[n]) ->> n", "vector"),
     ],
 )
-def test_python_does_not_get_a_growing_frame_for_each_row(db, window, executor):
+def test_python_does_not_get_a_whole_table_for_each_row(db, value, executor):
     db.sql("CREATE TABLE t AS SELECT generate_series(1, 20000) AS n")
-    assert f"Executor: {executor}" in str(db.sql(f"EXPLAIN SELECT {window} FROM t").fetchall())
+    assert f"Executor: {executor}" in str(db.sql(f"EXPLAIN SELECT {value} FROM t").fetchall())
