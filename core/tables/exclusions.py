@@ -32,6 +32,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
 from phantomdb.core.tables import violations
 from phantomdb.core.tables.rows import RowTransaction, cover_validated
+from phantomdb.core.tables.taken_keys import await_deleter
 from phantomdb.core.values import Value
 
 if TYPE_CHECKING:
@@ -97,9 +98,11 @@ class Exclusion:
             cover_validated(space, start, stop)
         tracks_reads = core.track_reads(False)  # a seek passes over keys that the answer does not depend on
         try:
-            for other_key, other in self._candidates(space, probe, row_key):
+            for other_key, stored, other in self._candidates(space, probe, row_key):
                 is_conflict = all(test(pair) for test, *pair in zip(self._tests, values, other, strict=True))
                 if is_conflict and not self._rules.remove_if_expired(rows, other_key):
+                    for entry in self.index.entries(stored, other_key):
+                        await_deleter(core, entry)
                     return other_key, other
         finally:
             core.track_reads(tracks_reads)
@@ -141,8 +144,8 @@ class Exclusion:
 
     def _candidates(
         self, space: TransactionKeySpace, probe: Probe, own_key: bytes | None
-    ) -> Iterator[tuple[bytes, Row]]:
-        """The keys and the values of the other rows that the index finds."""
+    ) -> Iterator[tuple[bytes, Row, Row]]:
+        """The other rows that the index finds, between their keys and the values that the operators compare."""
 
         def read(start: bytes, stop: bytes) -> Iterator[bytes]:
             return map(itemgetter(0), space.scan(start, stop))
@@ -152,7 +155,7 @@ class Exclusion:
                 if (row := self._stored(space, row_key)) is None:
                     raise self._rules.missing_row()
                 if (values := self._values(row)) is not None:
-                    yield row_key, values
+                    yield row_key, row, values
 
     def _promoted(self, core: TransactionCore, rows: RowTransaction | None, prefix: bytes) -> list[ByteRange]:
         """The one range on which a large transaction relies for a row; none if the transaction is still small."""

@@ -36,6 +36,7 @@ from phantomdb.core.tables.constraints import Reference, SharedKey
 from phantomdb.core.tables.row_triggers import BlockTrigger, Event
 from phantomdb.core.tables.rows import DEFAULT
 from phantomdb.core.tables.serials import SerialsAhead, placed_position, placing
+from phantomdb.core.tables.taken_keys import await_deleter
 from phantomdb.core.tables.unique_keys import holder
 from phantomdb.core.values import Kind, Type, Value, class_of
 
@@ -361,9 +362,15 @@ class TableRules(RowRules):
         rules = rules_of(self.layouts, self.catalog, self.number, fires_triggers=False)
         return RowWriter(rules, rows.transaction.core, rows, rows.sequences, unfinished)
 
-    def share_key(self, rows: RowTransaction | None, index: IndexLayout, entry: bytes, row: Sequence[Value]) -> None:
+    def await_conflicting(self, core: TransactionCore, key: bytes) -> None:
+        await_deleter(core, key, is_error=False)
+
+    def share_key(
+        self, core: TransactionCore, rows: RowTransaction | None, index: IndexLayout, entry: bytes, row: Sequence[Value]
+    ) -> None:
         """Lets a row share a unique key until a deferred check. Raises UniqueViolation if the constraint is not
         deferred."""
+        await_deleter(core, entry)
         if (
             rows is None
             or not index.index.is_deferrable
@@ -375,7 +382,8 @@ class TableRules(RowRules):
 
     # ---------------------------------------------------------------- errors
 
-    def duplicate_row(self, row: Sequence[Value]) -> Exception:
+    def duplicate_row(self, core: TransactionCore, key: bytes, row: Sequence[Value]) -> Exception:
+        await_deleter(core, key)
         return violations.duplicate_key(self.table, [row[position] for position in self.layout.key_positions])
 
     def null_value(self, position: int, row: Sequence[Value]) -> Exception:

@@ -95,6 +95,7 @@ def _run_until_done(
         session.begin("serializable" if holds else None)
         assert session.transaction_state.rows is not None
         transaction = session.transaction_state.rows.transaction
+        transaction.holder.is_implicit = not is_kept
         try:
             if holds:
                 transaction._begin_holding()

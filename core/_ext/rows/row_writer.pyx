@@ -26,7 +26,7 @@ from ..values.giving_up import GiveUp
 from ..storage.sstable.block cimport KIND_DELETE, KIND_PUT
 from ..storage.keys cimport PREFIX_BYTES
 from ..storage.status cimport checked
-from ..storage.transactions.transaction cimport TransactionCore
+from ..storage.transactions.transaction cimport TransactionCore, is_pessimistic
 from ..storage.transactions.write_set cimport write_set_count, write_set_mark
 from ..values.record cimport ValueBytes, row_values, value_append
 from ..values.scalars cimport Buffer, buffer_append, buffer_byte, buffer_free, buffer_init, int_get
@@ -450,8 +450,8 @@ cdef class RowWriter:
             return
         row = self.rules.layout.decode(self.rules.layout.key_of(row_key), record)
         if index is None:
-            raise self.rules.duplicate_row(row)
-        self.rules.share_key(self.rows, index.layout, key, row)
+            raise self.rules.duplicate_row(self.core, key, row)
+        self.rules.share_key(self.core, self.rows, index.layout, key, row)
         put(self.core, key + row_key, NULL, 0)
 
     cdef int remove_entry(self, IndexRule index, const char *key, size_t size, bint is_unique, bytes row_key) except -1:
@@ -500,8 +500,9 @@ cdef class RowWriter:
             if (other := self.holder(None, work.key.data, work.key.size)) is not None:
                 if arbiter == ANY_ARBITER or arbiter == self.rules.number or (
                         arbiter >= 0 and (other := self.arbiter_of(operation, arbiter, work)) is not None):
-                    return other
-                raise self.rules.duplicate_row(self.format.decode(&work.now, None))
+                    return conflicting(self, work.key.data, work.key.size, other)
+                raise self.rules.duplicate_row(core, outer_key(work.key.data, work.key.size),
+                                               self.format.decode(&work.now, None))
         row_key, row_key_size = work.key.data + self.format.start_size, work.key.size - self.format.start_size
         clear(&work.entries)
         for index in operation.indexes:
@@ -519,8 +520,9 @@ cdef class RowWriter:
                     continue
                 if arbiter == ANY_ARBITER or arbiter == index.number or (
                         arbiter >= 0 and (other := self.arbiter_of(operation, arbiter, work)) is not None):
-                    return other
-                self.rules.share_key(self.rows, index.layout, outer_key(key, size), self.format.decode(&work.now, None))
+                    return conflicting(self, key, size, other)
+                self.rules.share_key(core, self.rows, index.layout, outer_key(key, size),
+                                     self.format.decode(&work.now, None))
                 shared = {i, *(shared or ())}
         if operation.exclusions and (other := self.exclude(operation, arbiter, work)) is not None:
             return other
@@ -565,7 +567,8 @@ cdef class RowWriter:
             is_blocked = self.holder(None, work.key.data, work.key.size) is not None
         if is_blocked:
             if not waits:
-                raise self.rules.duplicate_row(self.format.decode(&work.now, None))
+                raise self.rules.duplicate_row(self.core, outer_key(work.key.data, work.key.size),
+                                               self.format.decode(&work.now, None))
             record = work.record.data[:work.record.size]
             self.later().waiting.append((self.rules, None, outer_key(work.key.data, work.key.size), record,
                                          self.row_key(work), record))
@@ -853,3 +856,13 @@ cdef class RowWriter:
             return pairs
         finally:
             self.end(&work)
+
+
+cdef bytes conflicting(RowWriter writer, const char *key, size_t size, bytes other):
+    """Returns the row key `other` for ON CONFLICT, once nobody is deleting the key. Only the intents in this engine are
+    looked at: a request for each row would cost more than the statement."""
+    cdef TransactionCore core = writer.core
+    if core.engine.intents != NULL and not (core.engine.has_rules or is_pessimistic(core)) and (
+            core.engine.holder(key[:size])):
+        writer.rules.await_conflicting(core, outer_key(key, size))
+    return other

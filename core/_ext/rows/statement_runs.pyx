@@ -336,7 +336,7 @@ cdef class ChangeRun(StatementRun):
         if not self.may_run_in(session, rows, self.table):
             return None
         core.require_open()
-        mark = write_set_mark(core.writes)
+        mark, had_read = write_set_mark(core.writes), core.has_read
         try:
             rows.fence_at(self.used, self.fences, True)
             if self.needs_attempt:
@@ -351,6 +351,8 @@ cdef class ChangeRun(StatementRun):
                     rows.transaction.validate_and_lock()  # drops the record of its reads, since it runs again
         except _refusals:
             changed = None
+            if rows.keeps_snapshot:
+                core.has_read = had_read     # on the general path it is still the first statement, which may run again
         except BaseException:                # validate_and_lock() may have to ask other nodes
             changed = None
             raise

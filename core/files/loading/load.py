@@ -190,6 +190,10 @@ def _load_alone(
 
 
 def _commit_insert(session: Session, number: int, columns: Sequence[Column], batches: Iterable[Batch]) -> int:
+    return _commit(session, number, lambda rows: _insert(rows, number, columns, batches))
+
+
+def _commit(session: Session, number: int, insert: Callable[[RowTransaction], int]) -> int:
     """Inserts in a transaction of its own, and tries again after a conflict, as a single statement does."""
     tries = Tries(RETRY_TIMEOUT_S, session.settings.lock_timeout_s)
     with session.attempts() as attempts:
@@ -197,8 +201,9 @@ def _commit_insert(session: Session, number: int, columns: Sequence[Column], bat
             transaction = None
             try:
                 with _transaction(session):
-                    transaction = session.transaction_state.transaction
-                    return _run_insert(session, number, columns, batches)
+                    transaction = session.transaction_state.current()[0]
+                    transaction.holder.is_implicit = True
+                    return session.run(insert, target=number)
             except RetryableConflict as conflict:
                 if transaction is None:  # of an earlier statement of the same call, whose commit was deferred
                     raise
@@ -410,8 +415,7 @@ def load_accepted(session: Session, table: Table, names: Sequence[str], batch: B
         statement.finish()
         return batch.row_count - len(refused)
 
-    with _transaction(session):
-        loaded = session.run(insert, target=table.id)
+    loaded = _commit(session, table.id, insert)
     session.engine.statistics.note(table.id, loaded)
     return refused
 

@@ -75,6 +75,7 @@ class LockHolder(Owner, eq=False, kw_only=True):
     core: TransactionCore
     table: Locks
     locks_tables: bool = False  # its statements lock the tables that they use, and so wait for them
+    is_implicit: bool = False  # of a load or a text outside of BEGIN: it runs again after a conflict
     can_repeat: bool = False  # its running statement starts again after a wait for a lock on a table
     rows: dict[RowLock, int] | None = None  # its locks in the engine, with their serials
     ranges: dict[tuple[bytes, bytes], int] | None = None  # those of LOCK TABLE

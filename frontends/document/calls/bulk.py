@@ -16,8 +16,8 @@ from phantomdb.core.errors import LimitExceeded, PhantomError
 from phantomdb.frontends.document.calls import parts
 from phantomdb.frontends.document.calls.operations import Delete, FilterArgument, Insert, Operation, Update
 from phantomdb.frontends.document.calls.runner import CollectionRunner
-from phantomdb.frontends.document.errors import CommandNotSupportedOnView, DocumentError
-from phantomdb.frontends.document.storage.documents import Documents, NotPlain
+from phantomdb.frontends.document.errors import CommandNotSupportedOnView, DocumentError, DuplicateKey
+from phantomdb.frontends.document.storage.documents import Documents, NotPlain, PlainDocuments
 from phantomdb.frontends.document.values import MISSING, Document
 
 if TYPE_CHECKING:
@@ -124,6 +124,8 @@ def _run(
             except PhantomError as error:
                 if not isinstance(error, DocumentError):
                     raise
+                if isinstance(error, DuplicateKey) and isinstance(documents, PlainDocuments):
+                    raise NotPlain from None  # only the general path can wait for a transaction that frees the key
                 details = error.details or {}
                 result["writeErrors"].append(
                     {
