@@ -17,7 +17,6 @@ import csv
 import io
 import re
 import sys
-import tempfile
 import threading
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
@@ -26,6 +25,7 @@ from itertools import islice
 from typing import NamedTuple
 
 from phantomdb.core.files.detection.spellings import day_first, month_first, with_comma, with_point
+from phantomdb.core.support import system
 
 SAMPLE_BYTES = 1 << 18
 SAMPLE_ROWS = 200
@@ -61,7 +61,7 @@ def find_marks(text: str, delimiter: str | None, quote: str | None, folder: str 
 def _sniffed(text: str, delimiter: str | None, quote: str | None, folder: str | None) -> tuple[str, str]:
     import duckdb
 
-    with tempfile.NamedTemporaryFile(dir=folder) as file, duckdb.connect(config={"threads": 1}) as connection:
+    with system.temporary_file(folder) as file, duckdb.connect(config={"threads": 1}) as connection:
         file.write(text.encode())
         file.flush()
         explicit = {"delim": delimiter, "quote": quote}
@@ -69,7 +69,7 @@ def _sniffed(text: str, delimiter: str | None, quote: str | None, folder: str | 
         try:
             row = connection.execute(
                 f"SELECT Delimiter, Quote, len(Columns) FROM sniff_csv(?, ignore_errors=true{options})",
-                [file.name, *filter(None, explicit.values())],
+                [system.path_of(file), *filter(None, explicit.values())],
             ).fetchone()
         except duckdb.Error:
             row = None
