@@ -1,16 +1,29 @@
 """statement_timeout holds for slow functions over few rows."""
 
+import time
+
 import pytest
 
 import phantomdb
 from phantomdb.core.errors.statements import StatementTimeout
+from phantomdb.core.functions.registry import scalar
+from phantomdb.core.values import BIGINT
+from tests.support.registries import without_traces
 
-SLOW = "length(initcap(repeat('a b', ?)))"
+SLOW = "outlast(?)"
+TICK_MS = 20  # more than a step of the coarse clock
+
+
+def outlast(time_ms):
+    """Takes longer than that on any machine. Unlike pg_sleep(), it never looks at the statement's deadline."""
+    time.sleep(time_ms and (time_ms + TICK_MS) / 1000)
+    return time_ms
 
 
 @pytest.fixture
 def session():
-    with phantomdb.open(":memory:") as db, db.session() as session:
+    with without_traces(), phantomdb.open(":memory:") as db, db.session() as session:
+        scalar("outlast", (BIGINT,), BIGINT, outlast, None, "sleeps")
         session.sql("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
         yield session
 
@@ -26,15 +39,15 @@ def test_a_statement_ends_after_the_call_that_outlasts_its_timeout(session, text
         session.sql(text, [0])
     session.sql("SET statement_timeout = 20")
     with pytest.raises(StatementTimeout):
-        session.sql(text, [100_000])
+        session.sql(text, [20])
     session.sql("RESET statement_timeout")
     assert session.sql("SELECT n FROM t").fetchall() == [(0,), (0,)]
-    session.sql(text, [10_000])
+    session.sql(text, [1])
 
 
 @pytest.mark.slow
 def test_a_handler_of_the_timeout_may_call_functions(session):
     session.sql("""CREATE FUNCTION f(n int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(60);
-        EXCEPTION WHEN query_canceled THEN RETURN length(initcap(repeat('a b', n))); END $$""")
+        EXCEPTION WHEN query_canceled THEN RETURN outlast(n); END $$""")
     session.sql("SET statement_timeout = '1s'")
-    assert session.sql("SELECT f(10000)").fetchall() == [(30_000,)]
+    assert session.sql("SELECT f(1)").fetchall() == [(1,)]
