@@ -317,3 +317,11 @@ def not_owner(item: Owned) -> InsufficientPrivilege:
 def owner_rights(catalog: Catalog, item: Owned) -> Rights | None:
     """The rights of the object's owner; None: it is the admin."""
     return rights_of(catalog, item.owned_by) if item.owned_by else None
+
+
+def usable_schemas(catalog: Catalog, role: AnyRole, database: str, search_path: Iterable[str]) -> list[str]:
+    """The search path without the schemas on which the role has no USAGE."""
+    if not isinstance(role, str) or (entry := catalog.database(database)) is None:
+        return list(search_path)
+    rights = rights_of(catalog, role)
+    return [name for name in search_path if not (item := catalog.schema(entry.id, name)) or rights.may("usage", item)]

@@ -48,7 +48,7 @@ def _path(session: SessionState, schema: str) -> list[int]:
     catalog = session.catalog
     if (database := catalog.database(session.name)) is None:
         return []
-    schemas = (catalog.schema(database.id, name) for name in ((schema,) if schema else session.search_path))
+    schemas = (catalog.schema(database.id, name) for name in ((schema,) if schema else session.usable_path(catalog)))
     return [item.id for item in schemas if item is not None]
 
 

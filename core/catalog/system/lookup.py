@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from functools import cache
 
 from phantomdb.core import context
+from phantomdb.core.access.rights import usable_schemas
 from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.extensions import EXTENSION_OF_TYPE, schemas_of_extensions
 from phantomdb.core.catalog.kinds import TYPE_CLASSES
@@ -57,7 +58,8 @@ def path(of: Catalog, schemas: list[str] | None = None) -> list[int]:
     """The ids of the schemas of these names, or of the search path."""
     now = context.current()
     database = of.database(now.database)
-    found = (database and of.schema(database.id, name) for name in schemas or now.search_path)
+    names = schemas or usable_schemas(of, now.role, now.database, now.search_path)
+    found = (database and of.schema(database.id, name) for name in names)
     return [schema.id for schema in found if schema]
 
 

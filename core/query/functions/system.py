@@ -43,25 +43,23 @@ def _version() -> str:
 
 
 def _schemas(with_implicit: bool) -> list[str]:
-    path = list(context.current().search_path)
+    """The schemas of the search path that exist, and that the role may use."""
+    from phantomdb.core.access.rights import usable_schemas
+
+    now = context.current()
+    catalog: Any = now.catalog
+    path = list(dict.fromkeys(now.search_path))
+    if catalog is not None and (database := catalog.database(now.database)) is not None:
+        usable = usable_schemas(catalog, now.role, now.database, path)
+        path = [name for name in usable if name in _BUILT_IN or catalog.schema(database.id, name)]
     if not with_implicit:
         return [schema for schema in path if schema != TEMPORARY_SCHEMA]
     return ["pg_catalog", *path] if "pg_catalog" not in path else path
 
 
 def _first_schema() -> str | None:
-    """The first schema of the search path that exists; pg_temp only if there is no other."""
-    now = context.current()
-    catalog: Any = now.catalog
-    database = None if catalog is None else catalog.database(now.database)
-    return next(
-        (
-            name
-            for name in _schemas(False)
-            if name in _BUILT_IN or database is None or catalog.schema(database.id, name)
-        ),
-        TEMPORARY_SCHEMA if now.names_temporary_schema else None,
-    )
+    """The first of _schemas(); pg_temp only if there is no other."""
+    return next(iter(_schemas(False)), TEMPORARY_SCHEMA if context.current().names_temporary_schema else None)
 
 
 for _name in ("current_user", "user", "current_role"):

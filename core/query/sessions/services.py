@@ -33,7 +33,8 @@ class SessionSequences(Struct, eq=False):
     def _find(self, name: str) -> SequenceObject:
         catalog = self.rows.catalog
         database = catalog.database(self.session.name)
-        relation = None if database is None else relation_named(catalog, database.id, self.session.search_path, name)
+        searched = *self.session.usable_path(catalog), *self.session.search_path  # a sequence needs no USAGE
+        relation = None if database is None else relation_named(catalog, database.id, searched, name)
         if relation is None or database is None:
             raise UndefinedTable(f'relation "{name}" does not exist')
         if (definer := self.session.identity.definer) is not None and relation.owned_by not in ("", definer.role):

@@ -11,7 +11,7 @@ temporary objects, cursors and advisory locks.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Protocol
 
@@ -137,6 +137,14 @@ class SessionState(SessionFields):
         is_implied = self._temporary.are_used and TEMPORARY_SCHEMA not in path
         self.settings.search_path = (TEMPORARY_SCHEMA, *path) if is_implied else path
         self.note_scope()
+
+    def usable_path(self, catalog: Catalog) -> Sequence[str]:
+        """The search path without the schemas on which the role has no USAGE."""
+        if not isinstance(role := self.identity.role, str):
+            return self.search_path
+        from phantomdb.core.access.rights import usable_schemas
+
+        return usable_schemas(catalog, role, self.name, self.search_path)
 
     def note_scope(self) -> None:
         """Makes a new `scope`, after a change of anything that a Scope has."""

@@ -104,7 +104,7 @@ class Names:
             raise FeatureNotSupported("temporary types and materialized views are not supported", position=position)
         if name:
             return self.schema(name, position)
-        for candidate in self.search_path:
+        for candidate in self._searched():
             schema = self.catalog.schema(self.database.id, candidate)
             if schema is not None and candidate != TEMPORARY_SCHEMA:
                 return schema
@@ -116,7 +116,17 @@ class Names:
             return []
         if schema:
             return [self.schema(schema, position).id]
-        return [item.id for name in self.search_path if (item := self.catalog.schema(self.database.id, name))]
+        return [item.id for name in self._searched() if (item := self.catalog.schema(self.database.id, name))]
+
+    def _searched(self) -> Iterable[str]:
+        """The schemas of the search path that the role may use. A body has the others behind them, since its calls
+        need no rights of the caller."""
+        if self.rights is None:
+            return self.search_path
+        from phantomdb.core.access.rights import usable_schemas
+
+        usable = usable_schemas(self.catalog, self.rights.role, self.database.name, self.search_path)
+        return usable if self.routine is None else dict.fromkeys((*usable, *self.search_path))
 
     def is_trusted(self, item: SchemaObject) -> bool:
         """Returns False for the object of a role whose rights the owner of the function that is bound does not have."""

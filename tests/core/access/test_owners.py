@@ -293,6 +293,7 @@ def test_default_privileges_are_of_one_creator(db: phantomdb.Database, app: Any,
 
 def test_the_schema_of_the_user(db: phantomdb.Database) -> None:
     db.sql("CREATE SCHEMA AUTHORIZATION app CREATE TABLE first (); CREATE SCHEMA other")
+    db.sql("GRANT USAGE ON SCHEMA other TO other")
     app = db.session(role="app")
     app.sql("CREATE TABLE second (); TABLE first")
     assert rows(app, "SELECT schemaname, tableowner FROM pg_tables WHERE tablename = 'second'") == [("app", "app")]
