@@ -102,7 +102,7 @@ class Exclusion:
                 is_conflict = all(test(pair) for test, *pair in zip(self._tests, values, other, strict=True))
                 if is_conflict and not self._rules.remove_if_expired(rows, other_key):
                     for entry in self.index.entries(stored, other_key):
-                        await_deleter(core, entry)
+                        await_deleter(core, self._rules.number, entry)
                     return other_key, other
         finally:
             core.track_reads(tracks_reads)

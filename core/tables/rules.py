@@ -363,14 +363,14 @@ class TableRules(RowRules):
         return RowWriter(rules, rows.transaction.core, rows, rows.sequences, unfinished)
 
     def await_conflicting(self, core: TransactionCore, key: bytes) -> None:
-        await_deleter(core, key, is_error=False)
+        await_deleter(core, self.number, key, is_error=False)
 
     def share_key(
         self, core: TransactionCore, rows: RowTransaction | None, index: IndexLayout, entry: bytes, row: Sequence[Value]
     ) -> None:
         """Lets a row share a unique key until a deferred check. Raises UniqueViolation if the constraint is not
         deferred."""
-        await_deleter(core, entry)
+        await_deleter(core, self.number, entry)
         if (
             rows is None
             or not index.index.is_deferrable
@@ -383,7 +383,7 @@ class TableRules(RowRules):
     # ---------------------------------------------------------------- errors
 
     def duplicate_row(self, core: TransactionCore, key: bytes, row: Sequence[Value]) -> Exception:
-        await_deleter(core, key)
+        await_deleter(core, self.number, key)
         return violations.duplicate_key(self.table, [row[position] for position in self.layout.key_positions])
 
     def null_value(self, position: int, row: Sequence[Value]) -> Exception:

@@ -13,19 +13,20 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from phantomdb.core import context
+from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.storage.locks import RowMode
 from phantomdb.core.storage.locks.holder import LockAwaited
 from phantomdb.core.storage.transactions import CONCURRENT_UPDATE, KeyTransaction
+from phantomdb.core.tables.rows import RowTransaction, await_visible
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
 
-def await_deleter(core: TransactionCore, key: bytes, *, is_error: bool = True) -> None:
+def await_deleter(core: TransactionCore, table: int, key: bytes, *, is_error: bool = True) -> None:
     """Returns if a key that the running statement has found stays taken. Raises RetryableConflict otherwise.
 
     A fast statement cannot wait. It goes to the general path by its error, or by GiveUp if the duplicate is none."""
@@ -46,8 +47,19 @@ def await_deleter(core: TransactionCore, key: bytes, *, is_error: bool = True) -
             break
         holder.wait_for_end(number, holder.patience_s)
         transaction.term.catch_up()
-    if rows.has_changed([(internal_key, RowMode.KEY_SHARE)]):
+    if _is_freed(rows, table, key):
         raise (LockAwaited if holder.can_repeat else RetryableConflict)(CONCURRENT_UPDATE)
+
+
+def _is_freed(rows: RowTransaction, table: int, key: bytes) -> bool:
+    """Whether a commit since the snapshot has deleted a key that the transaction has not written itself."""
+    core, stop = rows.transaction.core, key + b"\0"
+    committed = KeySpace(core.engine, ROWS_PREFIX)
+    if rows.unguarded.space.own_writes(key, stop) or not committed.changed_since(core.snapshot_timestamp, key, stop):
+        return False
+    if not rows.is_sharded(table):  # the commits of groups never become visible in the root
+        await_visible(core, key, stop)
+    return committed.get(key) is None
 
 
 def _deleter(store: LocalStore, key: bytes) -> int:

@@ -10,14 +10,19 @@ from pymongo.errors import BulkWriteError, DuplicateKeyError
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import ExclusionViolation, UniqueViolation
+from tests.support.shard_everything import shard_everything
 from tests.support.waiting import lock_waiters, until
 
 INSERT = "INSERT INTO t VALUES (1, 1, 9)"
 REPEATABLE = "BEGIN ISOLATION LEVEL REPEATABLE READ"
 
 
-@pytest.fixture
-def db():
+@pytest.fixture(params=["plain", pytest.param("sharded", marks=pytest.mark.slow)])
+def db(request, monkeypatch):
+    if request.param == "sharded":
+        if request.config.getoption("--spread") or request.config.getoption("--attached"):
+            pytest.skip("the option decides where the rows are")
+        shard_everything(monkeypatch)
     with phantomdb.open(":memory:") as db:
         db.sql("CREATE TABLE t (id int PRIMARY KEY, code int UNIQUE, n int); INSERT INTO t VALUES (1, 1, 0), (2, 2, 0)")
         yield db
