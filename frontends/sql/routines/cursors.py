@@ -36,7 +36,7 @@ class Opened(NamedTuple):
     """The rows of a cursor. `table`: as Cursor has it."""
 
     rows: Result
-    table: str
+    table: int
     text: str
 
 
@@ -65,7 +65,7 @@ class Query:
                 self._unkeyed_in = frame.rows.catalog.version
             else:
                 return Opened(self._keyed.run(frame)[0], table, statement.text)
-        return Opened(self._plain.run(frame)[0], "", statement.text)
+        return Opened(self._plain.run(frame)[0], 0, statement.text)
 
 
 class BoundCursor(NamedTuple):

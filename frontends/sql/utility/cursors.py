@@ -8,7 +8,7 @@ holds and FETCH may go back to any of them. WITH HOLD keeps them after the trans
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 from functools import cached_property
 from typing import TYPE_CHECKING, cast
@@ -40,9 +40,9 @@ class Cursor:
     """The rows of a query, numbered from 1, and the current position."""
 
     def __init__(
-        self, stream: RowStream, workspace: Workspace, *, is_held: bool, is_scrollable: bool, table: str = ""
+        self, stream: RowStream, workspace: Workspace, *, is_held: bool, is_scrollable: bool, table: int = 0
     ) -> None:
-        """`table`: the table whose rows the query gives, with their keys as the last column; "": another query."""
+        """`table`: the id of the table whose rows the query gives, with their keys as the last column; or 0."""
         self.table = table
         self.is_binary = False  # whether a simple query of the protocol gets binary values
         self.names, self.types = stream.names, stream.types
@@ -147,45 +147,74 @@ def declare(sql: BaseSqlSession, name: str, query: Statement, parameters: Parame
 _OTHER_ROWS = frozenset("distinctClause groupClause havingClause valuesLists withClause intoClause".split())
 
 
+def _relations(sources: list[pg.Node]) -> Iterator[pg.RangeVar]:
+    for source in sources:
+        if "RangeVar" in source:
+            yield source["RangeVar"]
+        elif join := source.get("JoinExpr"):
+            yield from _relations([join["larg"], join["rarg"]])
+
+
+def _alias(relation: pg.RangeVar) -> str:
+    return relation.get("alias", {}).get("aliasname", relation["relname"])
+
+
+def _ctid(relation: pg.RangeVar) -> pg.Node:
+    return {"ColumnRef": {"fields": [{"String": {"sval": _alias(relation)}}, {"String": {"sval": "ctid"}}]}}
+
+
+def _scanned(query: Statement) -> pg.RangeVar | None:
+    """The relation on whose rows a cursor stands: the query's only one, or the only one behind FOR UPDATE OF."""
+    body = query.node.get("SelectStmt", {})
+    sources = body.get("fromClause", [])
+    if _OTHER_ROWS & body.keys() or "larg" in body:
+        return None
+    if len(sources) == 1 and "RangeVar" in sources[0]:
+        return sources[0]["RangeVar"]
+    clauses = [clause["LockingClause"] for clause in body.get("lockingClause", [])]
+    locked = {item["RangeVar"]["relname"] for clause in clauses for item in clause.get("lockedRels", [])}
+    return next((relation for relation in _relations(sources) if locked == {_alias(relation)}), None)
+
+
 def with_row_keys(query: Statement) -> Statement | None:
     """Returns the query with the `ctid` of each row as its last column, or None if its rows cannot be those of one
     table."""
-    body = query.node.get("SelectStmt", {})
-    sources = body.get("fromClause", [])
-    if len(sources) != 1 or "RangeVar" not in sources[0] or _OTHER_ROWS & body.keys() or "larg" in body:
+    if (relation := _scanned(query)) is None:
         return None
-    key: pg.Node = {"ResTarget": {"val": {"ColumnRef": {"fields": [{"String": {"sval": "ctid"}}]}}}}
+    body = query.node["SelectStmt"]
+    key: pg.Node = {"ResTarget": {"val": _ctid(relation)}}
     keyed = query.inner({"SelectStmt": {**body, "targetList": [*body.get("targetList", []), key]}})
     keyed.asks_system_columns = True
     return keyed
 
 
-def table_read_by(sql: BaseSqlSession, query: Statement) -> str:
-    """Returns the name of the relation of a query that with_row_keys() accepts. Raises a QueryError if that is no
+def table_read_by(sql: BaseSqlSession, query: Statement) -> int:
+    """Returns the id of the relation of a query that with_row_keys() accepts. Raises a QueryError if that is no
     table."""
-    relation = query.node["SelectStmt"]["fromClause"][0]["RangeVar"]
-    return sql.names().table(relation["relname"], relation.get("schemaname", "")).name
+    relation = _scanned(query)
+    assert relation is not None
+    return sql.names().table(relation["relname"], relation.get("schemaname", "")).id
 
 
-def _with_keys(sql: BaseSqlSession, query: Statement, parameters: Parameters) -> tuple[Statement, str]:
-    """Returns the query with the `ctid` of each row, and the name of its table. If its rows are not those of one table,
-    it returns the query as it is, and ""."""
+def _with_keys(sql: BaseSqlSession, query: Statement, parameters: Parameters) -> tuple[Statement, int]:
+    """Returns the query with the `ctid` of each row, and the id of its table. If its rows are not those of one table,
+    it returns the query as it is, and 0."""
     if (keyed := with_row_keys(query)) is None:
-        return query, ""
+        return query, 0
     try:
         table = table_read_by(sql, query)
         sql.bind(keyed, parameters)
     except QueryError:  # a view, an aggregate, parameters
-        return query, ""
+        return query, 0
     return keyed, table
 
 
-def current_key(sql: BaseSqlSession, name: str, table: str) -> bytes:
+def current_key(sql: BaseSqlSession, name: str, table: pg.RangeVar) -> bytes:
     """Returns the key of the row that a cursor over the table is on. May raise UndefinedCursor or
     InvalidCursorState."""
     cursor = find(sql, name)
-    if cursor.table != table:
-        raise InvalidCursorState(f'cursor "{name}" is not a simply updatable scan of table "{table}"')
+    if cursor.table != sql.names().relation(table["relname"], table.get("schemaname", "")).id:
+        raise InvalidCursorState(f'cursor "{name}" is not a simply updatable scan of table "{table["relname"]}"')
     key = cursor.row_key()
     if key is None:
         raise InvalidCursorState(f'cursor "{name}" is not positioned on a row')
@@ -196,21 +225,19 @@ def _change(statement: Statement) -> pg.UpdateStmt | pg.DeleteStmt:
     return statement.node.get("UpdateStmt") or statement.node["DeleteStmt"]
 
 
-def cursor_and_table(statement: Statement) -> tuple[str, str]:
+def cursor_and_table(statement: Statement) -> tuple[str, pg.RangeVar]:
     """Returns the names of the cursor and of the table in UPDATE or DELETE ... WHERE CURRENT OF."""
     change = _change(statement)
-    return change["whereClause"]["CurrentOfExpr"]["cursor_name"], change["relation"]["relname"]
+    return change["whereClause"]["CurrentOfExpr"]["cursor_name"], change["relation"]
 
 
 def at_row(statement: Statement, key: pg.Node) -> Statement:
     """Returns an UPDATE or DELETE of the row whose key is the value of an expression."""
-    relation = _change(statement)["relation"]
-    alias = relation.get("alias", {}).get("aliasname", relation["relname"])
     same: pg.Node = {
         "A_Expr": {
             "kind": "AEXPR_OP",
             "name": [{"String": {"sval": "="}}],
-            "lexpr": {"ColumnRef": {"fields": [{"String": {"sval": alias}}, {"String": {"sval": "ctid"}}]}},
+            "lexpr": _ctid(_change(statement)["relation"]),
             "rexpr": key,
         }
     }
