@@ -43,6 +43,7 @@ def await_deleter(core: TransactionCore, table: int, key: bytes, *, is_error: bo
     if transaction.renews or not (transaction.is_pessimistic or is_alone):
         return
     while core.engine.holder(internal_key, holder.number):
+        transaction.term.catch_up()  # a probe that lacks the key's last commit finds no deleter
         if (number := _deleter(session.engine.store, key)) in (0, holder.number):
             break
         holder.wait_for_end(number, holder.patience_s)

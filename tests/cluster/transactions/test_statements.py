@@ -24,7 +24,7 @@ from phantomdb.core.tables import work
 from phantomdb.server.failures import status_of
 from phantomdb.server.routes.catalog import described
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread
-from tests.support.waiting import PATIENCE_S, until
+from tests.support.waiting import PATIENCE_S, lock_waiters, until
 
 ROWS = 40
 ADD = "UPDATE account SET balance = balance + ? WHERE id = ?"
@@ -315,3 +315,17 @@ def test_ddl_completes_despite_steady_writes(
     db.sql("DROP TABLE busy")
     if way is connect:
         db.close()
+
+
+@pytest.mark.slow
+def test_a_follower_that_lags_waits_for_the_deleter_of_a_key(cluster: list[Nearby]) -> None:
+    leader = inside(next(node for node in cluster if node.host.member.leads))
+    leader.sql("CREATE TABLE freed (id int PRIMARY KEY, n int); INSERT INTO freed VALUES (1, 0)")
+    other = inside(follower(cluster))
+    for _ in range(10):
+        leader.sql("UPDATE freed SET n = n + 1")
+        with ThreadPoolExecutor() as pool, leader.transaction(isolation="read committed") as txn:
+            txn.sql("DELETE FROM freed")
+            writing = pool.submit(other.sql, "INSERT INTO freed VALUES (1, 0)")
+            until(lambda writing=writing: writing.done() or lock_waiters(leader.store.term.locks))
+        writing.result()
