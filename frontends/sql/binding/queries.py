@@ -192,7 +192,8 @@ class QueryBinder(BaseQueryBinder):
         for index, (a, b) in enumerate(zip(first.columns, step.columns, strict=True), 1):
             unified = self.builder.unify([a, b], "UNION")[0].type
             is_stored_alike = unified.kind is a.type.kind or (unified.is_json and a.type.is_json)
-            if unified != a.type and not is_stored_alike:
+            is_its_oid = a.type.names_object and unified.kind is Kind.INT
+            if unified != a.type and not (is_stored_alike or is_its_oid):
                 raise DatatypeMismatch(
                     f'recursive query "{name}" column {index} has type {a.type} in non-recursive '
                     f"term but type {unified} overall",
