@@ -19,6 +19,7 @@ from functools import lru_cache
 from typing import Any, NamedTuple
 
 from phantomdb.core.errors.statements import (
+    FeatureNotSupported,
     InvalidTextRepresentation,
     StatementTooComplex,
     SyntaxFailure,
@@ -236,6 +237,8 @@ class _Parser:
         if self.at < len(self.tokens) and self.tokens[self.at][0] == "text":
             return "member", base, self.string()
         name = self.take("word")
+        if name == "datetime" and self.accept("("):
+            raise FeatureNotSupported("datetime() in a path is not supported; cast the text that the path finds")
         if name in METHODS and self.accept("(", ")"):
             return "method", base, name
         return "member", base, name

@@ -140,3 +140,9 @@ def test_a_column_of_few_documents_gives_each_row_its_own_answer(sql: SqlSession
         assert rows.fetchall() == [(None, None) if n % every else (n > 6, [n]) for n in range(1, 13)]
     finally:
         sql.session.settings.only_executor = None
+
+
+def test_the_method_datetime_is_refused_by_name(sql: SqlSession) -> None:
+    with pytest.raises(e.FeatureNotSupported, match="datetime"):
+        sql.execute("SELECT '$.a.datetime()'::jsonpath")
+    assert sql.execute("""SELECT '{"datetime": 1}'::jsonb @? '$.datetime'""").scalar()
