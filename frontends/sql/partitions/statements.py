@@ -39,6 +39,7 @@ from phantomdb.core.errors.statements import (
     UndefinedTable,
     WrongObjectType,
 )
+from phantomdb.core.query.notices import warning
 from phantomdb.core.values import with_documents
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions.column_types import change_type
@@ -169,9 +170,20 @@ def bind_partition_command(ddl: DdlContext, node: pg.AlterTableStmt, command: pg
     elif partition is not None:
         raise WrongObjectType(f'"{name}" is already a partition', table=name)
     else:
+        _warn_of_order(ddl, above, number)
         _follow_json(ddl, above, number)
         _follow_sharding(ddl, above, number)
         _with_views(ddl, partial(_attached, ddl, parent=above, table=number, bound=body["bound"]))
+
+
+def _warn_of_order(ddl: DdlContext, parent: int, number: int) -> None:
+    """Warns if a table's columns change places. In PostgreSQL they stay, so an INSERT may rely on their order."""
+    table, root = ddl.names.catalog.get(number), root_of(ddl.names.catalog, parent)
+    if isinstance(table, Table):
+        own, wanted = ([column.name for column in item.columns] for item in (table, root))
+        if own != wanted and set(own) == set(wanted):
+            text = f'"{table.name}" takes the order of columns of "{root.name}"; name them in INSERT, COPY and SELECT'
+            ddl.notice(warning(text, "01000"))
 
 
 def _follow_sharding(ddl: DdlContext, parent: int, number: int) -> None:
