@@ -307,7 +307,7 @@ class FinishedCursor(Cursor):
 
     def __init__(self, description: Description) -> None:
         self.names, self.types = description.columns or ((), ())
-        self.text, self.table, self.is_binary, self.position, self.count = description.statement.text, "", False, 1, 0
+        self.text, self.table, self.is_binary, self.position, self.count = description.statement.text, 0, False, 1, 0
         self._created_s = time.time()
 
     def listed(self) -> dict[str, object]:
