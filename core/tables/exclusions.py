@@ -32,7 +32,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
 from phantomdb.core.tables import violations
 from phantomdb.core.tables.rows import RowTransaction, cover_validated
-from phantomdb.core.tables.taken_keys import await_deleter
+from phantomdb.core.tables.unique_keys import await_deleter
 from phantomdb.core.values import Value
 
 if TYPE_CHECKING:
@@ -102,7 +102,7 @@ class Exclusion:
                 is_conflict = all(test(pair) for test, *pair in zip(self._tests, values, other, strict=True))
                 if is_conflict and not self._rules.remove_if_expired(rows, other_key):
                     for entry in self.index.entries(stored, other_key):
-                        await_deleter(core, self._rules.number, entry)
+                        await_deleter(core, self._layout.table.id, entry)
                     return other_key, other
         finally:
             core.track_reads(tracks_reads)

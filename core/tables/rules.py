@@ -36,8 +36,7 @@ from phantomdb.core.tables.constraints import Reference, SharedKey
 from phantomdb.core.tables.row_triggers import BlockTrigger, Event
 from phantomdb.core.tables.rows import DEFAULT
 from phantomdb.core.tables.serials import SerialsAhead, placed_position, placing
-from phantomdb.core.tables.taken_keys import await_deleter
-from phantomdb.core.tables.unique_keys import holder
+from phantomdb.core.tables.unique_keys import await_deleter, holder
 from phantomdb.core.values import Kind, Type, Value, class_of
 
 if TYPE_CHECKING:
