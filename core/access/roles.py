@@ -32,7 +32,7 @@ def exists(catalog: Catalog, name: str) -> bool:
 def require_role(catalog: Catalog, name: str) -> None:
     """Raises UndefinedObject if the role is missing, and FeatureNotSupported if it is predefined."""
     if name in PREDEFINED:
-        raise FeatureNotSupported(f'role "{name}" is predefined, and can only be granted to other roles')
+        raise FeatureNotSupported(f'role "{name}" is predefined, and can only get privileges and members')
     if not exists(catalog, name):
         raise UndefinedObject(f'role "{name}" does not exist')
 

@@ -141,7 +141,7 @@ def _roles(ddl: DdlContext, node: pg.GrantStmt) -> list[str]:
         ddl.notice(f"privileges on a {kind.removeprefix('OBJECT_').lower()} have no effect here: every role may use it")
     elif kind not in _CLASSES:
         raise FeatureNotSupported(f"privileges on {kind.removeprefix('OBJECT_').replace('_', ' ')} are not supported")
-    if "grant_option" in node and "is_grant" in node:
+    if "grant_option" in node and "is_grant" in node and not set(roles) <= set(ADMINS):
         raise FeatureNotSupported("WITH GRANT OPTION is not supported: only the owner grants")
     return [] if "grant_option" in node else [role for role in roles if role not in ADMINS]
 

@@ -17,6 +17,7 @@ from phantomdb.core.access.roles import (
     drop_role,
     remove_member,
     rename_role,
+    require_grantable,
     require_role,
 )
 from phantomdb.core.access.roles import definition_of as role_definition
@@ -96,11 +97,11 @@ def owner_named(ddl: DdlContext, name: str, clause: str) -> str | None:
 
 
 def grantees(ddl: DdlContext, roles: list[pg.Node]) -> list[str]:
-    """Returns the names of the roles, which may be PUBLIC. Raises UndefinedObject if one does not exist."""
+    """Returns the names of the roles, which may be PUBLIC or predefined. May raise UndefinedObject."""
     names = list(dict.fromkeys(map(partial(role_in, ddl), specifications_in(roles))))
     for name in names:
         if name != PUBLIC:
-            require_role(ddl.names.catalog, name)
+            require_grantable(ddl.names.catalog, name)
     return names
 
 

@@ -62,12 +62,25 @@ def test_a_role_writes_all_data(db: phantomdb.Database) -> None:
     refusal(db.session(role="idle"), "DELETE FROM own.t")
 
 
+def test_privileges_of_a_predefined_role_reach_its_members(db: phantomdb.Database) -> None:
+    db.sql("CREATE TABLE queue (a int); CREATE ROLE watcher IN ROLE pg_monitor; GRANT SELECT ON queue TO pg_monitor")
+    assert rows(db.session(role="watcher"), "TABLE queue") == []
+    refusal(db.session(role="ro"), "TABLE queue")
+    db.sql("REVOKE ALL ON queue FROM pg_monitor")
+    refusal(db.session(role="watcher"), "TABLE queue")
+
+
+def test_only_the_admin_is_given_a_grant_option(db: phantomdb.Database) -> None:
+    db.sql("GRANT SELECT ON own.t TO CURRENT_USER WITH GRANT OPTION")
+    with pytest.raises(QueryError, match="WITH GRANT OPTION"):
+        db.sql("GRANT SELECT ON own.t TO CURRENT_USER, ro WITH GRANT OPTION")
+
+
 def test_predefined_roles_are_only_granted(db: phantomdb.Database) -> None:
     for text in (
         "DROP ROLE pg_monitor",
         "ALTER ROLE pg_monitor LOGIN",
         "GRANT app TO pg_monitor",
-        "GRANT SELECT ON own.t TO pg_monitor",
         "CREATE SCHEMA s AUTHORIZATION pg_monitor",
         "SET ROLE pg_monitor",
     ):
