@@ -92,6 +92,7 @@ _SCALARS: dict[type, tuple[str, Callable[[Any], Collection[object]], Callable[..
     datetime.time: ("time", lambda value: [value.isoformat()], datetime.time.fromisoformat),
     datetime.datetime: ("timestamp", lambda value: [value.isoformat()], datetime.datetime.fromisoformat),
     Interval: ("interval", tuple, lambda *parts: Interval(*(cast("int", _unpack(part, 1)) for part in parts))),
+    values.JsonNull: ("json null", lambda _: (), lambda: values.JSON_NULL),
     int: ("int", lambda value: [format(value, "x")], lambda text: int(text, 16)),
 }
 

@@ -155,6 +155,8 @@ def newer_part(encoded: bytes) -> tuple[int, str] | None:
             waiting += item[1:]
             if item[0] == "Type" and (part := _newer_type(item[1])) is not None:
                 return FORMAT_OF_TYPES, part
+            if item[0] == "json null":
+                return FORMAT_OF_TYPES, "JSON's null as a constant"
             if item[0] == "Trigger" and _is_before_statement(item[1]):
                 return FORMAT_OF_TYPES, "a trigger BEFORE a statement"
             if item[0] == "RoleDefinition" and not PREDEFINED.keys().isdisjoint(item[1].get("member_of", ())):

@@ -25,3 +25,9 @@ select place::text from json_populate_record(row(row('a', 1), null, null)::visit
 select place::text from jsonb_populate_record(row(row('a', 1), null, null)::visit, '{"place": null}');
 select * from jsonb_populate_record(null::place, '{"name": "too long"}');
 select grid::text from jsonb_populate_recordset(null::visit, '[{"grid": [[], []]}, {"grid": [[1], [null]]}]');
+-- JSON's null as a constant of a definition
+create table json_nulls (a int, b jsonb not null default 'null', c jsonb check (c <> 'null'));
+insert into json_nulls (a) values (1);
+insert into json_nulls (c) values ('null');
+alter table json_nulls add d jsonb not null default 'null';
+select jsonb_typeof(b), jsonb_typeof(c), jsonb_typeof(d) from json_nulls;
