@@ -41,6 +41,7 @@ EXTENSIONS = {
     "btree_gin": _always_there("1.3", "support for indexing common datatypes in GIN"),
     "btree_gist": _always_there("1.7", "support for indexing common datatypes in GiST"),
     "citext": Available("1.6", "data type for case-insensitive character strings", types=("citext",)),
+    "fuzzystrmatch": Available("1.1", "determine similarities and distance between strings"),
     "hstore": Available(
         "1.8",
         "data type for storing sets of (key, value) pairs",
@@ -58,6 +59,7 @@ EXTENSIONS = {
         "text similarity measurement and index searching based on trigrams",
         operator_classes=("gin_trgm_ops", "gist_trgm_ops"),
     ),
+    "tsm_system_rows": Available("1.0", "TABLESAMPLE method which accepts number of rows as a limit"),
     "unaccent": Available("1.1", "text search dictionary that removes accents"),
     "vector": Available(
         "0.8.1",

@@ -433,6 +433,13 @@ NAMES: dict[str, set[str]] = {
         "||",
         "~~",
     },
+    "functions.text.fuzzystrmatch": {
+        "difference",
+        "levenshtein",
+        "levenshtein_less_equal",
+        "soundex",
+        "text_soundex",
+    },
     "functions.text.hashes": {
         "hashfloat4",
         "hashfloat4extended",
@@ -552,6 +559,17 @@ NAMES: dict[str, set[str]] = {
         "similarity",
         "strict_word_similarity",
         "word_similarity",
+    },
+    "functions.text.uuid_ossp": {
+        "uuid_generate_v1",
+        "uuid_generate_v1mc",
+        "uuid_generate_v3",
+        "uuid_generate_v5",
+        "uuid_nil",
+        "uuid_ns_dns",
+        "uuid_ns_oid",
+        "uuid_ns_url",
+        "uuid_ns_x500",
     },
     "functions.windows": {
         "cume_dist",
@@ -1127,6 +1145,13 @@ FOR_OWN_TYPES: dict[str, set[str]] = {
 }
 
 ONLY_IN_EXTENSIONS: dict[str, set[str]] = {
+    "fuzzystrmatch": {
+        "difference",
+        "levenshtein",
+        "levenshtein_less_equal",
+        "soundex",
+        "text_soundex",
+    },
     "hstore": {
         "#=",
         "%#",
@@ -1200,7 +1225,16 @@ ONLY_IN_EXTENSIONS: dict[str, set[str]] = {
         "unaccent",
     },
     "uuid-ossp": {
+        "uuid_generate_v1",
+        "uuid_generate_v1mc",
+        "uuid_generate_v3",
         "uuid_generate_v4",
+        "uuid_generate_v5",
+        "uuid_nil",
+        "uuid_ns_dns",
+        "uuid_ns_oid",
+        "uuid_ns_url",
+        "uuid_ns_x500",
     },
     "vector": {
         "<#>",

@@ -18,6 +18,7 @@ from phantomdb.core.errors.statements import (
     InsufficientPrivilege,
     InvalidColumnReference,
     UndefinedColumn,
+    UndefinedObject,
     UndefinedTable,
 )
 from phantomdb.core.plans import plan
@@ -374,9 +375,24 @@ class FromBinder:
         node, relation = plan.VirtualTable(table.name, tuple(scanned)), Relation(name, columns, schema, system=system)
         return FromItem(node, Scope([relation], self.outer))
 
+    def _counted_sample(self, body: pg.RangeTableSample, before: Scope) -> FromItem:
+        """Binds TABLESAMPLE system_rows (n), as ORDER BY random() LIMIT n."""
+        names, builder = self.queries.names, self.builder
+        if "tsm_system_rows" not in names.extensions:
+            hint = names.hint_at_extension("tsm_system_rows")
+            raise UndefinedObject(f"tablesample method system_rows does not exist{hint}", position=body.get("location"))
+        item, lot = self._leaf(body["relation"], before), builder.column(DOUBLE)
+        count = builder.cast(ExpressionBinder(self.queries, Scope(), c.FROM).bind(body["args"][0]), BIGINT)
+        columns = tuple([plan.Item(column, column) for column in outputs(item.plan)])
+        drawn = plan.Project(item.plan, (*columns, plan.Item(lot, builder.call("random", []))))
+        return FromItem(plan.Limit(plan.Sort(drawn, (plan.SortKey(lot),)), count), item.scope)
+
     def _sample(self, body: pg.RangeTableSample, before: Scope) -> FromItem:
         """Binds TABLESAMPLE. Each row has the same chance, whatever the method."""
-        if (method := names_of(body["method"])[-1]) not in ("system", "bernoulli") or len(body["args"]) != 1:
+        method = names_of(body["method"])[-1]
+        if method == "system_rows" and len(body["args"]) == 1 and "repeatable" not in body:
+            return self._counted_sample(body, before)
+        if method not in ("system", "bernoulli") or len(body["args"]) != 1:
             raise FeatureNotSupported(f"TABLESAMPLE {method} with these arguments", position=body.get("location"))
         item, builder = self._leaf(body["relation"], before), self.builder
         binder, rows = ExpressionBinder(self.queries, Scope(), c.FROM), item.plan
