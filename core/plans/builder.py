@@ -149,6 +149,7 @@ class Builder:
         self.same_parameters: Mapping[int, int] = {}  # parameters that stand for another one
         self.mismatches: Mapping[tuple[str, ...], int] = {}  # how often a field had a value of another type, by path
         self.asked_types: dict[int, Type] = {}  # to which each untyped parameter was first converted
+        self.infers_parameters = False  # a parameter without a type has the asked one from then on
         self.styles: Styles | None = None  # by which a statement writes values as texts; None: the defaults
         self.are_types_declared = False  # of the parameters; else the classes of their values have told them
         self.is_kept = False  # the plan is cached for later statements
@@ -192,6 +193,8 @@ class Builder:
                 f"there is no parameter ${index + 1}: {len(self.parameter_types)} were given", position=position
             )
         type_ = self.parameter_types[index]
+        if self.infers_parameters and type_.kind is Kind.NULL and index in self.asked_types:
+            type_ = parameter_type(self.asked_types[index])
         self._passed.add(index)
         return plan.Parameter(type_, index, is_untyped=type_.is_text or type_.kind is Kind.NULL)
 
@@ -719,6 +722,15 @@ def type_of_all(unified: Sequence[plan.Expression]) -> Type:
     without length here."""
     first = unified[0].type
     return first if all(each.type == first for each in unified) else coercion.without_parameters(first)
+
+
+def parameter_type(asked: Type | None) -> Type:
+    """The type of a parameter: without a length or a precision, which the statement applies where it has to."""
+    if asked is None or asked.kind in (Kind.NULL, Kind.ANY):
+        return TEXT
+    if asked.element is not None and asked.name == asked.family:
+        return array(parameter_type(asked.element))
+    return coercion.without_parameters(asked)
 
 
 def integer_type(value: int) -> Type:

@@ -17,9 +17,9 @@ from phantomdb.core._ext.text import sql_text
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.errors.statements import IndeterminateDatatype, QueryError, StatementTooComplex, SyntaxFailure
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import parameter_type
 from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.values import JSON, NULL, TEXT, Kind, Type, array
-from phantomdb.core.values.coercion import without_parameters
+from phantomdb.core.values import JSON, NULL, TEXT, Type
 from phantomdb.frontends.sql import settings
 from phantomdb.frontends.sql.binding import clauses
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -73,16 +73,7 @@ def parameters_of(
                 if index not in places:
                     raise IndeterminateDatatype(f"could not determine data type of parameter ${index + 1}")
                 types[index] = asked.get(places[index])
-    return tuple(map(_unlimited, types))
-
-
-def _unlimited(type_: Type | None) -> Type:
-    """Returns the type of a parameter: without a length or a precision, which the statement applies where it has to."""
-    if type_ is None or type_.kind in (Kind.NULL, Kind.ANY):
-        return TEXT
-    if type_.element is not None and type_.name == type_.family:
-        return array(_unlimited(type_.element))
-    return without_parameters(type_)
+    return tuple(map(parameter_type, types))
 
 
 def _asked_types(sql: BaseSqlSession, statement: Statement, types: Sequence[Type]) -> dict[int, Type]:
@@ -93,7 +84,7 @@ def _asked_types(sql: BaseSqlSession, statement: Statement, types: Sequence[Type
     if kind == "ExecuteStmt":
         return _asked_types(sql, statement.inner(query_of(node["ExecuteStmt"].get("params", []))), types)
     queries = sql.binder(statement, parameter_types(statement.parameters, types, ()))
-    queries.builder.are_types_declared = True
+    queries.builder.are_types_declared = queries.builder.infers_parameters = True
     try:
         with sql.binding(queries.names):
             if kind == "CallStmt":
