@@ -19,6 +19,7 @@ from phantomdb.core.catalog.alteration import can_change_in_place
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.kinds import describe
+from phantomdb.core.catalog.kinds.dependencies import mentions
 from phantomdb.core.catalog.kinds.renaming import replace_object
 from phantomdb.core.catalog.objects import CatalogObject, Column, Domain, Index, StoredExpression, Table
 from phantomdb.core.catalog.work import Change, ConvertColumn, DropStatistics, RebuildIndex, RowWork, UpdateRows
@@ -87,7 +88,9 @@ def rename_label(catalog: Catalog, enumeration: Enumeration, old: str, new: str)
     if old not in labels:
         raise InvalidParameterValue(f'"{old}" is not an existing enum label')
     _check_label(new, labels)
-    for item in catalog.objects.values():
+    items = list(catalog.objects.values())
+    users = [item for item, numbers in zip(items, mentions(catalog, items), strict=True) if enumeration.id in numbers]
+    for item in users:
         if isinstance(item, Domain) and _enumeration_of(item.type) is None and _uses(item.type, enumeration):
             raise FeatureNotSupported(
                 f"cannot rename a label of {enumeration.name}: {describe(item)} has it inside a composite type"
@@ -102,10 +105,10 @@ def rename_label(catalog: Catalog, enumeration: Enumeration, old: str, new: str)
     renamed = replace(enumeration, labels=tuple([new if label == old else label for label in labels]))
     catalog = replace_object(catalog, renamed).catalog
     work: list[RowWork] = []
-    for item in list(catalog.objects.values()):
+    for item in [catalog.objects[user.id] for user in users]:
         if (after := _with_label(item, enumeration.id, old, new)) is not item:
             catalog = catalog.with_object(after)
-    for table in [item for item in catalog.objects.values() if isinstance(item, Table)]:
+    for table in [catalog.table(user.id) for user in users if isinstance(user, Table)]:
         columns = [column for column in table.columns if _enumeration_of(column.type) == renamed]
         if not columns:
             continue

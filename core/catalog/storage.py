@@ -81,18 +81,24 @@ def load_version(reader: Reader) -> int:
     return _version_of(reader.get(VERSION_KEY))
 
 
-def load(reader: Reader, new_id: Callable[[], int]) -> Catalog:
-    """The catalog as the reader sees it. May raise CorruptionError."""
+def load(reader: Reader, new_id: Callable[[], int], decoded: dict[bytes, object] | None = None) -> Catalog:
+    """The catalog as the reader sees it. May raise CorruptionError. `decoded` keeps the objects of one load for the
+    next, by their rows: a definition changes few of them, and decoding is most of the work."""
     objects = dict(IMPLIED)
+    decoded = {} if decoded is None else decoded
+    unused = decoded.copy()  # other threads may load at the same time
     for key, data in reader.scan(OBJECTS, after(OBJECTS)):
         number = int.from_bytes(key[1:], "big")
         if not data:
             objects.pop(number, None)
             continue
-        item = decode(data, object)
+        if (item := unused.pop(data, None)) is None:
+            item = decoded[data] = decode(data, object)
         if not isinstance(item, CatalogObject) or item.id != number:
             raise CorruptionError(f"the row of object {number} of the catalog holds something else")
         objects[number] = item
+    for data in unused:
+        decoded.pop(data, None)
     for key, data in reader.scan(RESTART_COUNTERS, after(RESTART_COUNTERS)):
         if isinstance(sequence := objects.get(int.from_bytes(key[1:], "big")), Sequence):
             objects[sequence.id] = replace(sequence, restart_counter=int.from_bytes(data, "big"))
@@ -220,6 +226,7 @@ class CatalogCache:
     def __init__(self, store: LocalStore, new_id: Callable[[], int]) -> None:
         self._keys = KeySpace(store.engine, CATALOG_PREFIX)
         self._store, self._new_id = store, new_id
+        self._decoded: dict[bytes, object] = {}
         self._mutex = threading.Lock()  # guards the fields below
         self._recent: Bounded[int, Catalog] = Bounded(RECENT_COUNT)  # by version
         self._newest = _Newest(None, Catalog(new_id=new_id), 0)
@@ -252,9 +259,9 @@ class CatalogCache:
         version = own if stored == start else joined_version(stored, own)
         catalog = self._recent.get(version)
         if catalog is None:
-            catalog = self._recent.put(
-                version, Catalog(load(keys, self._new_id).objects.values(), version, self._new_id)
-            )
+            catalog = load(keys, self._new_id, self._decoded)
+            catalog.version = catalog.stored_version = version
+            self._recent.put(version, catalog)
         return catalog
 
     def publish(self, transaction: KeyTransaction) -> None:
@@ -376,7 +383,7 @@ class CatalogCache:
         version = load_version(reader)
         newest = self._newest.catalog
         catalog = newest if newest.version == version else self._recent.get(version)
-        return self._recent.put(version, load(reader, self._new_id)) if catalog is None else catalog
+        return self._recent.put(version, load(reader, self._new_id, self._decoded)) if catalog is None else catalog
 
 
 def _require_independent(transaction: KeyTransaction, own: Catalog, stored: Catalog, *, is_late: bool) -> None:

@@ -54,7 +54,7 @@ def with_replaced(ddl: DdlContext, catalog: Catalog, function: Function) -> Chan
         function.settings,
     )
     builds: list[RowWork] = []
-    for item in _possible_callers(catalog, function) if old.language else list(catalog.objects.values()):
+    for item in _possible_callers(catalog, old, function) if old.language else list(catalog.objects.values()):
         if not isinstance(item, Table | Domain | Function) and not (isinstance(item, View) and item.triggers):
             continue
         if old.owned_by and not _calls(item, function):  # a role's function is inlined into no other
@@ -84,10 +84,17 @@ def with_replaced(ddl: DdlContext, catalog: Catalog, function: Function) -> Chan
     return Change(catalog, tuple(builds))
 
 
-def _possible_callers(catalog: Catalog, function: Function) -> list[CatalogObject]:
-    """Returns the function, and the objects that call any other, since this one may be inlined into that."""
+def _possible_callers(catalog: Catalog, old: Function, function: Function) -> list[CatalogObject]:
+    """Returns the function, and the objects that call it. One in SQL may be inlined into any other in SQL of its
+    database, whose callers then count, too."""
     items = list(catalog.objects.values())
-    functions = {item.id for item in items if isinstance(item, Function)}
+    functions, database = {function.id}, catalog.database_of(function)
+    if "sql" in (old.language, function.language):
+        functions |= {
+            item.id
+            for item in items
+            if isinstance(item, Function) and item.language in ("sql", "") and catalog.database_of(item) == database
+        }
     return [
         item
         for item, numbers in zip(items, mentions(catalog, items), strict=True)

@@ -8,6 +8,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core._ext.rows.row_operators import RowProgram
+from phantomdb.core.catalog import enumerations, storage
 from phantomdb.core.catalog.keys import id_range
 from phantomdb.core.catalog.kinds import dependencies, renaming
 from phantomdb.core.catalog.storage import CatalogCache
@@ -121,6 +122,34 @@ def test_objects_that_have_not_changed_are_not_searched_again(
     ]
     db.sql(f"{function.format('f')}; ALTER TYPE mood ADD VALUE 'b'; DROP FUNCTION f; DROP TYPE mood")
     assert {item.name for calls in searches for item, *_ in calls} == {"f", "mood"}
+
+
+def test_a_replaced_function_and_a_renamed_label_leave_alone_what_does_not_use_them(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    function = "CREATE OR REPLACE FUNCTION {}() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 1; END'"
+    db.sql(f"{function.format('f')}; {function.format('g')}; CREATE TABLE t (a int DEFAULT g())")
+    db.sql("CREATE TYPE mood AS ENUM ('a')")
+    searches = calls_of(monkeypatch, replacing, "_with_expressions"), calls_of(monkeypatch, enumerations, "_with_label")
+    db.sql(f"{function.format('f')}; ALTER TYPE mood RENAME VALUE 'a' TO 'b'")
+    assert "t" not in {getattr(item, "name", "") for calls in searches for item, *_ in calls}
+
+
+def test_a_catalog_that_is_loaded_again_decodes_only_what_has_changed(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def define_at_once(one: str, other: str) -> None:
+        with db.session() as session:
+            session.sql(f"BEGIN ISOLATION LEVEL READ COMMITTED; CREATE TABLE {one} (a int)")
+            db.sql(f"CREATE TABLE {other} (a int)")
+            session.sql(f"TABLE {other}; COMMIT")
+        db.sql(f"SELECT FROM {one}, {other}")
+
+    db.sql("CREATE TABLE unchanged (a int)")
+    define_at_once("a", "b")
+    decoded = calls_of(monkeypatch, storage, "decode")
+    define_at_once("c", "d")
+    assert decoded and not any(b"unchanged" in data for data, _ in decoded)
 
 
 def test_what_an_object_uses_is_found_again_after_it_has_changed(db: phantomdb.Database) -> None:
