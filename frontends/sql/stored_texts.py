@@ -188,6 +188,16 @@ def resolved(owner: CatalogObject, expression: str | None = None) -> str:
     return _with_output_names(_resolved(current_catalog(), owner, owner.text), owner.column_names)
 
 
+def qualified_expression(catalog: Catalog, table: int, expression: str) -> str:
+    """Returns an expression of a table with the schemas of all that it names, for binding under any search path."""
+    text = _Text(catalog, catalog.table(table), f"SELECT {expression}")
+    text.used = set(map(plan.called_routine, parts_of(text.owner)))
+    edits = [(*span, with_schema(catalog, item.schema, item.name)) for span, item in text.others()]
+    of_users = {start for start, _, _ in edits}
+    edits += [edit for edit in _extension_edits(text) if edit[0] not in of_users]
+    return text.statement.with_replaced(set(edits)).removeprefix("SELECT ")
+
+
 def _resolved(catalog: Catalog, owner: SchemaObject, written: str) -> str:
     text = _Text(catalog, owner, written)
     edits = [(*span, name_of(catalog, item)) for span, item in text.others()]
@@ -314,14 +324,14 @@ def _place_of_name(statement: Statement, target: pg.ResTarget) -> tuple[int, int
 
 
 def with_new_names(before: Catalog, after: Catalog) -> Catalog:
-    """Returns the catalog after RENAME or SET SCHEMA, in which the texts of views and policies have the new names of
-    the objects."""
+    """Returns the catalog after RENAME or SET SCHEMA, in which the texts of views, policies and triggers have the
+    new names of the objects."""
 
     def whole_name(catalog: Catalog, item: SchemaObject) -> str:
         now = catalog.get(item.id)
         return with_schema(catalog, now.schema, now.name) if isinstance(now, SchemaObject) else ""
 
-    def renamed(owner: Table | View, written: str) -> str:
+    def renamed(owner: Table | View, written: str, sees_table: bool = False) -> str:
         if not any(name.lower() in written.lower() for name in changed):
             return written
         text = _Text(before, owner, written)
@@ -336,7 +346,7 @@ def with_new_names(before: Catalog, after: Catalog) -> Catalog:
             )
         ]
         old = before.objects[owner.id].name
-        if isinstance(owner, Table) and all(node["relname"] != old or "alias" in node for node, _, _ in relations):
+        if sees_table and all(node["relname"] != old or "alias" in node for node, _, _ in relations):
             edits += [
                 (*text.span(node["location"], len(node["fields"]) - 1), quote_ident(owner.name))
                 for node in text.columns
@@ -344,8 +354,10 @@ def with_new_names(before: Catalog, after: Catalog) -> Catalog:
             ]
         return text.statement.with_replaced(set(edits))
 
-    def condition(owner: Table, stored: StoredExpression | None) -> StoredExpression | None:
-        return stored and replace(stored, text=renamed(owner, f"SELECT {stored.text}").removeprefix("SELECT "))
+    def condition(owner: Table, stored: StoredExpression | None, sees_table: bool = True) -> StoredExpression | None:
+        return stored and replace(
+            stored, text=renamed(owner, f"SELECT {stored.text}", sees_table).removeprefix("SELECT ")
+        )
 
     changed = {
         item.name
@@ -360,9 +372,12 @@ def with_new_names(before: Catalog, after: Catalog) -> Catalog:
             new = replace(
                 item, materialized=replace(item.materialized, text=renamed(item.materialized, item.materialized.text))
             )
-        elif isinstance(item, Table) and item.policies:
+        elif isinstance(item, Table) and (item.policies or item.triggers):
             new = replace(
                 item,
+                triggers=tuple(
+                    [replace(one, condition=condition(item, one.condition, sees_table=False)) for one in item.triggers]
+                ),
                 policies=tuple(
                     [
                         replace(policy, using=condition(item, policy.using), check=condition(item, policy.check))

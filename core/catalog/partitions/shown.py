@@ -59,6 +59,12 @@ def _unlimited(stored: StoredExpression | None) -> StoredExpression | None:
     return stored.changed(lambda bound: bound.branches[0][1] if isinstance(bound, plan.Case) else bound)
 
 
+def within_same_partition(stored: StoredExpression, own: StoredExpression) -> StoredExpression:
+    """The condition of a partition's trigger, with `own` in the place of its WHEN."""
+    assert isinstance(stored.bound, plan.Case)
+    return _limited(own, stored.bound.branches[0][0], plan.FALSE)
+
+
 def updating_in_old_partition(stored: StoredExpression) -> StoredExpression:
     """The condition of a partition's trigger, by which an update concerns the partition that the row is in before it.
     The stored condition, which all releases share, asks the old row only for a delete."""

@@ -35,7 +35,7 @@ from phantomdb.core.catalog.constraints import (
 from phantomdb.core.catalog.definition import rename_view_column
 from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.names import constraint_names
-from phantomdb.core.catalog.objects import Sequence, StoredExpression, Table, View
+from phantomdb.core.catalog.objects import OLD, Sequence, StoredExpression, Table, View
 from phantomdb.core.catalog.partitions.definition import require_free_column
 from phantomdb.core.catalog.policies import with_conditions
 from phantomdb.core.catalog.sharding import set_shard_columns
@@ -64,6 +64,7 @@ from phantomdb.frontends.sql.definitions.sequences import SequenceOptions, alter
 from phantomdb.frontends.sql.definitions.sharding import sharding_action
 from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, DdlContext, Restart
 from phantomdb.frontends.sql.definitions.tables import read_validator
+from phantomdb.frontends.sql.definitions.trigger_conditions import with_whole_rows_followed
 from phantomdb.frontends.sql.definitions.views import (
     alter_view_defaults,
     alter_view_options,
@@ -171,7 +172,10 @@ def _action(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InP
     bind = _ACTIONS.get(command["subtype"])
     if bind is None:
         raise _unsupported(command, "OBJECT_TABLE")
-    return bind(ddl, table, command)
+    actions = bind(ddl, table, command)
+    if command["subtype"] in ("AT_AddColumn", "AT_DropColumn", "AT_AlterColumnType"):
+        return [(number, partial(with_whole_rows_followed, ddl, table, apply)) for number, apply in actions]
+    return actions
 
 
 def _words(command: pg.AlterTableCmd) -> str:
@@ -445,7 +449,11 @@ def bind_rename_part(ddl: DdlContext, node: pg.RenameStmt) -> None:
     if not isinstance(relation, Table):
         raise _wrong_type(name, "table")
     rename = _rename_column if kind == "OBJECT_COLUMN" else rename_constraint
-    ddl.add(lambda catalog: Change(rename(catalog, relation.id, old, new)))
+
+    def apply(catalog: Catalog) -> Change:
+        return Change(rename(catalog, relation.id, old, new))
+
+    ddl.add(partial(with_whole_rows_followed, ddl, relation.id, apply) if kind == "OBJECT_COLUMN" else apply)
 
 
 def _rename_column(catalog: Catalog, table: int, old: str, new: str) -> Catalog:
@@ -455,13 +463,14 @@ def _rename_column(catalog: Catalog, table: int, old: str, new: str) -> Catalog:
     column = column_of(of, new).id
 
     def renamed(stored: StoredExpression) -> StoredExpression:
-        return with_renamed_column(stored, old, new) if column in columns_of(stored) else stored
+        return with_renamed_column(stored, old, new) if {column, OLD + column} & columns_of(stored) else stored
 
     return catalog.with_object(
         replace(
             of,
             columns=tuple(replace(item, generated=item.generated and renamed(item.generated)) for item in of.columns),
             policies=tuple(with_conditions(policy, renamed) for policy in of.policies),
+            triggers=tuple(replace(item, condition=item.condition and renamed(item.condition)) for item in of.triggers),
             checks=tuple(replace(check, condition=renamed(check.condition)) for check in of.checks),
             indexes=tuple(
                 replace(

@@ -19,11 +19,9 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import COMPARISONS
 from phantomdb.core.plans.conditions import conjuncts
-from phantomdb.core.values import TEXT
-from phantomdb.frontends.sql.binding.scope import Relation, Scope
-from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, column_of, only
 from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.frontends.sql.definitions.trigger_conditions import bind_when
 from phantomdb.frontends.sql.routines.overloads import functions_named
 from phantomdb.frontends.sql.syntax.parse import names_of
 
@@ -144,20 +142,7 @@ def _with_built_in(trigger: Trigger, name: str) -> Trigger:
 
 
 def _condition(ddl: DdlContext, table: Table, node: pg.Node, for_statement: bool) -> StoredExpression:
-    """Binds WHEN, over the new and the old row."""
-    new, old = (
-        [(column.name, plan.Column(column.type, first + column.id, column.name)) for column in table.columns]
-        for first in (0, OLD)
-    )
-    columns = x.Columns(table.name, ())
-    columns.scope = Scope(
-        [
-            Relation("new", list(new), table=table.id),
-            Relation("old", list(old), table=table.id),
-            Relation("", [("tg_op", plan.Column(TEXT, OPERATION, "tg_op"))]),
-        ]
-    )
-    condition = x.condition(ddl.queries, Written.enclosed(ddl.statement, node), columns, x.WHEN)
+    condition = bind_when(ddl.queries, table, Written.enclosed(ddl.statement, node))
     if for_statement and columns_of(condition) - {OPERATION}:
         raise InvalidObjectDefinition("statement trigger's WHEN condition cannot reference column values")
     return condition

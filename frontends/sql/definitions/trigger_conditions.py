@@ -1,0 +1,96 @@
+"""WHEN of a trigger, and how it follows the columns of its table.
+
+A whole row, as in `WHEN (OLD IS DISTINCT FROM NEW)`, is bound as the list of today's columns. But it means whatever
+columns the table has, and depends on none of them. So such a condition is bound again from its text when they change.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from msgspec.structs import replace
+
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import OLD, OPERATION, StoredExpression, Table, Trigger
+from phantomdb.core.catalog.partitions.shown import within_same_partition
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.values import BOOL, TEXT
+from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
+from phantomdb.frontends.sql.binding.queries import QueryBinder
+from phantomdb.frontends.sql.binding.scope import Relation, Scope
+from phantomdb.frontends.sql.definitions import expressions as x
+from phantomdb.frontends.sql.definitions.nodes import Written
+from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.frontends.sql.syntax.parse import names_of, nodes_in
+
+
+def bind_when(queries: BaseQueryBinder, table: Table, written: Written) -> StoredExpression:
+    """Binds WHEN, over the new and the old row."""
+    new, old = (
+        [(column.name, plan.Column(column.type, first + column.id, column.name)) for column in table.columns]
+        for first in (0, OLD)
+    )
+    columns = x.Columns(table.name, ())
+    columns.scope = Scope(
+        [
+            Relation("new", list(new), table=table.id),
+            Relation("old", list(old), table=table.id),
+            Relation("", [("tg_op", plan.Column(TEXT, OPERATION, "tg_op"))]),
+        ]
+    )
+    return x.condition(queries, written, columns, x.WHEN)
+
+
+def with_whole_rows_followed(
+    ddl: DdlContext, number: int, change_columns: Callable[[Catalog], Change], catalog: Catalog
+) -> Change:
+    """Adds, drops, renames or converts a column of a table, and binds the conditions over its whole rows again."""
+    if not any(map(_has_whole_row, catalog.table(number).triggers)):
+        return change_columns(catalog)
+    change = change_columns(_with_conditions(catalog, number, _stand_in))
+    queries = QueryBinder(Builder(), ddl.names_in(change.catalog))
+
+    def bound_again(table: Table, stored: StoredExpression) -> StoredExpression:
+        from phantomdb.frontends.sql.stored_texts import qualified_expression
+
+        try:
+            return bind_when(queries, table, Written.parsed(qualified_expression(catalog, number, stored.text)))
+        except QueryError as error:
+            error.position = None  # it points into that text
+            raise
+
+    return change._replace(catalog=_with_conditions(change.catalog, number, bound_again))
+
+
+def _has_whole_row(trigger: Trigger) -> bool:
+    if trigger.condition is None or not trigger.condition.text:
+        return False
+    nodes = nodes_in(Written.stored(trigger.condition).node)
+    paths = [node["ColumnRef"]["fields"] for node in nodes if "ColumnRef" in node]
+    return any("A_Star" in path[-1] or names_of(path) in (["old"], ["new"]) for path in paths)
+
+
+def _stand_in(table: Table, stored: StoredExpression) -> StoredExpression:
+    """Returns a condition that depends on just the columns which the text names. It never runs."""
+    nodes = nodes_in(Written.stored(stored).node)
+    names = {names_of(node["ColumnRef"]["fields"])[-1] for node in nodes if "ColumnRef" in node}
+    tests = [plan.Call(BOOL, "is null", (x.plan_column(column),)) for column in table.columns if column.name in names]
+    return StoredExpression(stored.text, Builder.both(*tests) or plan.TRUE)
+
+
+def _with_conditions(
+    catalog: Catalog, number: int, change: Callable[[Table, StoredExpression], StoredExpression]
+) -> Catalog:
+    """Changes the conditions that have whole rows."""
+    table = catalog.table(number)
+
+    def changed(trigger: Trigger) -> Trigger:
+        if trigger.condition is None or not _has_whole_row(trigger):
+            return trigger
+        new = change(table, trigger.condition)
+        return replace(trigger, condition=within_same_partition(trigger.condition, new) if trigger.partition else new)
+
+    return catalog.with_object(replace(table, triggers=tuple(map(changed, table.triggers))))
