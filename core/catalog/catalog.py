@@ -83,6 +83,7 @@ class Catalog:
         "_has_roles",
         "_listed",
         "_names",
+        "_scopes",
         "_users",
         "mentions",
         "new_id",
@@ -106,7 +107,9 @@ class Catalog:
         self.objects = PersistentMap((item.id, item) for item in items)
         names: dict[_Name, int] = {}
         users: dict[int, frozenset[int]] = {}
+        scopes: dict[int, list[int]] = {}
         for item in items:
+            scopes.setdefault(scope_of(item), []).append(item.id)
             for name in names_of(item):
                 if name in names:
                     raise duplicate_error(item, name[1])
@@ -114,6 +117,7 @@ class Catalog:
             for used in used_by(item):
                 users[used] = users.get(used, frozenset()) | {item.id}
         self._names = PersistentMap(names.items())
+        self._scopes = PersistentMap(scopes.items())  # the ids in each; catalogs share the lists
         self._users = PersistentMap(users.items())
 
     # ---------------------------------------------------------------- by id
@@ -326,7 +330,7 @@ class Catalog:
         return self._listed[where]
 
     def _members(self, where: int) -> list[CatalogObject]:
-        return sorted((item for item in self.objects.values() if scope_of(item) == where), key=lambda item: item.name)
+        return sorted(map(self.objects.__getitem__, self._scopes.get(where, ())), key=lambda item: (item.name, item.id))
 
     # ---------------------------------------------------------------- who uses what
 
@@ -417,7 +421,14 @@ class Catalog:
         after._extensions = None if isinstance(item or old, Extension) else self._extensions
         after._listed = {} if isinstance(item or old, Database | RoleDefinition | Schema) else self._listed
         after.version = after.stored_version = next_version(self.version)
-        after._names, after._users = self._names, self._users
+        after._names, after._users, after._scopes = self._names, self._users, self._scopes
+        scope, old_scope = (None if one is None else scope_of(one) for one in (item, old))
+        if old_scope is not None and old_scope != scope:
+            others = self._scopes[old_scope].copy()
+            others.remove(number)
+            after._scopes = after._scopes.changed((old_scope,), [(old_scope, others)] if others else ())
+        if scope is not None and scope != old_scope:
+            after._scopes = after._scopes.changed((), [(scope, [*self._scopes.get(scope, ()), number])])
         names, old_names = names_of(item), names_of(old)
         if names != old_names:
             kept, seen = set(old_names), set[_Name]()

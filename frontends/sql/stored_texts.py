@@ -359,10 +359,13 @@ def with_new_names(before: Catalog, after: Catalog) -> Catalog:
             stored, text=renamed(owner, f"SELECT {stored.text}", sees_table).removeprefix("SELECT ")
         )
 
+    touched = set(after.objects.differences(before.objects))
     changed = {
         item.name
         for item in before.objects.values()
-        if isinstance(item, SchemaObject) and whole_name(before, item) != whole_name(after, item)
+        if isinstance(item, SchemaObject)
+        and (item.id in touched or item.schema in touched)
+        and whole_name(before, item) != whole_name(after, item)
     }
     for item in list(after.objects.values()) if changed else ():
         new = item

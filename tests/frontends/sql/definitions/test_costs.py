@@ -8,7 +8,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core._ext.rows.row_operators import RowProgram
-from phantomdb.core.catalog import enumerations, storage
+from phantomdb.core.catalog import catalog, enumerations, storage
 from phantomdb.core.catalog.keys import id_range
 from phantomdb.core.catalog.kinds import dependencies, renaming
 from phantomdb.core.catalog.storage import CatalogCache
@@ -150,6 +150,16 @@ def test_a_catalog_that_is_loaded_again_decodes_only_what_has_changed(
     decoded = calls_of(monkeypatch, storage, "decode")
     define_at_once("c", "d")
     assert decoded and not any(b"unchanged" in data for data, _ in decoded)
+
+
+def test_a_session_finds_its_temporary_objects_without_looking_at_the_others(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with db.session() as session:
+        session.sql("CREATE TABLE unchanged (a int); CREATE TEMPORARY TABLE scratch (a int)")
+        asked = calls_of(monkeypatch, catalog, "scope_of")
+        session.sql("CREATE TABLE t (a int)")
+        assert "unchanged" not in {item.name for (item,) in asked}
 
 
 def test_what_an_object_uses_is_found_again_after_it_has_changed(db: phantomdb.Database) -> None:
