@@ -202,22 +202,26 @@ def create_table(catalog: Catalog, schema: int, definition: TableDefinition) -> 
 
 
 def _in_order(constraints: Iterable[ConstraintDefinition]) -> list[ConstraintDefinition]:
-    """Primary key, unique keys, checks, then foreign keys, which may need the keys. A key without a name is left out if
-    it repeats an earlier one."""
+    """Primary key, unique keys, checks, then foreign keys, which may need the keys. Two equal keys become one, unless
+    both have names."""
     ordered: list[ConstraintDefinition] = []
     for item in sorted(constraints, key=_creation_order):
-        if not (
-            isinstance(item, KeyDefinition)
-            and not item.name
-            and not item.is_primary
-            and any(
-                replace(item, name=key.name, is_primary=key.is_primary) == key
-                for key in ordered
-                if isinstance(key, KeyDefinition)
-            )
-        ):
+        for place, key in enumerate(ordered):
+            if _repeats(item, key):
+                ordered[place] = replace(key, name=key.name or item.name)
+                break
+        else:
             ordered.append(item)
     return ordered
+
+
+def _repeats(item: ConstraintDefinition, key: ConstraintDefinition) -> bool:
+    return (
+        isinstance(item, KeyDefinition)
+        and isinstance(key, KeyDefinition)
+        and not (item.is_primary or (item.name and key.name))
+        and replace(item, name=key.name, is_primary=key.is_primary) == key
+    )
 
 
 def _creation_order(item: ConstraintDefinition) -> int:

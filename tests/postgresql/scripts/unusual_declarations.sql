@@ -31,3 +31,7 @@ insert into json_nulls (a) values (1);
 insert into json_nulls (c) values ('null');
 alter table json_nulls add d jsonb not null default 'null';
 select jsonb_typeof(b), jsonb_typeof(c), jsonb_typeof(d) from json_nulls;
+-- a key that repeats another gives it its name
+create table twice (a int, b int unique, constraint by_a unique (a), primary key (a), constraint by_b unique (b));
+select conname, contype from pg_constraint where conrelid = 'twice'::regclass;
+alter table twice drop constraint by_a, add primary key (a, b);
