@@ -149,7 +149,7 @@ def _read_fields(text: str) -> Interval:
     is_ago = lowered.endswith("ago")
     body = _SIGN_APART.sub(r"\1", lowered.removesuffix("ago") if is_ago else lowered)
     body = _WITHOUT_HOURS.sub(r"0:\g<0>", body)
-    span, position, pending = _Span(), 0, None
+    span, position, pending, last = _Span(), 0, None, None
     seen: set[str] = set()
 
     def take(count: Decimal, unit: str) -> None:
@@ -188,10 +188,12 @@ def _read_fields(text: str) -> Interval:
             pending = Decimal(match["count"])
         elif match["unit"]:
             unit_name = _UNITS.get(match["unit"])
-            if unit_name is None or pending is None:
+            if unit_name is None or (pending is None and last != "clock"):  # PostgreSQL takes '02:00 hours'
                 raise invalid_text(text, "interval")
-            take(pending, unit_name)
+            if pending is not None:
+                take(pending, unit_name)
             pending = None
+        last = last if match["blank"] else match.lastgroup
     if pending is not None:
         if "second" in seen:
             raise invalid_text(text, "interval")

@@ -22,7 +22,6 @@ from phantomdb.core.functions.duckdb_sql import (
     without_zone,
 )
 from phantomdb.core.functions.registry import DuckDBSql
-from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import Kind, Type
 
 _DOUBLE_EXACT_MAX = 2**53  # whole numbers up to this one are exact as floats
@@ -261,14 +260,17 @@ def truncated_timestamptz(arguments: Sequence[str], _types: Sequence[Type], _res
 # ---- to_char
 
 _SPECIFIERS = {"YYYY": "%Y", "MM": "%m", "DD": "%d", "HH24": "%H", "MI": "%M", "SS": "%S", "US": "%f"}
-_TEMPLATE = pattern(r"YYYY|MM|DD|HH24|MI|SS|US|[-/:. ]")
+_SPECIFIERS |= {separator: separator for separator in "-/:. "}
 
 
 def written(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
     """to_char() of a template that has only numbers of fixed width and separators; None for any other."""
+    from phantomdb.core.functions.datetimes.formatting import parts_of
+
     template = text_of(arguments[1])
-    if not template or "".join(_TEMPLATE.findall(template)) != template:
+    known = [part.text for part in parts_of(template or "") if part.text in _SPECIFIERS]
+    if not template or "".join(known) != template:
         return None
-    pieces = "".join(_SPECIFIERS.get(piece, piece) for piece in _TEMPLATE.findall(template))
+    pieces = "".join(_SPECIFIERS[piece] for piece in known)
     value = local(arguments[0]) if types[0].kind is Kind.TIMESTAMPTZ else arguments[0]
     return f"strftime({value}, '{pieces}')"

@@ -30,3 +30,5 @@ SELECT '2023-02-29'::date;
 SELECT f::float8::text, f::real::text FROM unnest('{0,-0,1e-5,1e-40,100000,1234567,1e15,9007199254740994,1e23}'::text[]) f;
 SELECT (1 / 3.0)::text, (-0.00000002 / 3)::text, (0.00 / -5)::text, (9999 / 10000.0)::text, div(-0.1, 3)::text;
 SELECT format('%%%2$-4s|%1$L|%*3$I%%', true, 'A', 5), concat_ws(',', NULL, '', true, 1.50), 'a' || true;
+SELECT to_char(t, 'SSSS'), to_char(t, 'DDDD'), to_char(t, 'YYYYMMDD HH24MISS') FROM m ORDER BY id;
+SELECT '00:00:01hour'::interval::text, '1 day 02:00 minutes'::interval::text;
