@@ -501,7 +501,10 @@ class ExpressionBinder(BaseExpressionBinder):
             ]
             name = "slice" if len(bounds) == 2 else "slice from" if "lidx" in body else "slice to"
             return self.builder.call(name, [value, *bounds]) if bounds else value
-        index = catalog_types.position_in(self.builder, value.type, self.bind(body["uidx"]))
+        index = self.bind(body["uidx"])
+        if value.type.kind is Kind.ARRAY and index.type.kind in (Kind.FLOAT, Kind.DECIMAL):
+            index = self.builder.cast(index, INT)
+        index = catalog_types.position_in(self.builder, value.type, index)
         if value.type.is_text and catalog_types.counts_from_zero(value.type):
             return self.builder.call("substr", [value, index, self.builder.literal(1)])
         if value.type.kind is not Kind.JSON:

@@ -16,3 +16,5 @@ select upper(variadic array['a']);
 select array_fill(7, array[2, 3]), array_fill(null::text, array[1, 2]), array_fill(1, array[2, 0]), array_fill(1, array[0, 2]);
 select timestamptz(date '1994-01-01', timetz '11:00-5'), timestamptz(date '1994-01-01', time '11:00');
 select timestamptz(1, 2);
+-- a subscript is rounded
+select (array['a', 'b', 'c'])[floor(n::float8 / 2) + 1], (array[7, 8, 9])[n * 0.5] from generate_series(1, 7) n;
