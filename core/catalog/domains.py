@@ -52,6 +52,27 @@ def with_domain_checks(catalog: Catalog, table: int, column: int) -> Change:
     )
 
 
+def with_domains_like(catalog: Catalog, table: int, column: int, model: Column) -> Catalog:
+    """Gives a column that was filled from `model` the domains of that. As in PostgreSQL its values are not tested: an
+    outer join may have made them NULL."""
+    of = catalog.table(table)
+    own = replace(
+        of.column_by_id(column),
+        domain=model.domain,
+        element_domain=model.element_domain,
+        default=default_of(catalog, model.domain),
+    )
+    of = replace(without_domain_checks(of, own), columns=tuple(own if one.id == column else one for one in of.columns))
+    if own.domain and not (domain := catalog.domain(own.domain)).is_nullable:
+        of = replace(of, checks=(*of.checks, _for_column(domain.id, _not_null_check(domain), own)))
+    return with_domain_checks(catalog.with_object(of), table, column).catalog
+
+
+def default_of(catalog: Catalog, domain: int | None) -> StoredExpression | None:
+    """What a column without a default of its own gets from its domain, if it has one."""
+    return None if domain is None else catalog.domain(domain).default
+
+
 def without_domain_checks(table: Table, column: Column) -> Table:
     return replace(
         table,
@@ -166,10 +187,12 @@ def set_not_null(catalog: Catalog, domain: Domain) -> Change:
     if not domain.is_nullable:
         return Change(catalog)
     catalog = catalog.with_object(replace(domain, is_nullable=False))
+    return _with_columns_checked(catalog, domain, _not_null_check(domain))
+
+
+def _not_null_check(domain: Domain) -> Check:
     is_present = plan.Call(BOOL, "is not null", (plan.Column(domain.type, VALUE_ID, "value"),))
-    return _with_columns_checked(
-        catalog, domain, Check(NOT_NULL_CHECK, StoredExpression("VALUE IS NOT NULL", is_present))
-    )
+    return Check(NOT_NULL_CHECK, StoredExpression("VALUE IS NOT NULL", is_present))
 
 
 def drop_not_null(catalog: Catalog, domain: Domain) -> Change:

@@ -391,7 +391,7 @@ class TableRules(RowRules):
     def failed_check(self, name: str, row: Sequence[Value]) -> Exception:
         if self.table.partitioning is not None:
             return violations.of_partitioned(self.catalog, self.table, name, row)
-        return violations.check(self.table, name, row)
+        return violations.check(self.catalog, self.table, name, row)
 
     def hidden_by_view(self, view: str, row: Sequence[Value]) -> Exception:
         if any(item.partition and item.name == view for item in self.catalog.dependents(self.number)):

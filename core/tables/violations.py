@@ -36,14 +36,14 @@ def not_null(table: Table, position: int, row: Sequence[Value]) -> NotNullViolat
     )
 
 
-def check(table: Table, name: str, row: Sequence[Value]) -> CheckViolation | NotNullViolation:
-    if any(check.name == name and check.domain is not None for check in table.checks):
+def check(catalog: Catalog, table: Table, name: str, row: Sequence[Value]) -> CheckViolation | NotNullViolation:
+    if domain := next((check.domain for check in table.checks if check.name == name), None):
         number, _, name = name.partition(" ")
         column = table.column_by_id(int(number)).name
         if name == NOT_NULL_CHECK:
             return not_null(table, table.columns.index(table.column_by_id(int(number))), row)
         return CheckViolation(
-            f'value for column "{column}" violates check constraint "{name}" of its domain',
+            f'value for domain {catalog.domain(domain).name} violates check constraint "{name}"',
             table=table.name,
             column=column,
             constraint=name,
@@ -78,7 +78,7 @@ def of_partitioned(
         )
     if name.startswith(NOT_NULL):
         return not_null(table, table.columns.index(table.column_by_id(int(name.removeprefix(NOT_NULL)))), row)
-    return check(table, name, row)
+    return check(catalog, table, name, row)
 
 
 def outside_partition(table: Table, partition: str, row: Sequence[Value]) -> CheckViolation:

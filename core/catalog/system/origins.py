@@ -8,12 +8,12 @@ from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.plans import plan
 
 
-def origins(view: View) -> list[tuple[int, int]]:
-    """Returns for each column of a view the oid of a table and the number of its column; zeros for one that is
+def origins(query: plan.Query) -> list[tuple[int, int]]:
+    """Returns for each column of a query the oid of a table and the number of its column; zeros for one that is
     computed."""
     stored: dict[int, tuple[int, int]] = {}
     shows: dict[int, int] = {}  # by the ids of the plan's columns
-    nodes = list(parts(view.query))
+    nodes = list(parts(query))
     common = {node.id: node for node in nodes if isinstance(node, plan.CommonTable) and node.recursive is None}
     for node in nodes:
         if isinstance(node, plan.Scan):
@@ -26,17 +26,19 @@ def origins(view: View) -> list[tuple[int, int]]:
             shows |= {own.id: its.id for own, its in zip(node.columns, common[node.table].outputs, strict=True)}
 
     def origin(number: int) -> tuple[int, int]:
-        while number in shows:
+        seen = set[int]()
+        while number in shows and number not in seen:
+            seen.add(number)
             number = shows[number]
         return stored.get(number, (0, 0))
 
-    return [origin(column.id) for column in view.query.columns]
+    return [origin(column.id) for column in query.columns]
 
 
 def node_tree(view: View) -> str:
     """pg_rewrite.ev_action: of PostgreSQL's tree of the query, the list of its columns with their origins."""
     entries = (
         f"{{TARGETENTRY :resno {number} :resorigtbl {table} :resorigcol {column} :resjunk false}}"
-        for number, (table, column) in enumerate(origins(view), 1)
+        for number, (table, column) in enumerate(origins(view.query), 1)
     )
     return f"({{QUERY :commandType 1 :targetList ({' '.join(entries)}) :override 0}})"

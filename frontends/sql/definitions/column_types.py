@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from phantomdb.core.catalog import alteration
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import columns_of
-from phantomdb.core.catalog.domains import with_domain_checks, without_domain_checks
+from phantomdb.core.catalog.domains import default_of, with_domain_checks, without_domain_checks
 from phantomdb.core.catalog.objects import Check, Column, Index, IndexColumn, StoredExpression, Table
 from phantomdb.core.catalog.partitions.definition import require_free_column
 from phantomdb.core.catalog.triggers import uses_column
@@ -60,12 +60,16 @@ def change_type(ddl: DdlContext, catalog: Catalog, table: int, name: str, node: 
     is_moved = (column.domain, column.element_domain) != (domain, of_elements) or (
         domain is None and column.type != type_
     )
-    if is_moved:  # the new domain's conditions replace the old one's
+    if is_moved:  # the new domain's conditions and default replace the old one's
+        has_own = column.generated or column.sequence or column.default != default_of(catalog, column.domain)
+        default = column.default if has_own else default_of(catalog, domain)
         of = replace(
             without_domain_checks(of, column),
             columns=tuple(
                 [
-                    replace(other, domain=domain, element_domain=of_elements) if other is column else other
+                    replace(other, domain=domain, element_domain=of_elements, default=default)
+                    if other is column
+                    else other
                     for other in of.columns
                 ]
             ),

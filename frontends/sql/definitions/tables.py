@@ -342,6 +342,8 @@ def _copied_column(catalog: Catalog, column: Column, options: set[str], numbers:
     elif column.sequence is not None and not column.identity and "DEFAULTS" in options:
         of = catalog.sequence(column.sequence)  # serial: the default is the same sequence
         default = StoredExpression(f"nextval('{of.name}')", _next_value(catalog, column.sequence))
+    if column.domain and not (default or generated or sequence):
+        default = catalog.domain(column.domain).default
     return ColumnDefinition(
         column.name,
         column.type,
@@ -420,6 +422,34 @@ def bind_create_as(ddl: DdlContext, node: pg.CreateTableAsStmt) -> None:
     else:
         ddl.definition.tag = "SELECT"
         ddl.definition.steps.append(Fill(insert))
+    if models := _columns_of_domains(
+        ddl.names.catalog, plan.Query(query.plan, tuple(query.names), tuple(query.columns))
+    ):
+        ddl.add(lambda catalog: _with_domains(catalog, schema, name, models))
+
+
+def _columns_of_domains(catalog: Catalog, query: plan.Query) -> dict[int, Column]:
+    """Returns the stored columns with domains that a query shows, by their numbers in it."""
+    from phantomdb.core.catalog.system.oids import id_of
+    from phantomdb.core.catalog.system.origins import origins
+
+    return {
+        number: column
+        for number, (table, stored) in enumerate(origins(query), 1)
+        if table and isinstance(source := catalog.get(id_of(table)), Table)
+        for column in source.columns
+        if column.id == stored and (column.domain or column.element_domain)
+    }
+
+
+def _with_domains(catalog: Catalog, schema: int, name: str, models: dict[int, Column]) -> Change:
+    from phantomdb.core.catalog.domains import with_domains_like
+
+    table = catalog.find([schema], name)
+    assert table is not None
+    for number, model in models.items():
+        catalog = with_domains_like(catalog, table.id, number, model)
+    return Change(catalog)
 
 
 def _kept_type(catalog: Catalog, node: plan.Node, column: plan.Column) -> Type:

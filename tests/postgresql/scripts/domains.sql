@@ -108,3 +108,18 @@ insert into with_amounts values (null, 1);
 insert into with_amounts values (1, null);
 alter table with_amounts alter b drop default;
 insert into with_amounts default values returning a + 0, b + 0;
+-- a domain and its default go with a column into other tables
+create domain stars as int not null default 3 constraint few check (value < 6);
+create table rated (a int, s stars);
+insert into rated values (1, 5);
+create table selected as select n, s from generate_series(1, 2) n left join rated on a = n;
+insert into selected (n) values (3);
+insert into selected values (4, 9);
+insert into selected values (4, null);
+select n, s + 0 from selected;
+create table alike (like rated, b int);
+alter table alike alter b type stars;
+insert into alike default values returning s + 0, b + 0;
+alter table alike alter b type int;
+insert into alike default values returning b;
+do $$ begin insert into rated values (2, 9); exception when check_violation then assert sqlerrm = 'value for domain stars violates check constraint "few"'; end $$;
