@@ -39,6 +39,8 @@ def with_domain_checks(catalog: Catalog, table: int, column: int) -> Change:
     of = catalog.table(table)
     own = of.column_by_id(column)
     checks = [_for_column(own.domain, check, own) for check in catalog.domain(own.domain).checks] if own.domain else []
+    if own.domain and own.is_nullable and not (domain := catalog.domain(own.domain)).is_nullable:
+        checks.append(_for_column(domain.id, _not_null_check(domain), own))
     if inner := next(domains_inside(catalog, own.type, own.element_domain), None):
         value = plan.Column(own.type, own.id, own.name)
         tested = plan.Call(BOOL, "is not null", (within_domains(catalog, value, own.element_domain),))
@@ -63,8 +65,6 @@ def with_domains_like(catalog: Catalog, table: int, column: int, model: Column) 
         default=default_of(catalog, model.domain),
     )
     of = replace(without_domain_checks(of, own), columns=tuple(own if one.id == column else one for one in of.columns))
-    if own.domain and not (domain := catalog.domain(own.domain)).is_nullable:
-        of = replace(of, checks=(*of.checks, _for_column(domain.id, _not_null_check(domain), own)))
     return with_domain_checks(catalog.with_object(of), table, column).catalog
 
 

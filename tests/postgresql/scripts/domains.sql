@@ -123,3 +123,7 @@ insert into alike default values returning s + 0, b + 0;
 alter table alike alter b type int;
 insert into alike default values returning b;
 do $$ begin insert into rated values (2, 9); exception when check_violation then assert sqlerrm = 'value for domain stars violates check constraint "few"'; end $$;
+alter table alike alter b type stars;
+delete from alike where b is null;
+alter table alike alter b type stars;
+insert into alike (b) values (null);
