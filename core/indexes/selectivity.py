@@ -46,7 +46,7 @@ def fraction_of(term: KeyTerm, columns: StatisticsOfColumn) -> float:
         return _below(term, statistics)
     if isinstance(term.value, Choice):
         choices = elements_of(term.value.items[0]) if term.value.is_array else term.value.items
-        if not choices:
+        if term.value.is_array and not choices:
             items = term.value.items[0]
             count = (
                 len(items.value) if isinstance(items, plan.Literal) and isinstance(items.value, list) else ARRAY_ITEMS
