@@ -158,10 +158,19 @@ def _scans(node: plan.Node) -> list[tuple[plan.Scan, list[plan.Expression]]]:
     return [(part, conditions.get(id(part), [])) for part in parts if isinstance(part, plan.Scan)]
 
 
+def _hashed_as_stored(scan: plan.Scan, catalog: Catalog) -> list[plan.Column | None]:
+    """hashed_columns(), with None for those of which a sort key is hashed, as under a collation. An equal value of
+    another type lies elsewhere."""
+    table = catalog.table(scan.table)
+    converted = {number for number, format_ in zip(table.key_columns, table.key_formats, strict=False) if format_}
+    others = [item.column for item in scan.columns if item.source in converted]
+    return [None if column in others else column for column in hashed_columns(scan, catalog)]
+
+
 def _equal_to_hashed(scan: plan.Scan, conditions: Sequence[plan.Expression], catalog: Catalog) -> Hashed:
     pairs = list(equal_pairs(conditions))
     return tuple(
-        [frozenset([other for one, other in pairs if one == column]) for column in hashed_columns(scan, catalog)]
+        [frozenset([other for one, other in pairs if one == column]) for column in _hashed_as_stored(scan, catalog)]
     )
 
 
@@ -177,7 +186,7 @@ def is_in_group(node: plan.Node, hashed: Hashed, catalog: Catalog) -> bool:
 
 
 def _own(scan: plan.Scan, catalog: Catalog) -> Hashed:
-    return tuple([frozenset(filter(None, [column])) for column in hashed_columns(scan, catalog)])
+    return tuple([frozenset(filter(None, [column])) for column in _hashed_as_stored(scan, catalog)])
 
 
 def only_group(node: plan.Node, catalog: Catalog) -> Choices | None:
@@ -204,7 +213,7 @@ def choices_of(node: plan.Node, catalog: Catalog) -> list[Choices] | None:
     found: list[Choices] = []
     for scan, conditions in _scans(node):
         choices = []
-        for column in hashed_columns(scan, catalog):
+        for column in _hashed_as_stored(scan, catalog):
             if column is None or (values := min(_listed(column, conditions), key=len, default=None)) is None:
                 return None
             choices.append((column.type.kind, values))

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+import pytest
 
 import phantomdb
 from phantomdb.core._ext.sharding.batches import decode
@@ -45,3 +49,18 @@ def requests_of(groups: LocalGroups, work: Callable[[], object]) -> dict[str, in
     groups.requests.clear()
     work()
     return dict(groups.requests)
+
+
+@contextmanager
+def groups_asked(groups: LocalGroups) -> Iterator[set[int]]:
+    """The groups that get any request of this thread meanwhile."""
+    asked, ask, own = set[int](), groups._ask, threading.current_thread()
+
+    def noting(kind: str, group: int, call: Callable[..., object]) -> object:
+        if threading.current_thread() is own and group != ROOT:
+            asked.add(group)
+        return ask(kind, group, call)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(groups, "_ask", noting)
+        yield asked

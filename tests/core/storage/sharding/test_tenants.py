@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import random
 import tarfile
-import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, suppress
 from datetime import datetime
 from functools import partial
 from pathlib import Path
@@ -31,7 +30,7 @@ from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, D
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.testing.local_groups import LocalGroups
 from tests.support.paths import TESTS
-from tests.support.tables.placement import counts, is_sharded, keys_by_place, requests_of, table_of
+from tests.support.tables.placement import counts, groups_asked, is_sharded, keys_by_place, requests_of, table_of
 
 LEVELS = ["serializable", "snapshot", "read committed"]
 BY_TENANT = " PARTITION BY HASH (tenant)"
@@ -77,21 +76,6 @@ def test_the_rows_of_a_tenant_lie_in_one_group(db: phantomdb.Database, groups: L
 def reference() -> Iterator[phantomdb.Database]:
     with phantomdb.open("/db", file_system=MemoryFileSystem(), memtable_bytes=4 << 20) as database:
         yield database
-
-
-@contextmanager
-def groups_asked(groups: LocalGroups) -> Iterator[set[int]]:
-    """The groups that get any request of this thread meanwhile."""
-    asked, ask, own = set[int](), groups._ask, threading.current_thread()
-
-    def noting(kind: str, group: int, call: Callable[..., object]) -> object:
-        if threading.current_thread() is own and group != ROOT:
-            asked.add(group)
-        return ask(kind, group, call)
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(groups, "_ask", noting)
-        yield asked
 
 
 def count_groups(db: phantomdb.Database, groups: LocalGroups, text: str) -> int:
@@ -193,6 +177,15 @@ def test_a_deep_page_by_id_is_cut_in_the_groups(db: phantomdb.Database) -> None:
     page = "SELECT * FROM task ORDER BY id LIMIT 2 OFFSET 1000"
     assert [row[0] for row in db.sql(page)] == [1001, 1002]
     assert "Gather" in str(db.sql(f"EXPLAIN {page}").fetchall())
+
+
+def test_fragments_find_the_rows_of_a_tenant_with_a_collation(db: phantomdb.Database) -> None:
+    for name, type_ in (("a", 'text COLLATE "de-x-icu"'), ("b", "text")):
+        db.sql(f"CREATE TABLE {name} (id int PRIMARY KEY, tenant {type_}){BY_TENANT}")
+        db.sql(f"INSERT INTO {name} SELECT i, 't' || i FROM generate_series(1, 1500) i")
+    assert db.sql("SELECT count(*) FROM a JOIN b ON a.tenant = b.tenant").fetchall() == [(1500,)]
+    for n in range(1, 9):
+        assert len(db.sql(f"SELECT a.id FROM a, (TABLE b LIMIT 1) b WHERE a.tenant = 't{n}'")) == 1
 
 
 def test_many_rows_are_checked_in_few_trips(db: phantomdb.Database, groups: LocalGroups) -> None:
