@@ -360,6 +360,7 @@ class ShardPrefix(PublicStruct, frozen=True):
     places: tuple[Place, ...]
     index: int = 0  # the id of the index that keeps the primary key unique; 0: the table has no primary key
     marks: int = 0  # the id under which rows are marked that other tenants refer to: core/tables/tenant_references.py
+    shared: int = 0  # ... and their tenants: core/tables/shared_tenants.py; 0: any tenant may have such rows
 
 
 class Table(PublicStruct, frozen=True):
@@ -473,7 +474,7 @@ class Table(PublicStruct, frozen=True):
     @property
     def stored_ids(self) -> tuple[int, ...]:
         """The ids under which the rows are stored, and all that is derived from them."""
-        marks = (self.shard_prefix.marks,) if self.shard_prefix and self.shard_prefix.marks else ()
+        marks = filter(None, (self.shard_prefix.marks, self.shard_prefix.shared)) if self.shard_prefix else ()
         return (self.id, *[index.id for index in self.stored_indexes], *marks)
 
     @property

@@ -100,8 +100,10 @@ def with_shard_prefix(catalog: Catalog, table: Table) -> Table:
     places = tuple([place for place in shard_places(table) if place.path or place.column not in table.primary_key])
     prefix = ShardPrefix(places) if places else None
     if places and not table.has_hidden_key:
-        old = table.shard_prefix or ShardPrefix(())
-        prefix = ShardPrefix(places, old.index or catalog.new_id(), old.marks or catalog.new_id())
+        if (old := table.shard_prefix) is not None and old.index:
+            prefix = replace(old, places=places)
+        else:
+            prefix = ShardPrefix(places, catalog.new_id(), catalog.new_id(), catalog.new_id())
     return table if prefix == table.shard_prefix else replace(table, shard_prefix=prefix)
 
 

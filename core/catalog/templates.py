@@ -35,7 +35,7 @@ ID_FIELDS: Mapping[type, tuple[str, ...]] = {
     objects.Column: ("sequence", "domain", "element_domain"),
     objects.Index: ("id", "partition"),
     objects.Cap: ("log",),
-    objects.ShardPrefix: ("index", "marks"),
+    objects.ShardPrefix: ("index", "marks", "shared"),
     objects.Check: ("domain", "partition"),
     objects.ForeignKey: ("target", "partition"),
     objects.Reference: ("target",),

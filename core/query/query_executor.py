@@ -154,6 +154,7 @@ class QueryExecutor:
         """Runs the query's fragments if they pay, and the row executor if it suits. Returns the query that was left
         for this node, its parameters, and its rows; or None in their place, if the vector executor has to run it."""
         if prepared.may_have_fragments:
+            prepared = prepared.for_run(rows.transaction.core, parameters)
             variant = prepared.variant(parameters, rows.transaction.core)
             has_tried = not variant.is_for_vector
             if has_tried and (result := self._by_rows(prepared, rows, parameters, is_stored=is_stored)) is not None:

@@ -209,9 +209,15 @@ class Reference(ReferenceRule):
                 return None
         return Departure(self.child_table, self.key.name, parent_key, values, became)
 
-    def note_abandoned(self, core: TransactionCore, old: Sequence[Value]) -> None:
+    def note_abandoned(self, core: TransactionCore, old: Sequence[Value], new: Sequence[Value] | None) -> None:
         """Called if the reference asks Python, when the row `old` gets other values at `parent_positions`, or is
         deleted without any action on its children."""
+
+    def note_unchecked(self, core: TransactionCore, key: bytes) -> None:
+        """Called when a child may stay without a parent. `key` is that of either."""
+
+    def note_actions(self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]) -> None:
+        """Called if the reference asks Python, after a statement's actions on the children of these parents."""
 
     def children(
         self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]
@@ -303,12 +309,14 @@ class Reference(ReferenceRule):
 
 
 def reference_of(rows: RowTransaction, table: Table, key: ForeignKey) -> Reference:
-    """A foreign key of the table, whose target must keep its definition until the commit. It looks in all tenants."""
+    """A foreign key of the table, whose target must keep its definition until the commit."""
+    from phantomdb.core.tables.rules import new_reference  # it imports this module
+
     rows.fence(key.target)
     child, parent = rows.layouts.of(table), rows.layouts.of(rows.catalog.table(key.target))
     reference: Reference | None = rows.layouts.references.get((table.id, key.name))
     if reference is None or reference.child is not child or reference.parent is not parent:
-        reference = rows.layouts.references[table.id, key.name] = Reference(child, key, parent)
+        reference = rows.layouts.references[table.id, key.name] = new_reference(child, key, parent)
     return reference
 
 
@@ -351,7 +359,8 @@ class Departure(Struct, frozen=True):
 
     def verify(self, rows: RowTransaction) -> None:
         if (foreign_key := self.constraint(rows)) is not None:
-            reference_of(rows, *foreign_key).verify_departures(rows.transaction.core, rows, [self])
+            anywhere = replace(self, tenant=())  # the tables may be sharded by other columns by now
+            reference_of(rows, *foreign_key).verify_departures(rows.transaction.core, rows, [anywhere])
 
 
 # -------------------------------------------------------------------- unique keys

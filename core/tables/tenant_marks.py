@@ -48,5 +48,5 @@ def mark_parents(rows: RowTransaction, item: MarkParents) -> None:
     writer = RowStatement(rows).writer(item.table, is_upkeep=True)
     reference = next(reference for reference in writer.rules.parents if reference.key.name == item.name)
     for row in writer.expecting(row for _, row in rows.scan(writer.layout)):
-        if key := reference.parent_key(row):
-            reference.parent_exists(rows.transaction.core, rows, key)
+        if (key := reference.parent_key(row)) and not reference.parent_exists(rows.transaction.core, rows, key):
+            reference.note_unchecked(rows.transaction.core, key)

@@ -11,6 +11,8 @@ first, which needs no other group. If the parent is not there, the child *marks*
 A parent without a mark has children in its own tenant only, and its delete looks nowhere else. The commit validates
 that the mark is still absent. A parent that leaves its place while it may keep children is marked too, since a row of
 another tenant may get its key. A needless mark costs only a wider search, so marks stay until the table is emptied.
+
+Queries ask coarser marks, which are written here too: shared_tenants.py.
 """
 
 from __future__ import annotations
@@ -25,10 +27,11 @@ from phantomdb.core._ext.rows.write_rules import ReferenceRule
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.catalog.keys import ID_BYTES, ROWS_PREFIX, id_prefix
-from phantomdb.core.catalog.objects import ForeignKey, Table
+from phantomdb.core.catalog.objects import Action, ForeignKey, Table
 from phantomdb.core.indexes.keys import OrderedKeys, after, picker
 from phantomdb.core.tables.constraints import Departure, Reference, same_keys
 from phantomdb.core.tables.rows import RowTransaction, get_validated
+from phantomdb.core.tables.shared_tenants import SharedTenants
 from phantomdb.core.tables.unique_keys import beginning_with
 from phantomdb.core.values import Kind, Value
 
@@ -68,6 +71,8 @@ class TenantReference(Reference):
         assert parent.table.shard_prefix is not None
         self._anywhere = Reference(child, key, parent)
         self._marks = id_prefix(parent.table.shard_prefix.marks)
+        self._shared = SharedTenants(parent)
+        self._pick_row_key = picker([parent.positions[number] for number in parent.table.key_columns])
         self._tenant_width = len(parent.table.shard_prefix.places)
         of_child, of_parent = zip(*tenant_columns(child.table, key, parent.table), strict=True)
         columns = dict(zip((*of_parent, *key.target_columns), (*of_child, *key.columns), strict=True))
@@ -100,6 +105,16 @@ class TenantReference(Reference):
         if space.get(mark) is None:  # two writers of one key would conflict
             space.put(mark, b"")
 
+    def _mark_vacant(self, core: TransactionCore, entry: bytes) -> None:
+        """Marks a key that may have children and no row. SharedTenants.may_lag() needs the write, also if the mark is
+        there."""
+        space, mark = TransactionKeySpace(core, ROWS_PREFIX), self._mark_of(entry)
+        if space.get(mark) is None or not self._shared.has_all(core):
+            space.put(mark, b"")
+
+    def note_unchecked(self, core: TransactionCore, key: bytes) -> None:
+        self._shared.add_all(core, key)
+
     # ---------------------------------------------------------------- the side of the child
 
     def parent_key(self, row: Sequence[Value]) -> bytes | None:
@@ -108,13 +123,17 @@ class TenantReference(Reference):
         return self.parent.keys.prefix + self.parent.keys.encode(self._pick_place(row))
 
     def parent_exists(self, core: TransactionCore, rows: RowTransaction | None, key: bytes) -> bool:
-        if not key.startswith(self.parent.keys.prefix):
-            return super().parent_exists(core, rows, key)
-        if not refer_to(core, _ROWS + key):
-            self._mark(core, self._entry_of(key))
-        elif self.parent.expiry is None:
-            return True
-        return super().parent_exists(core, rows, self._entry_of(key))
+        if key.startswith(self.parent.keys.prefix):
+            if refer_to(core, _ROWS + key):
+                return self.parent.expiry is None or super().parent_exists(core, rows, self._entry_of(key))
+            key = self._entry_of(key)
+        # Validated by its value, since another transaction may give the key to a row of another tenant.
+        if (row_key := get_validated(TransactionKeySpace(core, ROWS_PREFIX), key)) is None:
+            self._mark_vacant(core, key)
+        else:
+            self._mark(core, key)
+            self._shared.add(core, self.parent.key_of(row_key))
+        return super().parent_exists(core, rows, key)
 
     def fetch_further(self, core: TransactionCore, keys: Iterable[bytes]) -> None:
         start = _ROWS + self.parent.keys.prefix
@@ -130,14 +149,32 @@ class TenantReference(Reference):
         departure = super().departure(old, new)
         return departure and replace(departure, tenant=self._pick_tenant(old))
 
-    def note_abandoned(self, core: TransactionCore, old: Sequence[Value]) -> None:
-        self._mark(core, self._key_of(self._pick_parent(old)))
+    def note_abandoned(self, core: TransactionCore, old: Sequence[Value], new: Sequence[Value] | None) -> None:
+        entry = self._key_of(self._pick_parent(old))
+        self._mark_vacant(core, entry)
+        if new is not None and self._key_of(self._pick_parent(new)) == entry:  # it changes its tenant
+            self._shared.add(core, self.parent.keys.prefix_of(self._pick_row_key(new)))
+
+    def note_actions(self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]) -> None:
+        """A trigger may have kept a child from its action."""
+        for departure, _ in self.children(core, rows, spared) if (spared := [*filter(self._may_spare, gone)]) else ():
+            if not self.parent_exists(core, rows, departure.parent_key):
+                self.note_unchecked(core, departure.parent_key)
+
+    def _may_spare(self, departure: Departure) -> bool:
+        action = self.key.on_delete if departure.became is None else self.key.on_update
+        is_delete = action is Action.CASCADE and departure.became is None
+        return action not in (Action.NO_ACTION, Action.RESTRICT) and any(
+            trigger.on_delete if is_delete else trigger.on_update
+            for trigger in self.child.table.triggers
+            if not (trigger.is_after or trigger.for_statement)
+        )
 
     def check_departures(self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]) -> None:
         """Those without children need no check: a later child looks for its parent itself."""
         referenced = list(dict.fromkeys([departure for departure, _ in self.children(core, rows, gone)]))
         for departure in referenced:
-            self._mark(core, departure.parent_key)
+            self._mark_vacant(core, departure.parent_key)
         super().check_departures(core, rows, referenced)
 
     def children(

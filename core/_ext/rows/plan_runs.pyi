@@ -38,12 +38,14 @@ class PlanRun:
         TooManyRows: the run gave up, if it `may_give_up`. `consume`: see RowProgram.run()."""
 
 class PreparedRun:
-    """The runs of a PreparedQuery, which has `row_plan(core)`, `_variant(parameters)` and `_give_up()`."""
+    """The runs of a PreparedQuery, which has `row_plan(core)`, `for_run(core, parameters)`, `_present(version)`,
+    `_variant(parameters)` and `_give_up()`."""
 
     _plan: RowPlan | None
     _changed: Mapping[int, int]  # rows, by table
     _limits: tuple[tuple[int, float, float], ...]  # (table, changes, changes if no run has overrun)
     _deciding: tuple[Deciding, ...]  # what chooses a variant
+    _confined: object  # None: for_run() has no other query
     _passed: int
     _to_pass: int
     def _is_stale(self) -> bool:

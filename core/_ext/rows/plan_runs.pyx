@@ -5,6 +5,7 @@ from .work_limit cimport limit_work
 
 from ..values.giving_up import GiveUp as _GiveUp
 from .row_operators import TooManyRows as _TooManyRows
+from .row_reader import STALE as _STALE
 
 cdef enum:
     BRIEF_ROWS = 250                 # that may be read while others wait
@@ -50,7 +51,7 @@ cdef class PreparedRun:
     """The runs of a PreparedQuery (core/query/fast/prepared.py)."""
 
     cdef public PlanRun _plan
-    cdef public object _changed
+    cdef public object _changed, _confined
     cdef public tuple _limits, _deciding
     cdef public Py_ssize_t _passed, _to_pass
 
@@ -69,6 +70,11 @@ cdef class PreparedRun:
 
     cdef object result(self, core, parameters, rows, version, check, consume, double most_cost):
         cdef PlanRun plan = self._plan
+        if self._confined is not None:
+            if core is None and (core := self._present(version)) is None:
+                return _STALE
+            if (confined := self.for_run(core, parameters)) is not self:
+                return (<PreparedRun?> confined).result(core, parameters, rows, version, check, consume, most_cost)
         if plan is None or self._is_stale():
             plan = self.row_plan(core)
         if self._deciding and (variant := self._variant(parameters)) is not self:

@@ -700,9 +700,9 @@ cdef class RowWriter:
                     self.core, start, stop, 1):
                 return 0
         old = self.format.decode(before, reference.parent_positions)
-        if reference.asks_python and (now != NULL or (self.routines is not None and self.routines.is_replica)):
-            reference.note_abandoned(self.core, old)
         new = None if now == NULL else self.format.decode(now, reference.parent_positions)
+        if reference.asks_python and (now != NULL or (self.routines is not None and self.routines.is_replica)):
+            reference.note_abandoned(self.core, old, new)
         if (departure := reference.departure(old, new)) is not None:
             self.later().departures.append((reference, departure))
         return 0

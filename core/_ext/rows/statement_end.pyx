@@ -39,10 +39,15 @@ cpdef int finish(RowWriter writer) except -1:
     if unfinished is None:
         return 0
     cdef set owned = None            # the ids of the tables that were changed as their owners
+    cdef dict acted = None           # reference that asks Python -> all its departures
     cdef RowWriter child
     gone, defaulted = {}, []
     if (unfinished.cascades or unfinished.departures or unfinished.orphans) and (
             writer.routines is not None and writer.routines.is_replica):
+        for reference, departure in unfinished.departures:
+            reference.note_unchecked(writer.core, departure.parent_key)
+        for reference, row_key in unfinished.orphans:
+            reference.note_unchecked(writer.core, row_key)
         del unfinished.cascades[:], unfinished.departures[:], unfinished.orphans[:]
     while unfinished.waiting or unfinished.cascades or unfinished.departures:
         for item in taken(unfinished.waiting):
@@ -52,6 +57,10 @@ cpdef int finish(RowWriter writer) except -1:
             if plan_cascade(writer, item[0], item[1], item[2], changes) and item[3] is not None:
                 defaulted.append(item)
         if unfinished.departures:
+            for reference, departure in unfinished.departures:
+                if (<ReferenceRule> reference).asks_python:
+                    acted = acted or {}
+                    acted.setdefault(reference, []).append(departure)
             writer.rules.plan_actions(writer.core, writer.rows, taken(unfinished.departures), changes, gone)
         for table, rows in changes.items():
             child = beside(writer, writer.rules.of_table(table))
@@ -65,6 +74,9 @@ cpdef int finish(RowWriter writer) except -1:
     for reference, start, stop, old in defaulted:           # the default may be the value that was just removed
         if (<ReferenceRule> reference).children_between(writer.core, start, stop, 1):
             gone.setdefault(reference, []).append(reference.departure(old, None))
+    if acted is not None:
+        for reference, departures in acted.items():
+            reference.note_actions(writer.core, writer.rows, departures)
     for reference, departures in gone.items():
         reference.check_departures(writer.core, writer.rows, departures)
     for exclusion, row_key in taken(unfinished.excluded):

@@ -12,7 +12,8 @@ twice as many after each failure, because the parameters of one run say little a
 Where the best plan depends on the values of parameters, each run takes the variant for its values
 (planning/variants.py), which is a prepared query of its own.
 
-A query of sharded tables has no plan for the row executor if its fragments are better (core/query/fragments/).
+A query of sharded tables has no plan for the row executor if its fragments are better (core/query/fragments/). It may
+have a twin that is confined to one tenant (planning/confinement.py), which the runs take that may.
 """
 
 from __future__ import annotations
@@ -52,6 +53,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.fast.brevity import BriefQuery
     from phantomdb.core.query.fast.statements import FastStatement
     from phantomdb.core.query.fragments.asking import DistributedQuery
+    from phantomdb.core.query.planning.confinement import Confinement
     from phantomdb.core.query.planning.statistics import PlannerStatistics
     from phantomdb.core.query.planning.variants import Deciding
 
@@ -81,6 +83,8 @@ class PreparedQuery(PreparedRun):
 
     `origin` is the query that this one stands for at this node, after its fragments or in place of them; such a one has
     no fragments itself. `is_exact`: see exact_plan(), which otherwise finds that out."""
+
+    _confined: tuple[Confinement, PreparedQuery] | None
 
     def __init__(
         self,
@@ -122,6 +126,26 @@ class PreparedQuery(PreparedRun):
         self._variants: dict[Values, PreparedQuery] = {}  # a variant may have variants, and keeps them here, too
         self._brief: dict[int, BriefQuery | None] = {}
         self._steps: dict[int, float] = {}  # by which the limit of a table may be extended
+
+    def confine(self) -> None:
+        """Prepares the twin for for_run(), if the query can have one."""
+        from phantomdb.core.query.planning.confinement import confinement_of
+
+        if (confinement := confinement_of(self.query, self.catalog, self._engine.tables.layouts)) is not None:
+            twin = PreparedQuery(self._engine, confinement.query, self.catalog)
+            twin.origin, self._confined = self.origin, (confinement, twin)
+
+    def for_run(self, core: TransactionCore | None, parameters: Sequence[object]) -> PreparedQuery:
+        """The twin that is confined to a tenant, if that has the same rows in this transaction; else this query."""
+        if self._confined is None or (core := core or self._present(None)) is None:
+            return self
+        confinement, twin = self._confined
+        return twin if confinement.holds(core, parameters) else self
+
+    def _present(self, version: bytes | None) -> TransactionCore | None:
+        from phantomdb.core.query.planning.confinement import present
+
+        return present(self._engine.store.engine, version)
 
     def is_for(self, catalog: Catalog) -> bool:
         """Whether it may run with that catalog, which then becomes its own. Fragments tell the groups the version of
@@ -313,6 +337,8 @@ class PreparedQueries:
         if cached is not None and cached.is_for(catalog):
             return cached
         prepared = PreparedQuery(self.engine, query, catalog)
+        if prepared.may_have_fragments:
+            prepared.confine()
         self._store(query, "query", prepared)
         self._newest.append(prepared)
         if len(self._newest) > NEWEST_QUERIES:

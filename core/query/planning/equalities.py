@@ -10,6 +10,7 @@ turns the one into the other, since it is never true for NULL.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import TypeGuard
 
 from msgspec.structs import replace
 
@@ -30,16 +31,7 @@ Pair = tuple[plan.Expression, plan.Expression]
 
 def with_carried_values(query: plan.Query, catalog: Catalog) -> plan.Query:
     """Returns the optimized query with more conditions at its scans, which change no result."""
-    try:
-        parts = list(walk(query.plan))
-        if not any(hashed_columns(part, catalog) for part in parts if isinstance(part, plan.Scan)):
-            return query
-        common = _CommonTables(
-            catalog, [table for part in parts if isinstance(part, plan.With) for table in part.tables]
-        )
-        return replace(query, plan=_Block(common, query.plan, {}).node(query.plan, {}))
-    except RecursionError:
-        return query
+    return Carrier(catalog).applied(query)
 
 
 def hashed_columns(scan: plan.Scan, catalog: Catalog) -> list[plan.Column | None]:
@@ -78,32 +70,74 @@ def same_kinds(pairs: Iterable[Pair]) -> Iterator[Pair]:
             yield unconverted(one), unconverted(other)
 
 
-class _CommonTables:
-    """The tables of WITH in a query, and the catalog of the others."""
+class Carrier:
+    """Carries the values of one query. A subclass may carry anything else that is true of equal values alike."""
 
-    def __init__(self, catalog: Catalog, tables: Iterable[plan.CommonTable]) -> None:
+    carries_constants = True
+
+    def __init__(self, catalog: Catalog) -> None:
         self.catalog = catalog
-        self._tables = {table.id: table for table in tables if table.recursive is None}
+        self._tables: dict[int, plan.CommonTable] = {}
         self._has: dict[int, Values] = {}  # by table; a chain of them, each read twice, would take exponential time
 
-    def has(self, scan: plan.CommonScan) -> Values:
+    def applied(self, query: plan.Query) -> plan.Query:
+        try:
+            parts = list(walk(query.plan))
+            if not any(hashed_columns(part, self.catalog) for part in parts if isinstance(part, plan.Scan)):
+                return query
+            self._tables = {table.id: table for part in parts if isinstance(part, plan.With) for table in part.tables}
+            return replace(query, plan=_Block(self, query.plan, {}).node(query.plan, {}))
+        except RecursionError:
+            return query
+
+    def of_scan(self, scan: plan.Scan, conditions: Sequence[plan.Expression]) -> Values:
+        """Returns what the rows that meet the conditions have, beside what their equalities say."""
+        return {}
+
+    def narrowed(
+        self, scan: plan.Scan, values: Values, conditions: Sequence[plan.Expression]
+    ) -> tuple[plan.Scan, list[plan.Expression]]:
+        """Returns the scan, and further conditions for the `values` that are wanted of it."""
+        there = set(equal_pairs(conditions))
+        return scan, [
+            equality(column, values[column.id])
+            for column in hashed_columns(scan, self.catalog)
+            if column is not None and column.id in values and (column, values[column.id]) not in there
+        ]
+
+    def of_common(self, scan: plan.CommonScan) -> Values:
         """Returns what the scan has. Columns of the queries around the table are no values where it is read."""
         if (table := self._tables.get(scan.table)) is None:
             return {}
         if table.id not in self._has:
-            self._has[table.id] = _Block(self, table.plan, {}).has(table.plan)
+            first = _Block(self, table.plan, {}).has(table.plan)
+            known = {at: first[output.id] for at, output in enumerate(table.outputs) if output.id in first}
+            self._has[table.id] = self._in_all_steps(table, known)
+        has = self._has[table.id]
         return {
-            column.id: value
-            for column, output in zip(scan.columns, table.outputs, strict=False)
-            if (value := self._has[table.id].get(output.id)) and not facts(value).columns
+            column.id: has[at] for at, column in enumerate(scan.columns) if at in has and not facts(has[at]).columns
         }
+
+    def _in_all_steps(self, table: plan.CommonTable, known: Values) -> Values:
+        """Returns what all rows of the table have, of what its first ones have; both by position. It goes by induction:
+        the step of a recursion must give each value if the rows before have it."""
+        before = self._has
+        while known and table.recursive is not None:
+            self._has = {**before, table.id: known}
+            step = _Block(self, table.recursive, {}).node(table.recursive, {})
+            has, self._has = _Block(self, step, {}).has(step), before
+            kept = {at: value for at, value in known.items() if has.get(table.recursive_outputs[at].id) == value}
+            if len(kept) == len(known):
+                break
+            known = kept
+        return known
 
 
 class _Block:
     """A query or subquery. The columns of the queries around it are values to it, of which `outer` knows some."""
 
-    def __init__(self, common: _CommonTables, root: plan.Node, outer: Values) -> None:
-        self._common, self._own, self._outer = common, facts(root).created, outer
+    def __init__(self, carrier: Carrier, root: plan.Node, outer: Values) -> None:
+        self._carrier, self._own, self._outer = carrier, facts(root).created, outer
 
     def _closed(self, known: Values, conditions: Sequence[plan.Expression]) -> Values:
         """Returns `known` with the values that follow if the conditions are true."""
@@ -120,13 +154,20 @@ class _Block:
     def _value(self, expression: plan.Expression, known: Values) -> plan.Expression | None:
         if isinstance(expression, plan.Column) and (value := known.get(expression.id, self._outer.get(expression.id))):
             return value
+        if not self._carrier.carries_constants:
+            return None
         about = facts(expression)
         return expression if self._own.isdisjoint(about.columns) and not about.traits & (SUBQUERY | VOLATILE) else None
+
+    def _below(self, node: plan.Filter) -> Values:
+        if isinstance(node.input, plan.Scan):
+            return self._carrier.of_scan(node.input, conjuncts(node.condition))
+        return self.has(node.input)
 
     def has(self, node: plan.Node) -> Values:
         match node:
             case plan.Filter():
-                return self._closed(self.has(node.input), conjuncts(node.condition))
+                return self._closed(self._below(node), conjuncts(node.condition))
             case plan.Join():
                 both = {**self.has(node.left), **self.has(node.right)}
                 is_inner = node.kind in (plan.JoinKind.INNER, plan.JoinKind.CROSS)
@@ -137,14 +178,14 @@ class _Block:
             case plan.Sort() | plan.Limit() | plan.Lock() | plan.Distinct() | plan.Window() | plan.ProjectSet():
                 return self.has(node.input)
             case plan.CommonScan():
-                return self._common.has(node)
+                return self._carrier.of_common(node)
         return {}
 
     def node(self, node: plan.Node, wanted: Values) -> plan.Node:
         """Returns the node with conditions for what is wanted of it, and for what its own equalities want."""
         match node:
             case plan.Scan():
-                return filtered(node, self._added(node, wanted, []))
+                return filtered(*self._carrier.narrowed(node, wanted, []))
             case plan.Filter():
                 return self._filter(node, wanted)
             case plan.Join():
@@ -168,14 +209,26 @@ class _Block:
 
     def _filter(self, node: plan.Filter, wanted: Values) -> plan.Node:
         own = conjuncts(node.condition)
-        values = self._closed({**self.has(node.input), **wanted}, own)
+        values = self._closed({**self._among(own), **self._below(node), **wanted}, own)
         conditions = [self._condition(condition, values) for condition in own]
+        source: plan.Node
         if isinstance(node.input, plan.Scan):
-            source: plan.Node = node.input
-            conditions += self._added(node.input, values, own)
+            source, added = self._carrier.narrowed(node.input, values, own)
+            conditions += added
         else:
             source = self.node(node.input, values)
         return node if source is node.input and conditions == own else filtered(source, conditions)
+
+    def _among(self, conditions: Sequence[plan.Expression]) -> Values:
+        """Returns the values that columns have if they are IN subqueries."""
+        values: dict[int, plan.Expression] = {}
+        for condition in filter(_is_membership, conditions):
+            has = _Block(self._carrier, condition.plan, {}).has(condition.plan)
+            for left, output in same_kinds(zip(condition.left, condition.outputs, strict=True)):
+                value = has.get(output.id) if isinstance(output, plan.Column) else None
+                if isinstance(left, plan.Column) and left.id in self._own and value and not facts(value).columns:
+                    values[left.id] = value
+        return values
 
     def _join(self, node: plan.Join, wanted: Values) -> plan.Node:
         conditions, has = conjuncts(node.condition), {**self.has(node.left), **self.has(node.right)}
@@ -184,19 +237,11 @@ class _Block:
         keeps_right = node.kind in (plan.JoinKind.RIGHT, plan.JoinKind.FULL)
         left = self.node(node.left, wanted if keeps_left else values)
         if node.is_lateral:
-            right = _Block(self._common, node.right, self._known(has)).node(node.right, {})
+            right = _Block(self._carrier, node.right, self._known(has)).node(node.right, {})
         else:
             right = self.node(node.right, wanted if keeps_right else values)
         changed = [self._condition(condition, has) for condition in conditions]
         return replace(node, left=left, right=right, condition=conjunction(changed) or node.condition)
-
-    def _added(self, scan: plan.Scan, values: Values, conditions: Sequence[plan.Expression]) -> list[plan.Expression]:
-        there = set(equal_pairs(conditions))
-        return [
-            _equality(column, values[column.id])
-            for column in hashed_columns(scan, self._common.catalog)
-            if column is not None and column.id in values and (column, values[column.id]) not in there
-        ]
 
     def _known(self, values: Values) -> Values:
         return {**self._outer, **values}
@@ -204,11 +249,7 @@ class _Block:
     def _condition(self, condition: plan.Expression, values: Values) -> plan.Expression:
         """Goes into the subqueries of a condition that must be true. Of `x IN (...)`, only rows with x's value
         count."""
-        if not (
-            isinstance(condition, plan.Subquery)
-            and condition.kind is plan.SubqueryKind.ANY
-            and condition.operator == "="
-        ):
+        if not _is_membership(condition):
             changed = self._inside(condition, values)
             assert isinstance(changed, plan.Expression)
             return changed
@@ -217,16 +258,22 @@ class _Block:
             for left, output in same_kinds(zip(condition.left, condition.outputs, strict=True))
             if isinstance(output, plan.Column) and (value := self._value(left, values)) and not facts(value).columns
         }
-        block = _Block(self._common, condition.plan, self._known(values))
+        block = _Block(self._carrier, condition.plan, self._known(values))
         return replace(condition, plan=block.node(condition.plan, wanted))
 
     def _inside(self, part: object, values: Values) -> object:
         """Goes into the other inputs of a node, and into the subqueries of its expressions."""
         if isinstance(part, plan.Node):
-            return _Block(self._common, part, self._known(values)).node(part, {})
+            return _Block(self._carrier, part, self._known(values)).node(part, {})
         if isinstance(part, plan.Expression) and not facts(part).traits & SUBQUERY:
             return part
         return with_parts(part, lambda inner: self._inside(inner, values))
+
+
+def _is_membership(condition: plan.Expression) -> TypeGuard[plan.Subquery]:
+    return (
+        isinstance(condition, plan.Subquery) and condition.kind is plan.SubqueryKind.ANY and condition.operator == "="
+    )
 
 
 def _renamed(items: Sequence[plan.Item]) -> Iterator[tuple[int, int]]:
@@ -236,7 +283,7 @@ def _renamed(items: Sequence[plan.Item]) -> Iterator[tuple[int, int]]:
             yield item.column.id, source.id
 
 
-def _equality(column: plan.Column, value: plan.Expression) -> plan.Expression:
+def equality(column: plan.Column, value: plan.Expression) -> plan.Expression:
     sides: Sequence[plan.Expression] = column, value
     if column.type.kind is Kind.INT and column.type != value.type:
         sides = [side if side.type == BIGINT else plan.Cast(BIGINT, side) for side in sides]

@@ -197,7 +197,9 @@ def _query(
     is_stored: bool = False,
 ) -> tuple[ExplainedNode, bool]:
     measured = next((profile for profile in profiles if profile.query is query), None)
-    prepared = sql.session.executor.prepared.of(query, tree.catalog)
+    rows = sql.session.transaction_state.rows
+    core = None if rows is None else rows.transaction.core
+    prepared = sql.session.executor.prepared.of(query, tree.catalog).for_run(core, values)
     only, distributed = sql.session.settings.only_executor, None
     if measured is not None:
         has_fragments = any(isinstance(part, plan.GivenRows) for part in walk(measured.ran))

@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any
+from unittest.mock import ANY
 
 import pytest
 
@@ -28,6 +29,7 @@ from tests.support.waiting import PATIENCE_S, lock_waiters, until
 
 ROWS = 40
 ADD = "UPDATE account SET balance = balance + ? WHERE id = ?"
+CHILDREN = "SELECT r.task FROM task t JOIN remark r ON r.task = t.id WHERE t.tenant = ?"
 
 
 @contextmanager
@@ -212,11 +214,20 @@ def test_a_group_without_a_majority_stops_its_own_rows_only(tmp_path: Path) -> N
                 db.sql(ADD, [1, number])
             except PhantomError as error:
                 return error
+            assert len(db.sql(CHILDREN, [number]).fetchall()) == 8  # the tenant lies with that account
         return None
 
     with started(tmp_path, 5) as nodes, ThreadPoolExecutor(ROWS) as threads:
         own = inside(nodes[0])
         own.sql("CREATE TABLE plain (id integer PRIMARY KEY); CREATE COLLECTION notes PARTITION BY HASH (_id)")
+        own.sql(f"""CREATE TABLE task (id bigserial PRIMARY KEY, tenant bigint) PARTITION BY HASH (tenant);
+            CREATE TABLE remark (tenant bigint, task bigint REFERENCES task) PARTITION BY HASH (tenant);
+            CREATE INDEX ON remark (task); INSERT INTO task (tenant) SELECT n / 8 FROM generate_series(0, {ROWS * 9}) n;
+            INSERT INTO remark SELECT tenant, id FROM task""")
+        with connect(nodes[1]) as db:
+            db.sql("INSERT INTO remark VALUES (?, 1)", [1])
+            assert [len(db.sql(CHILDREN, [tenant]).fetchall()) for tenant in (0, 1, 0)] == [9, 8, 9]
+        assert len(own.sql(CHILDREN, [0])) == 9
         live, changes, spread_changes = own.live("TABLE plain"), own.changes(["plain"]), own.changes(["account"])
         assert live.next(PATIENCE_S).rows == []
         groups = nodes[0].host.member.groups.map.groups
@@ -251,6 +262,8 @@ def test_a_group_without_a_majority_stops_its_own_rows_only(tmp_path: Path) -> N
             "account": None,
             "notes": None,
             "plain": 1,
+            "remark": ANY,
+            "task": ANY,
         }
 
 
