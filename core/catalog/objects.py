@@ -359,8 +359,8 @@ class ShardPrefix(PublicStruct, frozen=True):
 
     places: tuple[Place, ...]
     index: int = 0  # the id of the index that keeps the primary key unique; 0: the table has no primary key
-    marks: int = 0  # the id under which rows are marked that other tenants refer to: core/tables/tenant_references.py
-    shared: int = 0  # ... and their tenants: core/tables/shared_tenants.py; 0: any tenant may have such rows
+    marks: int = 0  # the id under which rows are marked that other tenants refer to: core/tables/tenants/references.py
+    shared: int = 0  # ... and their tenants: core/tables/tenants/shared.py; 0: any tenant may have such rows
 
 
 class Table(PublicStruct, frozen=True):

@@ -58,7 +58,7 @@ class MoveRows(Struct, frozen=True):
 
 
 class MarkParents(Struct, frozen=True):
-    """Marks the parents that rows of another tenant refer to by this foreign key (core/tables/tenant_references.py)."""
+    """Marks the parents that rows of other tenants refer to by this foreign key (core/tables/tenants/references.py)."""
 
     table: int
     name: str

@@ -10,7 +10,7 @@ A record is only a suspicion: `verify` looks at the rows as they are by then. So
 remove any record, and checking twice does no harm.
 
 A parent is found by its key, with a read that stands for FOR KEY SHARE. Children are found by an index that begins with
-the columns of the foreign key, or else by scanning the table. tenant_references.py narrows both to one tenant.
+the columns of the foreign key, or else by scanning the table. tenants/references.py narrows both to one tenant.
 
 Methods that take `core` and `rows` need the latter only for tables whose rows expire.
 """
@@ -18,6 +18,7 @@ Methods that take `core` and `rows` need the latter only for tables whose rows e
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from operator import attrgetter
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
@@ -50,11 +51,14 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.layout import TableLayout
 
 REQUESTED_LOCKS_MAX = 64  # on departed parents, where each is a request; more of them lock the table of children
+_LINK = attrgetter("columns", "target", "target_columns", "partition")  # what a foreign key demands
 
 
 class Reference(ReferenceRule):
     """One foreign key between two layouts; all threads share it. It points to the primary key or a unique index, which
     the catalog keeps from being deferrable, so all entries there have the unique format."""
+
+    maker: ReferenceMaker  # what chose its class, which a deferred check asks again for the definitions of its time
 
     def __init__(self, child: TableLayout, key: ForeignKey, parent: TableLayout) -> None:
         self.child, self.key, self.parent = child, key, parent
@@ -190,7 +194,7 @@ class Reference(ReferenceRule):
         if not (
             self.is_deferrable
             and rows is not None
-            and rows.pending.defer(Orphan(self.child_table, self.key.name, row_key))
+            and rows.pending.defer(Orphan(self.child_table, self.key, row_key, self.maker))
         ):
             self.verify_orphan(core, rows, row_key)
 
@@ -207,7 +211,7 @@ class Reference(ReferenceRule):
             is_respelled = repr(tuple(became)) != repr(tuple(values))  # such as -0 and 0, which a cascade passes on
             if self.key.on_update is not Action.CASCADE or not is_respelled:
                 return None
-        return Departure(self.child_table, self.key.name, parent_key, values, became)
+        return Departure(self.child_table, self.key, parent_key, values, became, self.maker)
 
     def note_abandoned(self, core: TransactionCore, old: Sequence[Value], new: Sequence[Value] | None) -> None:
         """Called if the reference asks Python, when the row `old` gets other values at `parent_positions`, or is
@@ -308,15 +312,16 @@ class Reference(ReferenceRule):
         self.verify_departures(core, rows, gone)
 
 
-def reference_of(rows: RowTransaction, table: Table, key: ForeignKey) -> Reference:
-    """A foreign key of the table, whose target must keep its definition until the commit."""
-    from phantomdb.core.tables.rules import new_reference  # it imports this module
+ReferenceMaker = Callable[["TableLayout", ForeignKey, "TableLayout"], Reference]
 
+
+def reference_of(rows: RowTransaction, table: Table, key: ForeignKey, maker: ReferenceMaker) -> Reference:
+    """A foreign key of the table, whose target must keep its definition until the commit."""
     rows.fence(key.target)
     child, parent = rows.layouts.of(table), rows.layouts.of(rows.catalog.table(key.target))
     reference: Reference | None = rows.layouts.references.get((table.id, key.name))
     if reference is None or reference.child is not child or reference.parent is not parent:
-        reference = rows.layouts.references[table.id, key.name] = new_reference(child, key, parent)
+        reference = rows.layouts.references[table.id, key.name] = maker(child, key, parent)
     return reference
 
 
@@ -324,25 +329,30 @@ class Orphan(Struct, frozen=True):
     """A row that had no parent when it was written."""
 
     table: int
-    name: str  # of the foreign key
+    key: ForeignKey
     row_key: bytes
+    maker: ReferenceMaker
+
+    def __hash__(self) -> int:
+        return hash(self.row_key)
 
     def constraint(self, rows: RowTransaction) -> tuple[Table, ForeignKey] | None:
-        return _find_key(rows, self.table, self.name)
+        return _find_key(rows, self.table, self.key)
 
     def verify(self, rows: RowTransaction) -> None:
         if (foreign_key := self.constraint(rows)) is not None:
-            reference_of(rows, *foreign_key).verify_orphan(rows.transaction.core, rows, self.row_key)
+            reference_of(rows, *foreign_key, self.maker).verify_orphan(rows.transaction.core, rows, self.row_key)
 
 
 class Departure(Struct, frozen=True):
     """Values that no longer belong to a parent; `became`: the values that replaced them in that row."""
 
     table: int  # of the children
-    name: str  # of the foreign key
+    key: ForeignKey
     parent_key: bytes
     values: tuple[Value, ...]
     became: tuple[Value, ...] | None
+    maker: ReferenceMaker
     tenant: tuple[Value, ...] = ()  # the parent's values of tenant_columns()
 
     def __eq__(self, other: object) -> bool:
@@ -352,15 +362,15 @@ class Departure(Struct, frozen=True):
     __ne__ = object.__ne__
 
     def __hash__(self) -> int:
-        return hash(astuple(self)[:3])
+        return hash(self.parent_key)
 
     def constraint(self, rows: RowTransaction) -> tuple[Table, ForeignKey] | None:
-        return _find_key(rows, self.table, self.name)
+        return _find_key(rows, self.table, self.key)
 
     def verify(self, rows: RowTransaction) -> None:
         if (foreign_key := self.constraint(rows)) is not None:
             anywhere = replace(self, tenant=())  # the tables may be sharded by other columns by now
-            reference_of(rows, *foreign_key).verify_departures(rows.transaction.core, rows, [anywhere])
+            reference_of(rows, *foreign_key, self.maker).verify_departures(rows.transaction.core, rows, [anywhere])
 
 
 # -------------------------------------------------------------------- unique keys
@@ -403,11 +413,12 @@ class SharedKey(Struct, frozen=True):
 # -------------------------------------------------------------------- helpers
 
 
-def _find_key(rows: RowTransaction, table: int, name: str) -> tuple[Table, ForeignKey] | None:
-    """Returns a foreign key with its table, or None if the key was dropped in the meantime."""
-    child = rows.catalog.get(table)
-    key = next((key for key in child.foreign_keys if key.name == name), None) if isinstance(child, Table) else None
-    return None if key is None else (child, key)  # type: ignore[return-value]
+def _find_key(rows: RowTransaction, table: int, old: ForeignKey) -> tuple[Table, ForeignKey] | None:
+    """Returns a foreign key as it is now, with its table. It may have been renamed. None: it was dropped."""
+    if not isinstance(child := rows.catalog.get(table), Table):
+        return None
+    alike = [key for key in child.foreign_keys if _LINK(key) == _LINK(old)]
+    return (child, min(alike, key=lambda key: key.name != old.name)) if alike else None
 
 
 def _child_access(

@@ -68,12 +68,15 @@ def rules_of(layouts: LayoutCache, catalog: Catalog, table: int, *, fires_trigge
 
 def new_reference(child: TableLayout, key: ForeignKey, parent: TableLayout) -> Reference:
     """A foreign key for the writers of both tables."""
+    kind = Reference
     if parent.primary_index is not None:
-        from phantomdb.core.tables.tenant_references import TenantReference, tenant_columns
+        from phantomdb.core.tables.tenants.references import TenantReference, tenant_columns
 
         if tenant_columns(child.table, key, parent.table):
-            return TenantReference(child, key, parent)
-    return Reference(child, key, parent)
+            kind = TenantReference
+    reference = kind(child, key, parent)
+    reference.maker = new_reference
+    return reference
 
 
 class TableRules(RowRules):

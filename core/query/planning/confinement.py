@@ -2,7 +2,7 @@
 
     task t JOIN remark r ON r.task = t.id WHERE t.tenant = $1       the scan of remark also gets       r.tenant = $1
 
-That gives the same rows only while the tenant is not shared (core/tables/shared_tenants.py). So the confined query is a
+That gives the same rows only while the tenant is not shared (core/tables/tenants/shared.py). So the confined query is a
 second one, and each run asks at its own snapshot whether it may take it.
 """
 
@@ -30,8 +30,8 @@ from phantomdb.core.query.planning.equalities import (
     hashed_columns,
     with_carried_values,
 )
-from phantomdb.core.tables.shared_tenants import SharedTenants
-from phantomdb.core.tables.tenant_references import tenant_columns
+from phantomdb.core.tables.tenants.references import tenant_columns
+from phantomdb.core.tables.tenants.shared import SharedTenants
 from phantomdb.core.values import INT
 
 if TYPE_CHECKING:

@@ -68,7 +68,7 @@ class DefiningSession(SessionState, SessionRuns):
         change = with_key_formats(rows.catalog, apply(rows.catalog), self.engine.store.allowed_format())
         change, needed = self._with_owners(rows.catalog, change, least)
         if any(isinstance(item, Table) and item.spread_by for item in _changed(rows.catalog, change.catalog)):
-            from phantomdb.core.tables.tenant_marks import with_marks
+            from phantomdb.core.tables.tenants.marks import with_marks
 
             change = with_marks(rows.catalog, change)  # after the check of rights: it may read the tables of others
         rows.require_no_deferred_triggers(partial(_is_reshaped, rows.catalog, change.catalog))

@@ -105,7 +105,7 @@ def execute(rows: RowTransaction, work: Iterable[RowWork]) -> Catalog:
 
                 move_rows(rows, item.table)
             case MarkParents():
-                from phantomdb.core.tables.tenant_marks import mark_parents
+                from phantomdb.core.tables.tenants.marks import mark_parents
 
                 mark_parents(rows, item)
             case ConvertColumn():

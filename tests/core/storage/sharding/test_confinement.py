@@ -10,11 +10,13 @@ import pyarrow as pa
 import pytest
 
 import phantomdb
+from phantomdb.core.catalog.objects import ShardPrefix
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.errors.statements import ForeignKeyViolation, QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.testing.local_groups import LocalGroups
 from tests.support.tables.placement import groups_asked
+from tests.support.waiting import PATIENCE_S
 
 BY_TENANT = " PARTITION BY HASH (tenant)"
 DEFERRED = "DEFERRABLE INITIALLY DEFERRED"
@@ -140,6 +142,17 @@ HISTORIES = {
     "a validation": NEW_KEY.format(BOTH) + " NOT VALID; ALTER TABLE remark VALIDATE CONSTRAINT remark_task_fkey",
     "a later clause": f"ALTER TABLE task REMOVE PARTITIONING; {BOTH}; ALTER TABLE task{BY_TENANT}",
     "the child's later clause": f"ALTER TABLE remark PARTITION BY HASH (id); {BOTH}; ALTER TABLE remark{BY_TENANT}",
+    "an orphan before the clause": f"""ALTER TABLE task REMOVE PARTITIONING; {AS_REPLICA.format(CHILD)};
+        ALTER TABLE task{BY_TENANT}; {PARENT}""",
+    "a clause before the check": f"""ALTER TABLE task REMOVE PARTITIONING; BEGIN; {CHILD};
+        ALTER TABLE task{BY_TENANT}; {PARENT}""",
+    "a late parent of a changed child": f"""BEGIN; INSERT INTO remark VALUES (5, 2, 1); UPDATE remark SET id = 1;
+        {PARENT}""",
+    "a replica's commit": f"BEGIN; {CHILD}; {PARENT}; SET LOCAL session_replication_role = replica",
+    "a replica's move": f"{TOGETHER}; {AS_REPLICA.format('UPDATE task SET tenant = 1')}",
+    "a replica's new key": f"{TOGETHER}; {AS_REPLICA.format('UPDATE task SET id = 7')}; {PARENT}",
+    "a renamed key": f"BEGIN; {CHILD}; ALTER TABLE remark RENAME CONSTRAINT remark_task_fkey TO other; {PARENT}",
+    "a rewritten parent": f"{BOTH}; ALTER TABLE task ADD x float DEFAULT random(); VACUUM FULL task",
     "a converted parent": f"{TOGETHER}; ALTER TABLE task ALTER tenant TYPE int USING 1",
     "a converted child": f"""{PARENT}; INSERT INTO remark VALUES (1, 1, 1);
         ALTER TABLE remark ALTER tenant TYPE bigint USING 2""",
@@ -167,6 +180,34 @@ def test_a_function_finds_it_before_its_statement_has_checked_the_key(db: phanto
     db.sql(f"""{TOGETHER}; CREATE FUNCTION again() RETURNS bigint LANGUAGE plpgsql
         AS 'BEGIN {PARENT}; RETURN ({JOIN.format(1)}); END'""")
     assert db.sql("DELETE FROM task RETURNING again()").fetchall() == [(1,)]
+
+
+@pytest.mark.parametrize("clause", ["", BY_TENANT])
+@pytest.mark.parametrize("change", ["DELETE FROM task", "UPDATE remark SET task = 7"])
+def test_a_deferred_check_outlives_the_name_of_its_key(db: phantomdb.Database, clause: str, change: str) -> None:
+    create(db, DEFERRED, clause=clause)
+    db.sql(TOGETHER)
+    with pytest.raises(ForeignKeyViolation, match="other"), db.transaction() as txn:
+        txn.sql(f"{change}; ALTER TABLE remark RENAME CONSTRAINT remark_task_fkey TO other")
+
+
+def test_a_live_query_notices_the_first_such_child(db: phantomdb.Database) -> None:
+    create(db)
+    db.sql(PARENT)
+    with db.live(JOIN.format(1)) as live:
+        assert live.next(PATIENCE_S).rows == []
+        db.sql(CHILD)
+        assert live.next(PATIENCE_S) is not None
+
+
+def test_it_is_found_where_the_catalog_has_no_id_for_shared_tenants(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("phantomdb.core.catalog.sharding.ShardPrefix", lambda *fields: ShardPrefix(*fields[:3]))
+    create(db)
+    monkeypatch.undo()
+    db.sql(f"{BOTH}; ALTER TABLE task{BY_TENANT}")
+    assert db.sql(JOIN.format(1)).fetchall() == [(1,)]
 
 
 def test_it_is_found_after_a_load_and_in_the_past(db: phantomdb.Database) -> None:

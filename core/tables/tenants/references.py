@@ -12,7 +12,7 @@ A parent without a mark has children in its own tenant only, and its delete look
 that the mark is still absent. A parent that leaves its place while it may keep children is marked too, since a row of
 another tenant may get its key. A needless mark costs only a wider search, so marks stay until the table is emptied.
 
-Queries ask coarser marks, which are written here too: shared_tenants.py.
+Queries ask coarser marks, which are written here too: shared.py.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from phantomdb.core.catalog.objects import Action, ForeignKey, Table
 from phantomdb.core.indexes.keys import OrderedKeys, after, picker
 from phantomdb.core.tables.constraints import Departure, Reference, same_keys
 from phantomdb.core.tables.rows import RowTransaction, get_validated
-from phantomdb.core.tables.shared_tenants import SharedTenants
+from phantomdb.core.tables.tenants.shared import SharedTenants
 from phantomdb.core.tables.unique_keys import beginning_with
 from phantomdb.core.values import Kind, Value
 

@@ -1,4 +1,4 @@
-"""Keeps the marks of parents (tenant_references.py) complete when definitions change."""
+"""Keeps the marks of parents (references.py) complete when definitions change."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from phantomdb.core.catalog.objects import ForeignKey, Table
 from phantomdb.core.catalog.work import Change, ConvertColumn, MarkParents, RewriteRows, ValidateForeignKey
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.tables.statement import RowStatement
-from phantomdb.core.tables.tenant_references import tenant_columns
+from phantomdb.core.tables.tenants.references import tenant_columns
 
 
 def with_marks(before: Catalog, change: Change) -> Change:

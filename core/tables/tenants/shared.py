@@ -1,6 +1,6 @@
 """Which tenants of a table are *shared*: their rows may have children in other tenants.
 
-The marks of single parents (tenant_references.py) lie in all groups, so a query that asked them would need all. These
+The marks of single parents (references.py) lie in all groups, so a query that asked them would need all. These
 lie in the root, which every node has:
 
     t | shared | 1 | bucket | cause   ->   (empty)     the tenants whose keys have this 16-bit hash

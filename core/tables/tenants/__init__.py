@@ -1,0 +1,1 @@
+"""Foreign keys between tables that are sharded by their tenant."""
