@@ -246,7 +246,7 @@ def _dependencies(context: VirtualContext) -> Iterator[Row]:
 # -------------------------------------------------------------------- comments
 
 
-def _is_for_pg_dump() -> bool:
+def is_for_pg_dump() -> bool:
     """Whether the session is that of pg_dump, which turns this setting off whatever its application_name is."""
     configuration = current().configuration
     return configuration is not None and configuration.show("synchronize_seqscans") == "off"
@@ -254,7 +254,7 @@ def _is_for_pg_dump() -> bool:
 
 def _comments_of(member: Member) -> Iterator[tuple[Address, str]]:
     item = member.item
-    if isinstance(item, Table) and item.spread_by and _is_for_pg_dump():
+    if isinstance(item, Table) and item.spread_by and is_for_pg_dump():
         yield address_of(item), comment_with_clause(item)
     else:
         yield address_of(item), item.comment

@@ -25,16 +25,19 @@ from phantomdb.core.catalog.objects import (
     View,
 )
 from phantomdb.core.catalog.partitions import tree
+from phantomdb.core.catalog.sharding import shard_names
 from phantomdb.core.catalog.system import all_tables, definitions, oids
 from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.members import IndexEntry, has_default
 from phantomdb.core.catalog.system.oids import TYPE, oid
 from phantomdb.core.catalog.system.origins import node_tree
 from phantomdb.core.catalog.system.ownership import acl_of, owned
+from phantomdb.core.catalog.system.pg.dependencies import is_for_pg_dump
 from phantomdb.core.catalog.system.pg.operators import class_oid, part_type
 from phantomdb.core.catalog.system.pg.types import alignment_of, collation_of, collation_of_type, storage_of
 from phantomdb.core.catalog.system.table import CommonRows, Row, VirtualContext, own, referring, table
 from phantomdb.core.catalog.system.types import ANY_OID, TypeRow, type_modifier, type_row
+from phantomdb.core.context import current
 from phantomdb.core.plans import plan
 from phantomdb.core.values import BIGINT, BOOL, TEXT, Composite, Type
 
@@ -142,7 +145,16 @@ def _table(context: VirtualContext, item: Table) -> dict[str, object]:
         "relrowsecurity": item.has_row_security,
         "relforcerowsecurity": item.forces_row_security,
         "relpartbound": partition and partial(definitions.partition_bound, partition.bound),
+        "reloptions": partial(_options_for_psql, item) if item.spread_by else None,
     }
+
+
+def _options_for_psql(item: Table) -> list[str] | None:
+    """The shard key, as an option that psql prints. Other tools would copy it into their CREATE TABLE."""
+    configuration = current().configuration
+    if configuration is None or configuration.show("application_name") != "psql" or is_for_pg_dump():
+        return None
+    return [f"shard_key=({', '.join(shard_names(item))})"]
 
 
 def _index(entry: IndexEntry) -> dict[str, object]:

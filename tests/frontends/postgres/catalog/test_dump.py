@@ -83,7 +83,9 @@ def test_a_dump_keeps_the_clause_of_sharded_tables(both: Both) -> None:
     assert 'PARTITION BY HASH ("Ten""ant")' in dump and 'PARTITION BY HASH ("tenant", "task")' in dump
     both.ours.psql(second, dump)
     assert statements(both.ours.run("pg_dump", second)) == statements(dump)
+    assert "Options: shard_key=(tenant, task)" in both.ours.psql(second, r"\d+ log")
     with both.ours.connect(second) as connection:
+        assert connection.execute("SELECT reloptions FROM pg_class WHERE relname = 'log'").fetchall() == [(None,)]
         comments = "SELECT obj_description('task'::regclass), obj_description('log'::regclass)"
         assert connection.execute(comments).fetchall() == [("to do", None)]
         assert "shard key" in str(connection.execute('EXPLAIN SELECT * FROM task WHERE "Ten""ant" = 2').fetchall())
