@@ -64,6 +64,10 @@ def changes_rights(text: str) -> bool:
     return _RIGHTS.match(text) is not None
 
 
+def ends_transaction(text: str) -> bool:
+    return re.fullmatch(r"(?i)\s*(commit|end|rollback|abort)\b[\w\s]*;?\s*", text) is not None
+
+
 def trace_id(trace_parent: str) -> str:
     """Returns the trace id in a `traceparent` header, or an empty text if the header is malformed."""
     return found[1] if (found := _TRACE_PARENT.match(trace_parent)) else ""

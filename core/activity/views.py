@@ -179,8 +179,9 @@ class Viewer:
             }
 
     def sharded_statements(self) -> Iterator[Row]:
+        """The end of a transaction is listed only if it has crossed groups, which no other statement may show."""
         for one in self._ask(of_statements=True).statements:
-            if (traffic := one.traffic) is not None:
+            if (traffic := one.traffic) and (traffic.cross_group_calls or not texts.ends_transaction(one.text)):
                 yield self._identified(one) | {
                     "calls": traffic.calls,
                     "cross_group_calls": traffic.cross_group_calls,

@@ -338,6 +338,11 @@ NAMES: dict[str, set[str]] = {
         "not",
         "or",
     },
+    "functions.partial_statistics": {
+        "central moments",
+        "combined parts",
+        "power sums",
+    },
     "functions.routines": {
         "call aggregate",
         "call routine",

@@ -131,6 +131,8 @@ class Overload(PublicStruct, frozen=True):
     is_decomposable: bool = False  # an aggregate that gives the same for its results over parts of the rows: bool_or()
     can_continue: bool = False  # an aggregate that can give a result and then take further rows
     is_linear: bool = False  # its time and its result grow only as the sum of its arguments' lengths: concat()
+    # The aggregate for a part of the rows. "combined parts" of this one's name and these results gives its own.
+    partial: str = ""
 
     @property
     def is_bound(self) -> bool:

@@ -24,6 +24,8 @@ from phantomdb.core.values.numbers import EXACT, NAN, WITH_NAN, round_half_away
 from phantomdb.core.values.ordering import sort_key
 
 SQUARED_DIGITS = 15  # of a numeric whose squares DuckDB can sum in 128 bits
+VARIANCES: dict[str, tuple[bool, bool]] = {}  # by name: is it of a sample, is it a standard deviation
+OF_MOMENTS: dict[str, Callable[[Moments], float | None]] = {}  # the result of each aggregate of floats
 
 # -------------------------------------------------------------------- variance
 
@@ -68,18 +70,23 @@ def variance_of_sums(
     return state.result()
 
 
+def squarable(value: str, type_: Type) -> str | None:
+    """DuckDB's SQL for the value in a type whose squares it can sum, or None if these may not fit."""
+    digits, scale = len(str(1 << type_.bits - 1)) if type_.kind is Kind.INT else type_.precision, type_.scale or 0
+    fits = digits is not None and 0 <= scale <= digits <= SQUARED_DIGITS
+    return f"CAST({value} AS DECIMAL(19,{scale}))" if fits else None
+
+
 def _exact_sql(is_sample: bool, is_deviation: bool) -> DuckDBSql:
     """DuckDB sums the values and their squares, where the type tells that these fit."""
 
     def to_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         (value,), (type_,) = arguments, types
-        digits, scale = len(str(1 << type_.bits - 1)) if type_.kind is Kind.INT else type_.precision, type_.scale or 0
-        if digits is None or not 0 <= scale <= digits <= SQUARED_DIGITS:
+        if (wide := squarable(value, type_)) is None:
             return None
-        wide = f"CAST({value} AS DECIMAL(19,{scale}))"
         return (
             f"{EACH}{VARIANCE}(count({value}){TAIL}, CAST(sum({value}){TAIL} AS VARCHAR), "
-            f"CAST(sum({wide} * {wide}){TAIL} AS VARCHAR), {scale}, {is_sample}, {is_deviation})"
+            f"CAST(sum({wide} * {wide}){TAIL} AS VARCHAR), {type_.scale or 0}, {is_sample}, {is_deviation})"
         )
 
     return to_sql
@@ -138,7 +145,7 @@ def _variance(is_sample: bool, is_deviation: bool) -> Callable[[Moments], float 
     return finish
 
 
-def _finite_sql(name: str) -> DuckDBSql:
+def finite_sql(name: str) -> DuckDBSql:
     """DuckDB's SQL, which raises NumericValueOutOfRange where a float overflows. A window would give infinity."""
     value = f"{name}({{distinct}}{{0}}){{tail}}"
     overflow = "error('phantomdb[numeric_value_out_of_range] value out of range: overflow')"
@@ -155,6 +162,7 @@ for _name, _duckdb, _is_sample, _is_deviation, _summary in (
     ("var_samp", "var_samp", True, False, "the variance of a sample"),
     ("var_pop", "var_pop", False, False, "the variance of the population"),
 ):
+    VARIANCES[_name], OF_MOMENTS[_name] = (_is_sample, _is_deviation), _variance(_is_sample, _is_deviation)
     for _type in (*INTEGERS, NUMERIC):
         aggregate(
             _name,
@@ -164,14 +172,16 @@ for _name, _duckdb, _is_sample, _is_deviation, _summary in (
             None if _type == BIGINT else _exact_sql(_is_sample, _is_deviation),
             _summary,
             digits=Digits.ROUNDED,
+            partial="power sums",
         )
     aggregate(
         _name,
         (DOUBLE,),
         DOUBLE,
-        lambda _s=_is_sample, _d=_is_deviation: Moments(_variance(_s, _d)),
-        _finite_sql(_duckdb),
+        lambda _name=_name: Moments(OF_MOMENTS[_name]),
+        finite_sql(_duckdb),
         _summary,
+        partial="central moments",
     )
 
 
@@ -212,7 +222,16 @@ _REGRESSION: list[tuple[str, Callable[[Moments], float | None], str]] = [
     ("regr_syy", _if_any(lambda m: m.yy), "the sum of squares of y"),
 ]
 for _name, _finish, _summary in _REGRESSION:
-    aggregate(_name, (DOUBLE, DOUBLE), DOUBLE, lambda _finish=_finish: Moments(_finish), None, _summary)
+    OF_MOMENTS[_name] = _finish
+    aggregate(
+        _name,
+        (DOUBLE, DOUBLE),
+        DOUBLE,
+        lambda _finish=_finish: Moments(_finish),
+        None,
+        _summary,
+        partial="central moments",
+    )
 aggregate(
     "regr_count",
     (DOUBLE, DOUBLE),

@@ -376,6 +376,8 @@ cdef class RangeRead(Operator):
         self.rows.begin(execution.engine, execution.core, execution.snapshot, begin, stop, None, self.is_reverse)
         if self.first_rows:
             self.rows.scan.row_goal = self.first_rows
+            if self.rows.scan.pages is not None and len(self.rows.scan.pages) > 1:      # of several groups
+                self.rows.scan.pages[0].pages.expect(self.first_rows)
         if self.index is not None:
             self.keys = _RowKeys.__new__(_RowKeys)
             self.key_next = 0

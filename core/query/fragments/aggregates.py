@@ -4,6 +4,7 @@
 count(x)              n = count(x)                           coalesce(sum(n), 0)
 sum(x), min(x), ...   s = sum(x)                             sum(s)
 avg(x)                s = sum(x), n = count(x)               sum(s) / sum(n)
+stddev(x), corr(y, x) p = its sums and squares               combine('stddev', p)
 f(DISTINCT x)         x is one more key                      f(DISTINCT x)
 """
 
@@ -17,7 +18,7 @@ from phantomdb.core.functions import registry
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import outputs
-from phantomdb.core.values import BIGINT, DOUBLE, NUMERIC, Kind, Type
+from phantomdb.core.values import BIGINT, DOUBLE, INTERVAL, NUMERIC, TEXT, Kind, Type
 
 _OF_THEMSELVES = (Operation.SUM, Operation.MINIMUM, Operation.MAXIMUM)
 
@@ -62,15 +63,20 @@ class _Parts:
             arguments = [one if isinstance(one, plan.Literal) else self.key(one) for one in call.arguments]
             condition = None if call.condition is None else self.key(call.condition)
             return _column_of(self.final, replace(call, arguments=tuple(arguments), condition=condition))
-        if call.operation is Operation.COUNT:
+        if call.operation is Operation.COUNT or call.name == "regr_count":
             return plan.Call(BIGINT, "coalesce", (_as(BIGINT, self._combined(call, "sum")), plan.Literal(BIGINT, 0)))
-        if call.operation is Operation.AVERAGE and call.type in (NUMERIC, DOUBLE):
+        if call.operation is Operation.AVERAGE and call.type in (NUMERIC, DOUBLE, INTERVAL):
             count = self._combined(replace(call, type=BIGINT, name="count"), "sum")
-            return plan.Call(call.type, "/", (_as(call.type, self._sum(call)), _as(call.type, count)))
+            divisor = _as(NUMERIC if call.type == NUMERIC else DOUBLE, count)
+            return plan.Call(call.type, "/", (_as(call.type, self._sum(call)), divisor))
         if call.operation is Operation.SUM and call.type.kind is Kind.FLOAT:
             return _as(call.type, self._sum(call))
         if call.operation in _OF_THEMSELVES or call.overload.is_decomposable:
             return _as(call.type, self._combined(call, call.name))
+        if name := call.overload.partial:
+            type_ = registry.resolve(name, [one.type for one in call.arguments]).result
+            named = plan.Literal(TEXT, call.name), _column_of(self.partial, replace(call, type=type_, name=name))
+            return _column_of(self.final, plan.AggregateCall(call.type, "combined parts", named))
         return None
 
     def _sum(self, call: plan.AggregateCall) -> plan.Column:

@@ -3,7 +3,7 @@
 Only the row executor locks rows, changes them, and calls a function exactly as often as the plan says. A large report
 inside such a plan need not be slow for that, if it has no effects and depends on nothing around it. The same holds for
 the sums of averages that the row executor divides (planning/averages.py), and for the reports in a query whose other
-parts need an index.
+parts need an index. A plan that locks or changes rows has no fragments, but such a query of its own may have.
 """
 
 from __future__ import annotations
@@ -12,15 +12,47 @@ from phantomdb.core import context
 from phantomdb.core._ext.rows.common_rows import CommonScanRows
 from phantomdb.core._ext.rows.row_operators import FunctionRows, Operator, TooManyRows
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import COMMON, RECORD, VOLATILE, facts
+from phantomdb.core.plans.facts import (
+    COMMON,
+    ELSEWHERE,
+    LOCKS,
+    MODIFIES,
+    RECORD,
+    ROUTINE,
+    SCORES,
+    SUBQUERY,
+    VOLATILE,
+    facts,
+)
 from phantomdb.core.plans.rewrite import outputs
-from phantomdb.core.query.rows.parts import ROW_COST, Assembly, PhysicalNode
+from phantomdb.core.query.rows.parts import ROW_COST, Assembly, PhysicalNode, Preference
 
 ASSUMED_ROWS = 1000.0  # of a node that the row executor cannot estimate
+FETCHED_COST = 2000.0  # of a scan of all groups, from which these should test its conditions
+KEPT_SHARE = 0.4  # ... unless more of its rows meet them
 
 
 def is_independent(node: plan.Node) -> bool:
     return not facts(node).columns and not facts(node).traits & (COMMON | RECORD | VOLATILE)
+
+
+def filtered_in_groups(
+    query: plan.Query, node: plan.Filter, scan: PhysicalNode, wanted: Preference | None
+) -> PhysicalNode:
+    """Returns the `scan` for a node of the query, or a query of its own if it would fetch many rows to drop most."""
+    if (
+        not (facts(query.plan).traits & (LOCKS | MODIFIES) and scan.asks_all_groups and scan.is_plain_scan)
+        or scan.needs_other_groups
+        or facts(node).columns
+        or (isinstance(node.input, plan.Scan) and any(item.source == plan.ROW_RANK for item in node.input.columns))
+        or facts(node).traits & (ELSEWHERE | ROUTINE | SCORES | SUBQUERY | VOLATILE)
+        or (wanted is not None and not wanted.may_sort)
+        or scan.cost_for(wanted) < max(FETCHED_COST, scan.rows / KEPT_SHARE)
+    ):
+        return scan
+    separate = delegated(node, scan, may_give_up=False)
+    separate.cost = separate.start_cost = scan.cost  # the groups still read these rows, which an index may spare a join
+    return separate
 
 
 def delegated(node: plan.Node, estimate: PhysicalNode | None, *, may_give_up: bool) -> PhysicalNode:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from phantomdb.core.indexes.terms import widened
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import facts
 from phantomdb.core.query.rows.parts import Preparer
@@ -10,7 +11,7 @@ from phantomdb.core.query.rows.parts import Preparer
 def distinct_count(preparer: Preparer, node: plan.Node, value: plan.Expression) -> float | None:
     """The number of different values in the table that a column of the node comes from, before any condition. None: it
     is computed, or has no statistics."""
-    if not isinstance(value, plan.Column):
+    if not isinstance(value := widened(value), plan.Column):
         return None
     match node:
         case plan.Scan():

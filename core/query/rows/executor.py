@@ -17,6 +17,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from itertools import chain
 from typing import TYPE_CHECKING
 
@@ -376,8 +377,11 @@ class _Preparer:
             self._may_delegate, self._is_beside_writes = before
 
     def _own_or_delegated(self, node: plan.Node, wanted: Preference | None) -> PhysicalNode:
-        from phantomdb.core.query.rows.delegated import delegated, is_independent
+        from phantomdb.core.query.rows.delegated import delegated, filtered_in_groups, is_independent
 
+        if isinstance(node, plan.Filter) and isinstance(node.input, plan.Scan) and self.engine.store.engine.has_rules:
+            with suppress(NotForRows):
+                return filtered_in_groups(self.query, node, self._own(node, wanted), wanted)
         if not is_independent(node):
             return self._own(node, wanted)
         try:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
+from typing import NamedTuple
 
 from phantomdb.core._ext.sharding.batches import decode, encode, encode_range
 from phantomdb.core.storage.sharding.messages import Read, decode_page, encode_page, encode_request
@@ -14,6 +15,7 @@ from phantomdb.core.support import traffic
 FIRST_ROWS = 256  # of each group's first page, unless the scan has a limit
 MOST_ROWS = 65_536  # a page of that many usually ends at its limit of bytes
 GROWTH = 4
+SPARE_ROWS = 16
 
 
 def groups_of(hash_slots: int, owners: bytes) -> dict[int, int]:
@@ -49,6 +51,14 @@ class _Source:
         self.pages: deque[bytes] = deque()
 
 
+class _Fetcher(NamedTuple):
+    pages: Pages
+    source: _Source
+
+    def __call__(self) -> bytes:
+        return self.pages.next_page(self.source)
+
+
 class Pages:
     """The pages of one scan.
 
@@ -82,13 +92,17 @@ class Pages:
         self._rows = FIRST_ROWS
         if limit is not None:  # a group's share, and as much again for chance
             limit += is_reverse  # a reader that goes backwards looks one row ahead
-            self._rows = max(1, min(limit, 2 * limit // len(self._sources) + 16, MOST_ROWS))
+            self._rows = max(1, min(limit, 2 * limit // len(self._sources) + SPARE_ROWS, MOST_ROWS))
+
+    def expect(self, row_count: int) -> None:
+        """Makes the next pages small, for a reader that will probably stop after so many rows."""
+        self._rows = min(self._rows, row_count + SPARE_ROWS)
 
     def fetchers(self) -> list[Callable[[], bytes]]:
         """Returns a function for each group that gives the group's next page, and an empty page at the end."""
-        return [partial(self._next_page, source) for source in self._sources]
+        return [_Fetcher(self, source) for source in self._sources]
 
-    def _next_page(self, source: _Source) -> bytes:
+    def next_page(self, source: _Source) -> bytes:
         while not source.pages and source.edge is not None:
             self._fetch([other for other in self._sources if not other.pages and other.edge is not None])
         return source.pages.popleft() if source.pages else b""
@@ -96,7 +110,7 @@ class Pages:
     def _fetch(self, sources: list[_Source]) -> None:
         self._before_trip()
         answers = again(partial(self._ask, sources))
-        self._rows = min(GROWTH * self._rows, MOST_ROWS)
+        self._rows = min(max(GROWTH * self._rows, FIRST_ROWS), MOST_ROWS)
         for source, answer in zip(sources, answers, strict=True):
             self._take(source, answer)
 

@@ -285,3 +285,80 @@ def test_explain_shows_the_index_that_a_fragment_is_expected_to_read(posts: Twin
     text = "SELECT max(title) FROM post WHERE created < 400"
     plan = "\n".join(line for (line,) in posts.sharded.sql(f"EXPLAIN {text}"))
     assert re.search(r"Gather 1.*Access: .*index by_time", plan, re.DOTALL), plan
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("ending", ["", "GROUP BY ROLLUP (is_new) ORDER BY count(*), min(id)", "WHERE id + 0 = 7"])
+def test_statistics_are_combined_from_the_sums_of_the_groups(shop: Twins, ending: str) -> None:
+    for calls in (
+        "stddev(kind), var_pop(price), variance(id::bigint), stddev_pop(share), stddev(price * 3)",
+        "stddev(price) FILTER (WHERE org = 3), stddev(id) FILTER (WHERE id < 0), stddev(weight) FILTER (WHERE id < 0)",
+        "var_samp(share)::text, stddev(price)::text, stddev(CASE id WHEN 7 THEN 'NaN' ELSE share END)::text",
+        "stddev(weight)::real, var_pop(org + 1e8::float)::int, avg(sold - '2024-01-01'), regr_count(kind, price)",
+        "corr(id, price)::real, regr_intercept(id, org)::real, covar_samp(kind, org)::real, regr_slope(id, 1)",
+        "stddev_pop(CASE id WHEN 7 THEN 'Infinity' ELSE weight END)::text",
+    ):
+        shop.compare(f"SELECT {calls} FROM item {ending}")
+        assert (shop.kinds, shop.declined) == ({Read.FRAGMENT}, 0) and shop.answered_bytes < 20_000, calls
+
+
+@pytest.mark.parametrize("isolation", ["read committed", "serializable"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT id FROM item WHERE id % 1000 = 7 FOR UPDATE",
+        "SELECT id FROM item WHERE id % 1000 = 7 ORDER BY sold LIMIT 2 FOR UPDATE SKIP LOCKED",
+        "SELECT i.id, name FROM item i JOIN org o ON o.id = org WHERE i.id % 1000 = 7 FOR SHARE",
+        "WITH d AS (DELETE FROM item WHERE id % 1000 = 7 RETURNING id) TABLE d",
+        """WITH u AS (UPDATE item SET kind = 77 WHERE id % 1000 = 7 RETURNING id, kind)
+           TABLE u UNION ALL SELECT id, kind FROM item WHERE id % 500 = 7""",
+    ],
+)
+def test_the_groups_filter_the_rows_that_a_query_locks_or_changes(shop: Twins, text: str, isolation: str) -> None:
+    answers = []
+    for db in (shop.whole, shop.sharded, shop.sharded):
+        shop.clear()
+        with db.session() as session:
+            session.sql(f"BEGIN ISOLATION LEVEL {isolation}; INSERT INTO item VALUES (1, 9007)")
+            answers.append(sorted(session.sql(text).fetchall(), key=repr))
+            session.sql("ROLLBACK")
+    assert answers[0] == answers[1] == answers[2]
+    assert shop.answered_bytes < 10_000
+
+
+def test_a_row_that_the_groups_have_found_is_locked(shop: Twins) -> None:
+    text = "SELECT id FROM item WHERE id % 1000 = 7 ORDER BY sold LIMIT 2 FOR UPDATE SKIP LOCKED"
+    with shop.sharded.session() as one, shop.sharded.session() as other:
+        one.sql("BEGIN")
+        assert one.sql(text).fetchall() == [(7,), (1007,)]
+        assert [other.sql(text).fetchall() for _ in range(3)] == [[(2007,), (3007,)]] * 3
+
+
+@pytest.mark.parametrize(
+    "text", ["SELECT min(price) FROM item", "SELECT * FROM item ORDER BY org DESC, id DESC LIMIT 1"]
+)
+def test_few_rows_travel_for_the_first_in_an_order(shop: Twins, text: str) -> None:
+    shop.compare(text)
+    assert shop.answered_bytes < 5000 and max(shop.asked.values()) == 1
+
+
+def test_a_commit_is_listed_once_it_has_crossed_groups(shop: Twins) -> None:
+    shop.sharded.sql("SELECT pg_stat_statements_reset()")
+    with shop.sharded.session() as session:
+        for condition, listed in (("id = 3", []), ("id < 20", [(1,)])):
+            for text in ("BEGIN", f"UPDATE org SET name = name WHERE {condition}", "COMMIT"):
+                session.sql(text)
+            commits = session.sql("SELECT cross_group_calls FROM pg_stat_sharded_statements WHERE query = 'COMMIT'")
+            assert commits.fetchall() == listed
+
+
+@pytest.mark.slow
+def test_a_page_finds_its_partners_by_a_key_of_another_width() -> None:
+    with twins_of(
+        """CREATE TABLE author (id int PRIMARY KEY, name text) PARTITION BY HASH (id);
+           CREATE TABLE post (id int PRIMARY KEY, author bigint) PARTITION BY HASH (id);
+           INSERT INTO author SELECT n, md5(n::text) FROM generate_series(0, 1999) n;
+           INSERT INTO post SELECT n, n % 2000 FROM generate_series(1, 12000) n; ANALYZE"""
+    ) as twins:
+        twins.compare("SELECT name FROM post p JOIN author a ON a.id = p.author ORDER BY p.id LIMIT 60")
+        assert twins.answered_bytes < 40_000

@@ -62,6 +62,11 @@ def run_undone(database: phantomdb.Database, text: str, isolation: str = "serial
     ("text", "most"),
     [
         ("SELECT * FROM customer WHERE town = 3", 12),
+        (
+            """WITH RECURSIVE r AS (SELECT id, 1 AS level FROM wanted WHERE id < 2000 UNION ALL
+               SELECT c.id, level + 1 FROM r JOIN customer c ON c.id = r.id + 1 WHERE level < 4) TABLE r""",
+            12,
+        ),
         (f"SELECT * FROM customer WHERE id IN ({KEYS})", 4),
         ("SELECT * FROM wanted w JOIN customer c ON c.id = w.id", 4),
         ("SELECT * FROM wanted w LEFT JOIN customer c ON c.email = w.email", 8),
