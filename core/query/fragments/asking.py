@@ -22,7 +22,7 @@ from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import LOCKS, MODIFIES, WRITES, facts
 from phantomdb.core.plans.rewrite import outputs, transform, walk
 from phantomdb.core.query.fragments.messages import Answer, Declined, Next, Request, Session, Start, Stop
-from phantomdb.core.query.fragments.placement import hash_slots_of
+from phantomdb.core.query.fragments.placement import hash_slots_of, narrows_hashed_columns, reads_tables
 from phantomdb.core.query.fragments.planning import Cut, Fragment, cut
 from phantomdb.core.query.fragments.portable import query_of, table_for_groups
 from phantomdb.core.query.fragments.row_sets import RowCodec, RowSet
@@ -57,10 +57,14 @@ def paying_cut(query: plan.Query, catalog: Catalog, engine: QueryEngine, rival: 
     is_small = rival is not None and rival.cost <= (LEAST_COST if rival.asks_all_groups else MOST_COST)
     if facts(query.plan).traits & (LOCKS | MODIFIES | WRITES) or (rival and is_small and not rival.asks_all_groups):
         return None
+    # A small query gains only if it then asks fewer groups, and so goes on while the others are down.
+    if is_small and not narrows_hashed_columns(query.plan, catalog):
+        return None
     parts = cut(query, catalog, engine, is_large=rival is None)
     if parts is None or (rival is not None and parts.cost > COST_FACTOR * rival.cost):
         return None
-    # A small query gains only if it then asks fewer groups, and so goes on while the others are down.
+    if rival is not None and parts.cost <= LEAST_COST and reads_tables(parts.rest.plan):
+        is_small = True  # most of the work stays here, where it would lose the estimates of the gathered tables
     return None if is_small and any(fragment.choices is None for fragment in parts.fragments) else parts
 
 

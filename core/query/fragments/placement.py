@@ -189,6 +189,16 @@ def _own(scan: plan.Scan, catalog: Catalog) -> Hashed:
     return tuple([frozenset(filter(None, [column])) for column in _hashed_as_stored(scan, catalog)])
 
 
+def narrows_hashed_columns(node: plan.Node, catalog: Catalog) -> bool:
+    """Whether some scan has a condition on a hashed column. If not, each part of the node asks all groups."""
+    return any(
+        column is not None and column.id in facts(condition).columns
+        for scan, conditions in _scans(node)
+        for column in hashed_columns(scan, catalog)
+        for condition in conditions
+    )
+
+
 def only_group(node: plan.Node, catalog: Catalog) -> Choices | None:
     """Returns the constants that all rows of the node's scans have in their hashed columns, or None."""
     for scan, conditions in _scans(node)[:1]:

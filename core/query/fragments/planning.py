@@ -22,10 +22,12 @@ from phantomdb.core.query.engine import QueryEngine
 from phantomdb.core.query.fragments.aggregates import split
 from phantomdb.core.query.fragments.placement import Choices, choices_of, only_group, placement_of, reads_tables
 from phantomdb.core.query.fragments.portable import Inputs, Portable, given_rows, portable, query_of
-from phantomdb.core.query.planning.equalities import unconverted
+from phantomdb.core.query.planning.equalities import equal_pairs, unconverted
 from phantomdb.core.query.planning.optimizer import optimize
+from phantomdb.core.query.planning.optimizer.pushdown import push_into
 from phantomdb.core.query.planning.trips import is_for_one_group
 from phantomdb.core.query.rows import executor
+from phantomdb.core.query.rows.joins import implied_conditions
 from phantomdb.core.values import BIGINT
 
 SENT_ROWS = 10_000  # of a table of the root that a large query sends to the groups
@@ -143,10 +145,31 @@ class _Cutter:
                 return replace(node, input=with_parts(sort, self._inside))
             case plan.Project():
                 return plan.Project(self.node(node.input, most), with_parts(node.items, self._inside))
+            case plan.Join() if self._is_large:
+                kept, left, right = None, node.left, node.right
+                if node.kind in (plan.JoinKind.INNER, plan.JoinKind.RIGHT):
+                    left = self._partners(node, left, node.right)
+                if node.kind in (plan.JoinKind.INNER, plan.JoinKind.LEFT):
+                    right = self._partners(node, right, node.left)
+                node = replace(node, left=left, right=right)
             case _:
                 kept = None
         changed: plan.Node = with_parts(node, lambda part: part if part is kept else self._inside(part))
         return changed
+
+    def _partners(self, join: plan.Join, side: plan.Node, other: plan.Node) -> plan.Node:
+        """Returns a side of the join under the comparisons that the other's imply, if these leave few rows to send."""
+        own, met = outputs(side), _met(side)
+        pairs = [pair for pair in equal_pairs(conjuncts(join.condition)) if pair[1] in own]
+        implied = [one for one in implied_conditions(_met(other), pairs) if one not in met]
+        if not implied or not self.is_divided(narrow := push_into(side, implied)):
+            return side
+        row_plan = self._estimate(narrow)
+        return narrow if row_plan is not None and row_plan.estimated_rows < SENT_ROWS else side
+
+    def _estimate(self, node: plan.Node) -> executor.RowPlan | None:
+        query = query_of(node, tuple(dict.fromkeys(outputs(node))))
+        return executor.prepare(query, self._catalog, self._engine, is_forced=True)
 
     def _inside(self, part: object) -> object:
         """Cuts the inputs and subqueries of a node. One that names outer columns may find its rows by them."""
@@ -182,7 +205,7 @@ class _Cutter:
         if self._portable(node) is None:
             return None
         columns = tuple(dict.fromkeys(outputs(node)))
-        row_plan = executor.prepare(query_of(node, columns), self._catalog, self._engine, is_forced=True)
+        row_plan = self._estimate(node)
         rows = ASSUMED_ROWS if row_plan is None else round(row_plan.estimated_rows)
         if (row_plan is not None and self._loses_index(row_plan)) or not self._reduces(node, rows):
             return None
@@ -220,6 +243,20 @@ class _Cutter:
         )
         only = only_group(sent.node, self._catalog)
         return Fragment(query.plan, own, sent.inputs, choices_of(sent.node, self._catalog) if only is None else [only])
+
+
+def _met(node: plan.Node) -> list[plan.Expression]:
+    """Returns some conditions that all rows of the node meet."""
+    match node:
+        case plan.Filter():
+            return [*conjuncts(node.condition), *_met(node.input)]
+        case plan.Project():
+            return implied_conditions(_met(node.input), [(item.expression, item.column) for item in node.items])
+        case plan.Join(kind=plan.JoinKind.INNER | plan.JoinKind.CROSS):
+            return _met(node.left) + _met(node.right)
+        case plan.Join(kind=plan.JoinKind.LEFT):
+            return _met(node.left)
+    return []
 
 
 def _of_keys(keys: tuple[plan.SortKey, ...]) -> list[plan.Expression]:

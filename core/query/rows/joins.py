@@ -279,7 +279,8 @@ def _hashed(
     if not pairs:
         return None
     inner = whole = preparer.under(right, pushed)
-    if whole.cost > IMPLIED_COST and (implied := _implied(left, pairs)) and preparer.tries_another(right, whole):
+    implied = implied_conditions(left.conditions, pairs) if whole.cost > IMPLIED_COST else []
+    if implied and preparer.tries_another(right, whole):
         inner = min(whole, preparer.under(right, [*pushed, *implied]), key=lambda one: one.cost + one.once)
 
     def make(assembly: Assembly) -> Operator:
@@ -303,8 +304,10 @@ def _hashed(
     return _physical(left, inner, make, mode, costs, rows, f"Hash Join ({_KINDS[mode]})", conditions)
 
 
-def _implied(left: PhysicalNode, pairs: Sequence[tuple[plan.Expression, plan.Expression]]) -> Conditions:
-    """The comparisons that the partners of the left rows must meet: `a.id < 50 AND b.a = a.id` implies `b.a < 50`."""
+def implied_conditions(
+    met: Iterable[plan.Expression], pairs: Iterable[tuple[plan.Expression, plan.Expression]]
+) -> Conditions:
+    """The comparisons for the partners of rows that have `met` some: `a.id < 50 AND b.a = a.id` implies `b.a < 50`."""
     partners = {
         one.id: other
         for one, other in pairs
@@ -313,7 +316,7 @@ def _implied(left: PhysicalNode, pairs: Sequence[tuple[plan.Expression, plan.Exp
     }
     return [
         substitute(condition, lambda part, _: partners[part.id] if isinstance(part, plan.Column) else None)
-        for condition in left.conditions
+        for condition in met
         if isinstance(condition, plan.Call) and condition.operation in _CARRIED and is_leakproof(condition)
         if facts(condition).columns and facts(condition).columns <= partners.keys()
     ]

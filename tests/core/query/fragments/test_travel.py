@@ -362,3 +362,31 @@ def test_a_page_finds_its_partners_by_a_key_of_another_width() -> None:
     ) as twins:
         twins.compare("SELECT name FROM post p JOIN author a ON a.id = p.author ORDER BY p.id LIMIT 60")
         assert twins.answered_bytes < 40_000
+
+
+@pytest.fixture(scope="module")
+def votes() -> Iterator[Twins]:
+    with twins_of(
+        """CREATE TABLE author (id int PRIMARY KEY, age int) PARTITION BY HASH (id);
+           CREATE TABLE vote (id int PRIMARY KEY, author int, day int) PARTITION BY HASH (id);
+           CREATE INDEX ON vote (day); INSERT INTO author SELECT n, n FROM generate_series(1, 2000) n;
+           INSERT INTO vote SELECT n, nullif(n % 1500, 0), n / 3 FROM generate_series(1, 15000) n; ANALYZE"""
+    ) as twins:
+        yield twins
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["INNER", "LEFT", "RIGHT", "FULL"])
+@pytest.mark.parametrize("condition", ["id = 7", "id < 9", "id IN (3, 1999)"])
+def test_a_comparison_of_a_join_key_narrows_what_the_other_side_sends(votes: Twins, kind: str, condition: str) -> None:
+    few = f"(SELECT * FROM author WHERE {condition}) a"
+    for tables, outer in ((f"{few} {kind} JOIN vote v", "LEFT"), (f"vote v {kind} JOIN {few}", "RIGHT")):
+        votes.compare(text := f"SELECT count(*), sum(v.id + day), sum(age) FROM {tables} ON v.author = a.id")
+        plan = str(votes.sharded.sql(f"EXPLAIN {text}").fetchall())
+        assert ("Gather 2" in plan) == (kind in ("INNER", outer)), plan
+
+
+@pytest.mark.slow
+def test_a_small_part_of_a_query_by_indexes_is_no_fragment(votes: Twins) -> None:
+    votes.compare("SELECT id FROM vote WHERE day IN (SELECT age FROM author WHERE id < 30) ORDER BY id")
+    assert Read.FRAGMENT not in votes.kinds
