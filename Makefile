@@ -45,6 +45,7 @@ SPREAD_SAMPLE := $(call tests,concurrency,hermitage read_committed) $(call tests
   $(call tests,frontends/sql,locking) $(call tests,frontends/sql/routines,triggers)
 SPREAD_TESTS := $(SPREAD_SAMPLE) $(call tests,conformance,sqllogictest) $(call tests,frontends/graphql,search) \
   $(call tests,core/_ext/values,document) $(call tests,core/files,copy) $(call tests,core/query,live) \
+  $(call tests,core/query/rows,choice first_rows queues) \
   $(call tests,core/storage,history) $(call tests,docs,notes_example) \
   $(call tests,frontends/document,collections updates) $(call tests,frontends/document/pipelines,plans stages) \
   $(call tests,frontends/graphql,enums functions increments queries relations roles subscriptions views) \

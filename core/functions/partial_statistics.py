@@ -49,6 +49,17 @@ class CombinedPowerSums:
         return self.sums.result()
 
 
+class CombinedCounts:
+    def __init__(self) -> None:
+        self.count = 0
+
+    def add(self, _name: str, part: int | None) -> None:
+        self.count += part or 0
+
+    def result(self) -> int:
+        return self.count
+
+
 # -------------------------------------------------------------------- floats
 
 
@@ -125,12 +136,13 @@ aggregate(
     shown_as="combine({all})",
     digits=Digits.ROUNDED,
 )
-aggregate(
-    "combined parts",
-    (TEXT, array(DOUBLE)),
-    DOUBLE,
-    CombinedMoments,
-    summary="the named aggregate, from its parts",
-    is_internal=True,
-    shown_as="combine({all})",
-)
+for _part, _result, _state in ((array(DOUBLE), DOUBLE, CombinedMoments), (BIGINT, BIGINT, CombinedCounts)):
+    aggregate(
+        "combined parts",
+        (TEXT, _part),
+        _result,
+        _state,
+        summary="the named aggregate, from its parts",
+        is_internal=True,
+        shown_as="combine({all})",
+    )

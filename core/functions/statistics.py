@@ -239,6 +239,7 @@ aggregate(
     PairCount,
     "regr_count({0}, {1}){tail}",
     "the number of rows in which neither is NULL",
+    partial="regr_count",
 )
 
 

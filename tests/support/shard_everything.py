@@ -47,6 +47,7 @@ SKIPPED = {
     "test_planning_work_stays_bounded_in_deep_nesting[SELECT a.id FROM": "its bound is for a query without fragments",
     "test_a_page_reads_few_rows_and_gives_the_right_ones[query67]": _TRIPS,
     "test_an_index_is_kept_where_duckdb_would_compare_all_pairs[SELECT count((": _TRIPS,
+    "test_an_index_of_local_times_serves": _TRIPS,
     "test_a_skip_scan_passes_over": "sharded tables have no skip scan, whose every skip would be a trip",
     "test_a_function_is_called_for_the_rows_of_the_page_alone": "a first statement runs again once it has its locks",
     "test_a_sample_counts_values_that_come_in_runs": "the estimate needs the clause, which the catalog lacks here",

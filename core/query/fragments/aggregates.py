@@ -63,7 +63,7 @@ class _Parts:
             arguments = [one if isinstance(one, plan.Literal) else self.key(one) for one in call.arguments]
             condition = None if call.condition is None else self.key(call.condition)
             return _column_of(self.final, replace(call, arguments=tuple(arguments), condition=condition))
-        if call.operation is Operation.COUNT or call.name == "regr_count":
+        if call.operation is Operation.COUNT:
             return plan.Call(BIGINT, "coalesce", (_as(BIGINT, self._combined(call, "sum")), plan.Literal(BIGINT, 0)))
         if call.operation is Operation.AVERAGE and call.type in (NUMERIC, DOUBLE, INTERVAL):
             count = self._combined(replace(call, type=BIGINT, name="count"), "sum")

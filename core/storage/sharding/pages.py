@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import NamedTuple
+
+from msgspec import Struct
 
 from phantomdb.core._ext.sharding.batches import decode, encode, encode_range
 from phantomdb.core.storage.sharding.messages import Read, decode_page, encode_page, encode_request
@@ -51,7 +52,9 @@ class _Source:
         self.pages: deque[bytes] = deque()
 
 
-class _Fetcher(NamedTuple):
+class _Fetcher(Struct):
+    """Gives one group's next page. A scan of several groups reaches Pages.expect() through it."""
+
     pages: Pages
     source: _Source
 

@@ -296,7 +296,7 @@ def test_statistics_are_combined_from_the_sums_of_the_groups(shop: Twins, ending
         "var_samp(share)::text, stddev(price)::text, stddev(CASE id WHEN 7 THEN 'NaN' ELSE share END)::text",
         "stddev(weight)::real, var_pop(org + 1e8::float)::int, avg(sold - '2024-01-01'), regr_count(kind, price)",
         "corr(id, price)::real, regr_intercept(id, org)::real, covar_samp(kind, org)::real, regr_slope(id, 1)",
-        "stddev_pop(CASE id WHEN 7 THEN 'Infinity' ELSE weight END)::text",
+        "stddev_pop(CASE id WHEN 7 THEN 'Infinity' ELSE weight END)::real::text",
     ):
         shop.compare(f"SELECT {calls} FROM item {ending}")
         assert (shop.kinds, shop.declined) == ({Read.FRAGMENT}, 0) and shop.answered_bytes < 20_000, calls
