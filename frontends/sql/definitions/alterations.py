@@ -45,7 +45,7 @@ from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedObjec
 from phantomdb.frontends.sql.binding.names import Relation
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions import filled
-from phantomdb.frontends.sql.definitions.column_types import change_type
+from phantomdb.frontends.sql.definitions.column_types import change_type, readers_first
 from phantomdb.frontends.sql.definitions.columns import bind_column, bind_key, own_constraints
 from phantomdb.frontends.sql.definitions.composites import alter_attributes, rename_attribute
 from phantomdb.frontends.sql.definitions.domains import bind_rename_check
@@ -134,7 +134,7 @@ def _bind_commands(
         raise _unsupported(commands[0], node["objtype"])
     if not isinstance(relation, Table):
         raise _wrong_type(name, "table")
-    actions = [action for command in commands for action in _action(ddl, relation.id, command)]
+    actions = [action for command in readers_first(relation, commands) for action in _action(ddl, relation.id, command)]
     ddl.definition.steps += [ChangeCatalog(apply) for _, apply in sorted(actions, key=lambda action: action[0])]
     ddl.definition.steps += filled.restarts(ddl, relation.id, commands)
 

@@ -21,6 +21,7 @@ from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import (
     DatatypeMismatch,
     DependentObjects,
+    FeatureNotSupported,
     InvalidDefinition,
     QueryError,
     UndefinedObject,
@@ -32,9 +33,40 @@ from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import plain_collation
 from phantomdb.frontends.sql.definitions.nodes import Written, column_of, only
 from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.frontends.sql.syntax.parse import names_of, nodes_in
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+
+
+def readers_first(table: Table, commands: list[pg.AlterTableCmd]) -> list[pg.AlterTableCmd]:
+    """Returns the commands of one ALTER TABLE in an order in which each USING still finds the old values of the other
+    columns. Raises FeatureNotSupported if there is none."""
+    changes = [command for command in commands if command["subtype"] == "AT_AlterColumnType"]
+    ordered = [command for command in commands if command["subtype"] != "AT_AlterColumnType"]
+    waiting = [(command, _read_columns(table, command) - {command["name"]}) for command in changes]
+    while waiting:
+        needed = {name for _, read in waiting for name in read}
+        ready = [command for command, _ in waiting if command["name"] not in needed]
+        if not ready:
+            raise FeatureNotSupported(
+                "columns whose USING clauses read each other cannot change their types in one statement; copy one of "
+                "them to a new column first"
+            )
+        ordered += ready
+        waiting = [(command, read) for command, read in waiting if command["name"] in needed]
+    return ordered
+
+
+def _read_columns(table: Table, command: pg.AlterTableCmd) -> set[str]:
+    """The columns that USING reads, also as parts of the whole row or through a generated column."""
+    read: set[int] = set()
+    for node in nodes_in(command["def"]["ColumnDef"].get("raw_default", {})):
+        if "ColumnRef" in node:
+            named = table.column(names_of(node["ColumnRef"]["fields"])[-1])
+            for column in table.columns if named is None else [named]:
+                read |= {column.id, *columns_of(column.generated)}
+    return {column.name for column in table.columns if column.id in read}
 
 
 def change_type(ddl: DdlContext, catalog: Catalog, table: int, name: str, node: pg.ColumnDef) -> Change:

@@ -146,3 +146,13 @@ def test_a_renamed_label_reaches_rows_and_entries(db: phantomdb.Database, defini
     found = db.sql("SELECT m, many, later FROM t ORDER BY m").fetchall()
     assert found == [("ok", ["ok", None, "fine"], None), ("fine", None, "fine")]
     db.verify()
+
+
+@pytest.mark.parametrize("price", ["price", "pr.price", "(to_jsonb(pr) ->> 'price')::numeric"])
+def test_using_reads_the_old_values_of_other_changed_columns(price: str) -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE pr (price numeric(8, 2), cents int); INSERT INTO pr VALUES (1.75, NULL)")
+        db.sql(f"ALTER TABLE pr ALTER price TYPE int, ALTER cents TYPE bigint USING {price} * 100")
+        with pytest.raises(phantomdb.errors.FeatureNotSupported, match="read each other"):
+            db.sql(f"ALTER TABLE pr ALTER price TYPE int USING cents, ALTER cents TYPE int USING {price}")
+        assert db.sql("TABLE pr").fetchall() == [(2, 175)]
