@@ -173,6 +173,7 @@ for _name, _duckdb, _is_sample, _is_deviation, _summary in (
             _summary,
             digits=Digits.ROUNDED,
             partial="power sums",
+            can_continue=True,
         )
     aggregate(
         _name,
@@ -182,6 +183,7 @@ for _name, _duckdb, _is_sample, _is_deviation, _summary in (
         finite_sql(_duckdb),
         _summary,
         partial="central moments",
+        can_continue=True,
     )
 
 
@@ -231,6 +233,7 @@ for _name, _finish, _summary in _REGRESSION:
         None,
         _summary,
         partial="central moments",
+        can_continue=True,
     )
 aggregate(
     "regr_count",
@@ -240,6 +243,7 @@ aggregate(
     "regr_count({0}, {1}){tail}",
     "the number of rows in which neither is NULL",
     partial="regr_count",
+    can_continue=True,
 )
 
 

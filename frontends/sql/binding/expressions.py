@@ -186,7 +186,8 @@ class ExpressionBinder(BaseExpressionBinder):
         if is_pattern_of_type or self.builder.kind_of(name, 2) is None:
             return self._under_quantifier(operator, value, items, word == "any", body.get("location"))
         if is_untyped(items):
-            items = self.builder.cast(items, array(self.builder.resolve_type(value).type))
+            keeps_blanks = "~" in operator and value.type.is_padded
+            items = self.builder.cast(items, array(TEXT if keeps_blanks else self.builder.resolve_type(value).type))
         has_dimensions = (items.type.element or items.type).element is not None
         is_written_as_array = isinstance(value, plan.Literal) and str(value.value).startswith("{")
         if has_dimensions and value.type.element is None and not is_written_as_array:

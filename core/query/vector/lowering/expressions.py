@@ -341,11 +341,11 @@ class ExpressionPrinter(Struct):
         require_exact(constants, others)
 
     def membership(self, call: Call) -> str | None:
-        """Membership in a long constant array; None for any other array."""
+        """Membership in a long constant array, or in one from a subquery; None for any other array."""
         value, items = call.arguments
         if items.type.element is None or value.type.kind is not items.type.element.kind:
             return None
-        keys = self.many_keys(items)
+        keys = self.many_keys(items) or self.collected_keys(items)
         return None if keys is None else f"({self.equality_key(value)} {_MEMBERSHIP[call.operation]} ({keys}))"
 
     def for_each_item(self, call: Call) -> str | None:
@@ -397,6 +397,16 @@ class ExpressionPrinter(Struct):
             return None
         item = self.environment.functions.sort_key("x", element.for_equality)
         return f"SELECT {item} FROM ({self.select_items(element, values)}) t(x)"
+
+    def collected_keys(self, items: Expression) -> str | None:
+        """many_keys() for an array that a subquery gives for all rows. NULL in its place has the effect of {NULL}."""
+        element, about = items.type.element, facts(items)
+        if element is None or element.kind not in _LOOKED_UP or element.is_padded:
+            return None
+        if about.columns or about.traits & (SUBQUERY | VOLATILE) != SUBQUERY:
+            return None
+        item = self.environment.functions.sort_key("x", element.for_equality)
+        return f"SELECT {item} FROM (SELECT unnest(coalesce({self.print(items)}, [NULL]))) t(x)"
 
     def many_items(self, items: Expression) -> Items | None:
         """The elements of a long constant array; else None."""

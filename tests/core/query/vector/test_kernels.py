@@ -335,3 +335,25 @@ def test_a_sum_of_hours_that_arrow_cannot_hold_is_right(db, value):
 def test_python_does_not_get_a_whole_table_for_each_row(db, value, executor):
     db.sql("CREATE TABLE t AS SELECT generate_series(1, 20000) AS n")
     assert f"Executor: {executor}" in str(db.sql(f"EXPLAIN SELECT {value} FROM t").fetchall())
+
+
+def test_a_running_statistic_takes_each_row_once(db, monkeypatch):
+    added = []
+    monkeypatch.setattr("phantomdb.core.functions.statistics.Moments.add", lambda _, *pair: added.append(pair))
+    db.sql("SELECT corr(n, n) OVER (ORDER BY n) FROM generate_series(1, 50) n").fetchall()
+    assert len(added) == 50
+
+
+@pytest.mark.parametrize("source", ["ARRAY(SELECT n FROM t WHERE {})", "(SELECT array_agg(n) FROM t WHERE {})::int[]"])
+def test_an_array_of_a_subquery_is_joined_by_a_hash(db, source):
+    db.sql("CREATE TABLE t AS SELECT nullif(n, 3) AS n FROM generate_series(1, 5) n")
+    arrays = [source.format(test) for test in ("n < 3", "n > 9", "n IS DISTINCT FROM 1")]
+    values = [f"n {operator} ({array})" for operator in ("= ANY", "<> ALL") for array in arrays]
+    assert_alike(db, f"SELECT {', '.join(values)} FROM t ORDER BY n")
+    assert_alike(db, f"SELECT * FROM t a LEFT JOIN t b ON a.n + b.n = ANY ({arrays[0]}) ORDER BY 1, 2")
+    db.sql("SET phantomdb.executor = 'vector'")
+    assert "Hash Join" in str(db.sql(f"EXPLAIN ANALYZE SELECT {values[0]} FROM t").fetchall())
+
+
+def test_the_blanks_of_patterns_in_an_array_count(db):
+    assert db.sql("""SELECT 'ab'::char(4) LIKE ANY ('{"ab  "}')""").scalar() is True
