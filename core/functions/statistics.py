@@ -197,7 +197,8 @@ def _if_any(compute: Callable[[Moments], float | None], least: int = 1) -> Calla
 def _correlation(moments: Moments) -> float | None:
     if not moments.xx or not moments.yy:
         return None
-    return max(-1.0, min(1.0, moments.xy / math.sqrt(moments.xx) / math.sqrt(moments.yy)))
+    value = moments.xy / math.sqrt(moments.xx) / math.sqrt(moments.yy)
+    return value if math.isnan(value) else max(-1.0, min(1.0, value))
 
 
 def _determination(moments: Moments) -> float | None:

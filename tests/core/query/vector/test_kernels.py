@@ -14,6 +14,7 @@ from phantomdb.core._ext.rows.arrow.averages import averages
 from phantomdb.core.errors.statements import InvalidRegularExpression
 from phantomdb.core.functions.numbers.arithmetic import numeric_quotient
 from phantomdb.core.functions.text.duckdb_patterns import match_sql, replace_sql
+from phantomdb.core.query.vector import functions
 from phantomdb.core.query.vector.arrow.values import write_document
 from phantomdb.core.values.json import read_json
 
@@ -211,7 +212,9 @@ def test_texts_become_the_same_moments(db, type_):
         "regexp_replace(substring(doc ->> 'n' FROM '[0-9]+'), '1+', '', 'g')",
     ],
 )
-def test_usual_reports_over_documents_call_no_python_for_each_row(db, value):
+def test_usual_reports_over_documents_call_no_python_for_each_row(db, value, monkeypatch):
+    results, as_array = [], functions._as_array  # also of DuckDB's threads, which the profile does not see
+    monkeypatch.setattr(functions, "_as_array", lambda values, *rest: results.extend(values) or as_array(values, *rest))
     db.sql(r"""CREATE TABLE t AS SELECT format('{"n": %s, "price": -%1$s.50, "tags": ["\u00e9\n", "b"], '
         '"at": "2024-05-01T22:00:00Z"}', n)::json AS doc FROM generate_series(1, 2000) n""")
     db.sql("SET phantomdb.executor = 'vector'")
@@ -222,7 +225,7 @@ def test_usual_reports_over_documents_call_no_python_for_each_row(db, value):
         assert db.sql(query).fetchall() == [(2000,)]
     finally:
         sys.setprofile(None)
-    assert calls.count("call") < 1500
+    assert calls.count("call") < 1500 and len(results) < 100
 
 
 PIECES = r"a b A é 1 . \. \d \W [a-c] [^/] [\d_-] / ( ) (?: | ^ $ * + ? {2} {1,} \s \y *? [[:alpha:]]".split()
@@ -357,3 +360,8 @@ def test_an_array_of_a_subquery_is_joined_by_a_hash(db, source):
 
 def test_the_blanks_of_patterns_in_an_array_count(db):
     assert db.sql("""SELECT 'ab'::char(4) LIKE ANY ('{"ab  "}')""").scalar() is True
+
+
+@pytest.mark.parametrize("value", ["NaN", "Infinity"])
+def test_a_correlation_with_a_value_that_is_not_finite_is_nan(db, value):
+    assert db.sql(f"SELECT corr(a, b)::text FROM (VALUES ('{value}'::float8, 1), (2, 2)) t (a, b)").scalar() == "NaN"
