@@ -16,7 +16,7 @@ from phantomdb.core.catalog.objects import Schema
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import facts
 from phantomdb.core.query.planning.known_fields import Field
-from phantomdb.core.tables.constraints import Departure
+from phantomdb.core.tables.constraints import Departure, Reference
 from phantomdb.core.values import BOOL, TEXT, Composite, Enumeration, Type
 
 OFFERED = [
@@ -66,7 +66,7 @@ def test_functions_of_dataclasses_accept_a_public_struct() -> None:
         (plan.Column(TEXT, 1), {"name": "x"}, {"type": BOOL}),
         (plan.Column(TEXT, 1), {"type": replace(TEXT, name="name")}, {"id": 2}),
         (Field("a", TEXT), {"count": 5}, {"fields": (Field("b", TEXT),)}),
-        (Departure(1, "k", b"a", (), None), {"values": ([],), "became": ([],)}, {"parent_key": b"b"}),
+        (Departure(1, "k", b"a", (), None, Reference), {"values": ([],), "became": ([],)}, {"parent_key": b"b"}),
     ],
 )
 def test_equality_ignores_descriptions(one: Struct, description: dict[str, Any], difference: dict[str, Any]) -> None:
