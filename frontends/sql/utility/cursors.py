@@ -63,6 +63,8 @@ class Cursor:
 
     def fetch(self, numbers: range) -> list[Row]:
         """Returns the rows that move() has named."""
+        if not numbers:
+            return []
         forward = numbers[:: numbers.step]
         rows = self._rows.between(forward.start - 1, forward.stop - 1)[:: numbers.step]
         return [row[:-1] for row in rows] if self.table else rows
