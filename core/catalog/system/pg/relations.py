@@ -51,6 +51,7 @@ _ACTIONS = {
 _DESCENDING, _NULLS_FIRST = 1, 2  # bits of indoption
 _OF_SEQUENCES = (("last_value", BIGINT), ("log_cnt", BIGINT), ("is_called", BOOL))
 INTEGER_OIDS = {16: 21, 32: 23, 64: 20}  # by bits
+_RECORD_OID = 2249
 
 
 @cache
@@ -61,6 +62,7 @@ def _system_classes() -> CommonRows:
             "oid": item.oid,
             "relname": name.partition(".")[2],
             "relnamespace": oids.SYSTEM_SCHEMAS[name.partition(".")[0]],
+            "reltype": _RECORD_OID,  # tools look up the row type of every table
             "relkind": "r" if item.is_catalog else "v",
             "relam": oids.HEAP if item.is_catalog else 0,
             "relnatts": len(item.columns),
