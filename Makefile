@@ -68,6 +68,8 @@ RANGE_TOOLS := httpx hypothesis msgpack psycopg psycopg-binary pytest pytest-xdi
 # Tests go to all processors, but for those with threads of their own. `lint` has run its own two.
 PARALLEL := -n logical --dist worksteal --ignore=tests/concurrency --ignore=tests/test_tidy.py \
   --ignore=tests/test_stubs.py
+# Outside the long tier, a test that takes ten minutes hangs: the stacks of its threads are printed, and it fails.
+WATCHDOG := -o faulthandler_timeout=600 -o faulthandler_exit_on_timeout=true
 # What `test-fast` runs. The variants (portable, jitter, python) add the slow tests.
 SELECTION := -m "not long and not slow"
 WITH_SLOW := -m "not long"
@@ -141,30 +143,30 @@ lint: build-tested
 test-fast test-slow: export HYPOTHESIS_PROFILE ?= ci
 test-fast: build-tested
 	@echo "== tests, fast tier: threads"
-	@$(BIN)/pytest -q $(SELECTION) tests/concurrency
+	@$(BIN)/pytest -q $(WATCHDOG) $(SELECTION) tests/concurrency
 	@echo "== tests, fast tier: all others"
-	@$(BIN)/pytest -q $(DURATIONS) $(PARALLEL) $(SELECTION)
+	@$(BIN)/pytest -q $(WATCHDOG) $(DURATIONS) $(PARALLEL) $(SELECTION)
 
 test: lint test-fast
 
 test-slow: build-tested
 	@echo "== tests, slow tier"
-	@$(BIN)/pytest -q $(DURATIONS) $(PARALLEL) -m "slow and not long"
+	@$(BIN)/pytest -q $(WATCHDOG) $(DURATIONS) $(PARALLEL) -m "slow and not long"
 
 test-shortcuts: export HYPOTHESIS_PROFILE ?= ci
 test-shortcuts: build-tested
 	@echo "== tests, a sample without fast paths"
-	@PHANTOMDB_SHORTCUTS=off $(BIN)/pytest -q $(PARALLEL) $(SHORTCUT_TESTS)
+	@PHANTOMDB_SHORTCUTS=off $(BIN)/pytest -q $(WATCHDOG) $(PARALLEL) $(SHORTCUT_TESTS)
 
 test-spread: export HYPOTHESIS_PROFILE ?= ci
 test-spread: build-tested
 	@echo "== tests, a sample with every table spread"
-	@$(BIN)/pytest -q --spread -n logical --dist worksteal $(SPREAD_SAMPLE)
+	@$(BIN)/pytest -q $(WATCHDOG) --spread -n logical --dist worksteal $(SPREAD_SAMPLE)
 
 test-attached: export HYPOTHESIS_PROFILE ?= ci
 test-attached: build-tested
 	@echo "== tests, a sample over four workers, with compactions"
-	@$(BIN)/pytest -q --attached 4 --compacting -n logical --dist worksteal $(ATTACHED_SAMPLE)
+	@$(BIN)/pytest -q $(WATCHDOG) --attached 4 --compacting -n logical --dist worksteal $(ATTACHED_SAMPLE)
 
 # What runs on macOS in place of Linux's own calls (core/support/system.py).
 test-portable: build-tested

@@ -90,6 +90,7 @@ class Instance:
     @property
     def queries(self) -> QueryEngine:
         """Created when the first session needs it."""
+        self.store.check_process()
         with self._mutex:
             if self._queries is None:
                 self.store.check_usable()

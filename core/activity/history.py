@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core._ext.sessions.backend_runs import TEXT_MAX, Statement
 from phantomdb.core._ext.sessions.statement_statistics import HistoryFields, StatementStatistics, unclaimed
+from phantomdb.core.errors import ForkedProcess
 
 if TYPE_CHECKING:
     from phantomdb.core.activity.messages import TrafficTotals
@@ -73,6 +74,8 @@ class History(HistoryFields):
         self._traffic: dict[Key, TrafficTotals] = {}  # by the keys of `_normalized`
 
     def note(self, statement: Statement, session: Watched, backend: Origin) -> None:
+        if statement.error == ForkedProcess.code:  # a thread of the parent may have held the mutex
+            return
         key = (
             self.source(session, backend, statement.language),
             (UNREAD if statement.error in UNREADABLE else statement.text),

@@ -60,6 +60,7 @@ class Hub:
 
     def catch_up(self) -> None:
         """Waits until the listeners have all that is committed so far."""
+        self.store.check_process()
         until_ts = self.store.engine.visible_timestamp
         with self._told:
             self._told.wait_for(lambda: self._told_ts >= until_ts or self._runner is None)
@@ -203,8 +204,9 @@ class Listener(Subscription[Notification]):
         self._on_ready = call
 
     def close(self) -> None:
-        self.listen_to(())
-        super().close()
+        if not self._hub.store.engine.in_child:
+            self.listen_to(())
+            super().close()
 
 
 def _size(notification: Notification) -> int:

@@ -175,6 +175,7 @@ class QueryEngine:
         use."""
         instance = self._shared.get(kind)
         if instance is None:
+            self.store.check_process()
             with self.parts_lock:
                 instance = self._shared[kind] = self._shared[kind] if kind in self._shared else kind(*arguments)
         shared: T = instance

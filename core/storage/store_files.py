@@ -21,7 +21,14 @@ from phantomdb.core._ext.storage.disk.folders import FolderLock
 from phantomdb.core._ext.storage.engine import DURABILITIES, Engine
 from phantomdb.core._ext.storage.log.replay import recover
 from phantomdb.core._ext.storage.sstable.table import TableHandle
-from phantomdb.core.errors import CorruptionError, FileAlreadyExists, FileMissing, NodeFolder, StorageError
+from phantomdb.core.errors import (
+    CorruptionError,
+    FileAlreadyExists,
+    FileMissing,
+    ForkedProcess,
+    NodeFolder,
+    StorageError,
+)
 from phantomdb.core.options import Options
 from phantomdb.core.storage.file_names import (
     ATTACHED,
@@ -417,6 +424,12 @@ class StoreFiles:
     def _wait_for_users(self, timeout_s: float | None = None) -> None:
         with self.mutex:
             self._unused.wait_for(lambda: all(user == threading.get_ident() for user in self._users), timeout_s)
+
+    def check_process(self) -> None:
+        """Raises ForkedProcess in a forked child. Call it before taking a lock, which a thread of the parent may have
+        held at the fork."""
+        if self.engine.in_child:
+            raise ForkedProcess
 
     def check_usable(self) -> None:
         """Raises DatabaseClosed or ForkedProcess."""

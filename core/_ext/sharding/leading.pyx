@@ -18,7 +18,7 @@ from ..storage.sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_R
 from ..storage.transactions.intents cimport (Intents, intents_add, intents_check, intents_check_reads, intents_holder,
                                              intents_holder_for, intents_cover, intents_modes, intents_new)
 from ..storage.cursors.cursor cimport VersionRef
-from ..storage.engine cimport DURABILITY_COMMIT, Engine
+from ..storage.engine cimport DURABILITY_COMMIT, Engine, is_inherited
 from ..storage.replicas.entries cimport ENTRY_HEADER_BYTES, entry_localise
 from ..storage.guard cimport guard_enter, guard_exit
 from ..storage.hashing cimport key_hash
@@ -164,7 +164,7 @@ cdef class Holding:
     def __dealloc__(self):
         if self.intents != NULL and not self.intents.is_listed:
             self.engine.release(self.intents)
-        elif self.intents != NULL and self.engine.fork_counter[0] == self.engine.fork_stamp:
+        elif self.intents != NULL and not is_inherited(self.engine):
             with nogil:
                 self.engine.release(self.intents)
 

@@ -186,3 +186,9 @@ cdef class Engine:
     cdef uint32_t begin_values(self) noexcept nogil
     cdef void end_values(self, uint32_t turn) noexcept nogil
     cdef void wake(self, uint32_t flags) noexcept nogil
+
+
+cdef inline bint is_inherited(Engine engine) noexcept nogil:
+    """Whether this is a forked child of the process that opened the engine. It must take none of the engine's locks,
+    not even to release something: a thread that it lacks may have held them at the fork."""
+    return engine.fork_counter[0] != engine.fork_stamp

@@ -122,7 +122,7 @@ cdef class Engine:
 
     def __dealloc__(self):
         # No reader is left: every reader holds a reference to this object.
-        if self.fork_counter != NULL and self.fork_counter[0] != self.fork_stamp:
+        if self.fork_counter != NULL and is_inherited(self):
             return                                          # a child must not touch the parent's files
         if self.log != NULL:
             log_close(self.log, False)
@@ -152,7 +152,7 @@ cdef class Engine:
     # ---------------------------------------------------------------- helpers
 
     cdef int check_usable(self) noexcept nogil:
-        if self.fork_counter[0] != self.fork_stamp:
+        if is_inherited(self):
             return fail(FORKED, NULL, NULL, <uint64_t> NO_OFFSET)
         if load_u32(&self.closed):
             return fail(CLOSED, NULL, NULL, <uint64_t> NO_OFFSET)
@@ -430,7 +430,9 @@ cdef class Engine:
 
     cdef int commit(self, const char *payload, size_t size, Validation *validation, bint may_wait,
                     uint64_t *commit_ts, uint64_t *end_lsn) noexcept nogil:
-        cdef int status
+        cdef int status = self.check_usable()               # a forked child might wait for the lock forever
+        if status < 0:
+            return status
         if may_wait:
             mutex_lock(&self.commit_mutex)
         elif not mutex_trylock(&self.commit_mutex):
@@ -635,6 +637,8 @@ cdef class Engine:
 
     cdef void close_snapshot(self, uint64_t ts) noexcept nogil:
         cdef size_t i
+        if is_inherited(self):
+            return
         mutex_lock(&self.snapshot_mutex)
         for i in range(self.snapshot_count):
             if self.snapshots[i] == ts:
@@ -693,9 +697,9 @@ cdef class Engine:
 
     @property
     def is_usable(self):
-        return self.fork_counter[0] == self.fork_stamp and not load_u32(&self.closed)
+        return not is_inherited(self) and not load_u32(&self.closed)
 
     @property
     def in_child(self):
         """Whether this is a forked child of the process that opened the engine."""
-        return self.fork_counter[0] != self.fork_stamp
+        return is_inherited(self)

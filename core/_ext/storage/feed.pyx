@@ -23,7 +23,7 @@ from libc.string cimport memcmp
 from .batch cimport Operation, operation_get
 from .sstable.block cimport KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE
 from .cursors.cursor cimport Cursor, RangeTombstone, compare_keys
-from .engine cimport Engine
+from .engine cimport Engine, is_inherited
 from .guard cimport guard_enter, guard_exit
 from .keys cimport PREFIX_BYTES
 from .keyspace cimport load_value, read_key
@@ -165,6 +165,8 @@ cdef class FeedCursor:
 
     def close(self):
         """Releases the pinned log segment and versions."""
+        if is_inherited(self.engine):
+            return
         log_cursor_close(self.cursor)
         self.cursor = NULL
         with nogil:                                         # the holder of the log's lock may wait for the GIL

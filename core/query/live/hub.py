@@ -155,6 +155,7 @@ class ChangeHub:
 
     def catch_up(self) -> None:
         """Waits until subscribers know of everything committed so far."""
+        self.tables.store.check_process()
         until_ts = self.tables.store.now()
         with self._notified:
             if self._runner is not None and self._notified_ts < until_ts:
@@ -552,5 +553,6 @@ class ChangeStream(Subscription[RowBatch]):
             feed.close()  # type: ignore[attr-defined]
 
     def close(self) -> None:
-        super().close()
-        self._hub.remove_stream(self)
+        if not self._hub.tables.store.engine.in_child:
+            super().close()
+            self._hub.remove_stream(self)

@@ -129,7 +129,7 @@ class LiveQuery(Subscription[LiveUpdate]):
         return update
 
     def close(self) -> None:
-        if not self.is_closed:
+        if not (self.is_closed or self._result.session.engine.store.engine.in_child):
             super().close()
             self._rows = None
             self._result.leave(self)

@@ -672,7 +672,10 @@ class Session(DefiningSession):
             self.run(self._drop_temporary, writes=False)  # a transaction that only reads may do it, too
 
     def close(self) -> None:
-        """Rolls back the open transaction, releases advisory locks and drops temporary objects."""
+        """Rolls back the open transaction, releases advisory locks and drops temporary objects. In a forked child it
+        does nothing: they are the parent's."""
+        if self.engine.store.engine.in_child:
+            return
         state = self.transaction_state
         if state.transaction is not None and state.is_owned:
             self.rollback()

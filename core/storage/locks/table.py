@@ -19,8 +19,10 @@ succeed in the end.
 from __future__ import annotations
 
 import itertools
+import os
 import threading
 import time
+import weakref
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple, Protocol
@@ -132,6 +134,7 @@ class LockTable(Watchable):
         self._abandoned: deque[Owner] = deque()
         self._is_closed = False
         self.strong: dict[int, int] = {}  # by relation: its holders and requests in SHARE mode or a stronger one
+        _tables.add(self)
 
     def enter(self, owner: Owner) -> None:
         """Lets the owner hold ("transaction", owner.number) from now on. Nobody may know the number yet."""
@@ -505,3 +508,13 @@ def _deadlock(target: Target, size: int) -> RetryableConflict:
     )
     error.sqlstate = "40P01"
     return error
+
+
+def _renew_mutexes() -> None:
+    """A forked child may end the transactions that it has inherited, and lacks any thread that held a table's mutex."""
+    for table in _tables:
+        table._mutex = threading.Lock()
+
+
+_tables: weakref.WeakSet[LockTable] = weakref.WeakSet()
+os.register_at_fork(after_in_child=_renew_mutexes)

@@ -17,7 +17,7 @@ from libc.string cimport memcpy
 
 from ..sstable.block cimport KIND_POINTER
 from .cursor cimport Cursor, RangeTombstone
-from ..engine cimport Engine
+from ..engine cimport Engine, is_inherited
 from .gaps cimport DeadKeys, gaps_add, gaps_new
 from ..guard cimport guard_enter, guard_exit
 from ..keys cimport Key, MAX_VALUE_BYTES, PREFIX_BYTES, bound_build, key_free
@@ -53,6 +53,8 @@ cdef class Scan:
         free(self.rows)
 
     cdef void release(self) noexcept:
+        if self.engine is not None and is_inherited(self.engine):
+            return
         read_cursor_free(self.cursor)
         self.cursor = NULL
         if self.view != NULL:

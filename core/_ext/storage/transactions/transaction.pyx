@@ -28,7 +28,7 @@ from ..batch cimport Operation, operation_get
 from ..sstable.block cimport KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE
 from .intents cimport Intents, intents_new
 from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef, compare_keys
-from ..engine cimport DURABILITY_COMMIT, Engine, Validation
+from ..engine cimport DURABILITY_COMMIT, Engine, Validation, is_inherited
 from ..cursors.gaps cimport gaps_clear
 from ..hashing cimport key_hash, prefix_of_hash
 from ..keys cimport Key, PREFIX_BYTES, bound_build, key_build, key_free
@@ -115,7 +115,7 @@ cdef class TransactionCore:
     def __dealloc__(self):
         if self.engine is not None and self.state == TRANSACTION_OPEN and (self.snapshot_ts or self.intents != NULL):
             self.finish(TRANSACTION_ROLLED_BACK)
-        if self.writes != NULL and self.writes.runs != NULL and self.engine.in_child:
+        if self.writes != NULL and self.writes.runs != NULL and is_inherited(self.engine):
             return                                          # the files are the parent's
         write_set_free(self.writes)
         read_set_free(self.reads)
@@ -171,6 +171,8 @@ cdef class TransactionCore:
     cdef int finish(self, int state) except -1:
         cdef Intents *intents = self.intents
         self.state = state
+        if is_inherited(self.engine):
+            return 0
         self.engine.close_snapshot(self.snapshot_ts)
         if intents != NULL:
             self.intents = NULL
