@@ -26,7 +26,7 @@ from phantomdb.core.catalog.objects import (
 from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.information.tables import named, yes
 from phantomdb.core.catalog.system.oids import OWNER, OWNER_NAME, SYSTEM_TABLES, hashed_oid, oid
-from phantomdb.core.catalog.system.ownership import acl_items, current_rights, role_oid, role_oids
+from phantomdb.core.catalog.system.ownership import acl_items, current_rights, owner_name, role_oid, role_oids
 from phantomdb.core.catalog.system.table import Row, VirtualContext, own, table
 from phantomdb.core.context import current
 from phantomdb.core.roles import PREDEFINED, PUBLIC, Role
@@ -258,8 +258,8 @@ def _shown(context: VirtualContext, item: Securable, kind: str, *, has_public: b
     rights = current_rights(context.catalog)
     stored = context.catalog.get(item.id)
     assert isinstance(stored, Securable)
-    of_admin = [] if stored.owned_by else [Grant(OWNER_NAME, name) for name in PRIVILEGES[kind]]
-    owner = stored.owned_by or OWNER_NAME
+    owner = owner_name(context, stored)
+    of_admin = [] if stored.owned_by else [Grant(owner, name) for name in PRIVILEGES[kind]]
     for grant in (*of_admin, *grants_of(stored)):
         if grant.privilege in PRIVILEGES[kind] and (
             rights.owns(stored) or (has_public if grant.role == PUBLIC else grant.role in rights.names)

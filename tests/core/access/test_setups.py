@@ -171,3 +171,12 @@ def test_each_database_has_its_own_size(db: phantomdb.Database) -> None:
     assert rows(db, sizes) == [(False, True), (False, False), (True, False)]
     assert rows(app, sizes) == [(False, True), (None, None), (True, False)]
     refusal(db.session(role="app"), sizes)
+
+
+@pytest.mark.parametrize("view", ["role_table_grants", "role_column_grants", "table_privileges"])
+def test_an_admin_of_any_name_finds_what_it_has_granted(db: phantomdb.Database, view: str) -> None:
+    """Tools for migrations compare these rows with the grants that they want."""
+    db.sql("CREATE TABLE t (a int); CREATE ROLE guest; GRANT SELECT ON t TO guest")
+    text = f"SELECT DISTINCT grantee FROM information_schema.{view} WHERE grantor = current_user ORDER BY 1"
+    for user in ("ann", "bob"):
+        assert rows(db.session(user=user), text) == [(user,), ("guest",)]
