@@ -6,6 +6,7 @@ import uuid
 import pytest
 
 import phantomdb
+from phantomdb.core.errors.statements import InvalidTextRepresentation
 
 TABLES = """
 CREATE TABLE job (id bigint PRIMARY KEY, parents bigint[], n int, kind varchar(20), day int);
@@ -105,3 +106,13 @@ def test_a_sort_compares_uuids_by_their_numbers(db, monkeypatch):
     expected = sorted(row for row in db.sql(query).fetchall() if row != (None,))
     monkeypatch.setattr(uuid.UUID, "__lt__", None)
     assert db.sql(f"{query} ORDER BY 1").fetchall() == [*expected, (None,)]
+
+
+def test_a_large_join_does_not_fail_for_rows_that_have_no_partner(db):
+    values = "(SELECT id, CASE WHEN id < 200 THEN '1' ELSE kind END AS value FROM job OFFSET 0)"
+    partner = "CASE WHEN j.n < 200 THEN j.n ELSE j.n * 1000 END"
+    query = f"SELECT count(*) FROM {values} v JOIN job j ON {partner} = v.id AND v.value::int <= j.day"
+    assert "Executor: vector" in explained(db, query)
+    assert db.sql(query).scalar() == 199
+    with pytest.raises(InvalidTextRepresentation):
+        db.sql(query.replace("j.n < 200", "j.n < 201"))
