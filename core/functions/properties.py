@@ -43,6 +43,10 @@ class Operation(StrEnum):
     COALESCE = auto()
     CHOICE = auto()
 
+    # of a date, time or timestamp, and then a length of time
+    LATER = auto()
+    EARLIER = auto()
+
     # of numbers
     ADD = "+"
     SUBTRACT = "-"

@@ -3,6 +3,7 @@
     = value        its frequency if it is among the most common values, else an equal share of the other values
     < value        the slices of the histogram and the common values below it
     = parameter    an equal share; < parameter: a constant, since a plan serves all values
+    x to x + 7     the share of a slice of the histogram that has this width
 
 Estimates decide how a result is computed, never what it is.
 """
@@ -13,13 +14,17 @@ import math
 import operator
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from datetime import timedelta
+from itertools import pairwise
+from typing import Any, SupportsFloat
 
 from phantomdb.core.catalog.objects import ColumnStatistics
 from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.indexes.terms import Choice, KeyTerm, elements_of
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import PARAMETER, facts
+from phantomdb.core.values import Interval
 from phantomdb.core.values.ordering import Key, sort_key
 
 # (column, path) -> the statistics of a stored column, or of a field of the documents in it.
@@ -29,9 +34,11 @@ DISTINCT_VALUES = 50.0  # assumed for an expression, or a column without statist
 BOUND_FRACTION = 0.2  # for each bound with an unknown value
 CONDITION_FRACTION = 0.3  # for each condition of any other form
 NARROW_FRACTION = 0.001  # for a range whose bounds the histogram cannot tell apart
+LEAST_FRACTION = 0.0005  # for a condition that no index answers
 DOMINANT_FRACTION = 0.8
 FEW_ROWS = 20.0  # that an optimistic plan assumes to meet a guessed term
 ARRAY_ITEMS = 8  # assumed for an array with an unknown value
+_SIGNS = {Operation.ADD: 1, Operation.LATER: 1, Operation.SUBTRACT: -1, Operation.EARLIER: -1}
 _ORDERS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 
 
@@ -63,7 +70,45 @@ def fraction_between(one: KeyTerm, other: KeyTerm, columns: StatisticsOfColumn) 
     statistics = _statistics(one, columns)
     if statistics is not None and isinstance(one.value, plan.Literal) and isinstance(other.value, plan.Literal):
         return min(first, second, max(first + second - (1 - statistics.null_fraction), NARROW_FRACTION))
+    if statistics is not None and (fraction := _of_width(one.value, other.value, statistics)) is not None:
+        return fraction
     return max(first + second - 1, min(first, second) / 20) if first + second > 1 else first * second
+
+
+def _of_width(one: plan.Expression, other: plan.Expression, statistics: ColumnStatistics) -> float | None:
+    """The fraction between bounds at a known distance, such as a day of a calendar; None: it is not known. The slice of
+    median width counts, since outliers stretch the first and the last."""
+    (base, offset), (other_base, other_offset) = _shifted(one), _shifted(other)
+    if base != other_base or len(statistics.histogram) < 2:
+        return None
+    try:
+        widths = sorted(_amount(operator.sub(high, low)) for low, high in pairwise(statistics.histogram))
+        fraction = abs(offset - other_offset) / (widths[len(widths) // 2] * len(widths))
+    except (TypeError, ArithmeticError, QueryError):  # texts have no distance, nor has an infinite timestamp
+        return None
+    return min(1.0, max(fraction, _equal(None, statistics))) if math.isfinite(fraction) else None
+
+
+def _shifted(bound: plan.Expression) -> tuple[plan.Expression, float]:
+    """(x, 7) for x + 7. It looks through casts, and the internal functions that widen a bound a little."""
+    match bound:
+        case plan.Cast():
+            return _shifted(bound.argument)
+        case plan.Call(arguments=(argument,)) if bound.overload.is_internal:
+            return _shifted(argument)
+        case plan.Call(arguments=(argument, plan.Literal(value=step))) if bound.operation in _SIGNS:
+            base, offset = _shifted(argument)
+            return base, offset + _SIGNS[bound.operation] * _amount(step)
+    return bound, 0.0
+
+
+def _amount(distance: object) -> float:
+    """A number as it is, and a length of time in days, as dates count it. Anything else gives NaN."""
+    if isinstance(distance, Interval):
+        return 30 * distance.months + distance.days + distance.microseconds / 86_400e6
+    if isinstance(distance, timedelta):
+        return distance / timedelta(days=1)
+    return float(distance) if isinstance(distance, SupportsFloat) else math.nan
 
 
 def _statistics(term: KeyTerm, columns: StatisticsOfColumn) -> ColumnStatistics | None:
@@ -139,8 +184,20 @@ def _slices_below(histogram: Sequence[Any], key: Key, value: Any) -> float:
 def fraction_of_rest(conditions: list[plan.Expression], terms: list[KeyTerm], columns: StatisticsOfColumn) -> float:
     """The fraction of the rows read that meet all `conditions`. `terms` has the terms of some of these."""
     by_condition: Mapping[int, KeyTerm] = {id(term.condition): term for term in terms}
-    fraction = 1.0
-    for condition in conditions:
-        term = by_condition.get(id(condition))
-        fraction *= CONDITION_FRACTION if term is None else max(0.0005, fraction_of(term, columns))
+    left = [by_condition[id(condition)] for condition in conditions if id(condition) in by_condition]
+    fraction = CONDITION_FRACTION ** (len(conditions) - len(left))
+    while left:
+        term = left.pop()
+        if term.operator in _ORDERS and (other := _opposite(term, left)) is not None:
+            fraction *= max(LEAST_FRACTION, fraction_between(term, left.pop(other), columns))
+        else:
+            fraction *= max(LEAST_FRACTION, fraction_of(term, columns))
     return fraction
+
+
+def _opposite(bound: KeyTerm, terms: Sequence[KeyTerm]) -> int | None:
+    """The position of the term that makes a range with `bound`."""
+    for position, term in enumerate(terms):
+        if {term.operator[0], bound.operator[0]} == {"<", ">"} and (term.side, term.path) == (bound.side, bound.path):
+            return position
+    return None

@@ -51,18 +51,27 @@ def difference(arguments: Sequence[str], _types: Sequence[Type], _result: Type) 
     return f"({without_zone(arguments[0])} - {without_zone(arguments[1])})"
 
 
+def overlaps(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
+    """OVERLAPS of two periods. The definition takes those that are reversed, a single moment, or partly NULL."""
+    text = "CASE WHEN {0} < {1} AND {2} < {3} THEN {0} < {3} AND {2} < {1} ELSE {python}({0}, {1}, {2}, {3}) END"
+    return once(arguments, lambda names: text.format(*names, python=PYTHON))
+
+
 def moved_timestamptz(symbol: str, *, is_span_first: bool = False) -> DuckDBSql:
     """A timestamp plus or minus an interval. Hours and smaller units are the same in any zone. Months and days follow
-    the session's clock, so the definition adds them, except in UTC."""
+    the session's clock, each in a step of its own; so outside UTC the definition adds an interval of several parts."""
 
     def to_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         def body(names: Sequence[str]) -> str:
             start, span = reversed(names) if is_span_first else names
             moved = f"({without_zone(start)} {symbol} {span})"
-            is_clock = f"{_months(span)} = 0 AND date_part('day', {span}) = 0"
+            no_months, no_days = f"{_months(span)} = 0", f"date_part('day', {span}) = 0"
+            is_clock, is_one_step = f"{no_months} AND {no_days}", f"({no_months} OR {no_days}) AND {_clock(span)} = 0"
             return (
                 f"CASE WHEN (({IS_UTC} OR ({is_clock})) AND year({moved}) BETWEEN 1 AND 9999) IS NOT FALSE "
-                f"THEN make_timestamptz(epoch_us({moved})) ELSE {PYTHON}({', '.join(names)}) END"
+                f"THEN make_timestamptz(epoch_us({moved})) "
+                f"WHEN {is_one_step} AND year({moved}) BETWEEN 2 AND 9998 "
+                f"THEN {timestamptz_of(f'({local(start)} {symbol} {span})')} ELSE {PYTHON}({', '.join(names)}) END"
             )
 
         return once(arguments, body)

@@ -109,7 +109,16 @@ for _left, _right, _result, _python, _duckdb_sql, _volatility in (
     (TIMESTAMPTZ, INTERVAL, TIMESTAMPTZ, arithmetic.add_to_timestamptz, duckdb_sql.moved_timestamptz("+"), STABLE),
     (TIME, INTERVAL, TIME, _move_clock, None, IMMUTABLE),
 ):
-    _scalar("+", (_left, _right), _result, _python, _duckdb_sql, _volatility, summary="the timestamp that much later")
+    _scalar(
+        "+",
+        (_left, _right),
+        _result,
+        _python,
+        _duckdb_sql,
+        _volatility,
+        summary="the timestamp that much later",
+        operation=Operation.LATER,
+    )
     _mirror = _duckdb_sql
     if isinstance(_duckdb_sql, str):
         _mirror = "({1} + {0})"
@@ -176,6 +185,7 @@ for _left, _right, _result, _python, _duckdb_sql, _volatility in (
         _duckdb_sql,
         _volatility,
         summary="the timestamp that much earlier; the time between two timestamps",
+        operation=None if _left == _right else Operation.EARLIER,
     )
 _scalar(
     "-",
@@ -387,7 +397,7 @@ for _type, _add, _volatility in (
                 (_type, INTERVAL if _first else _type, _type, INTERVAL if _second else _type),
                 BOOL,
                 _overlaps_spans(_add, _first, _second),
-                None,
+                None if _first or _second or _type is TIME else duckdb_sql.overlaps,
                 _volatility if _first or _second else IMMUTABLE,
                 is_strict=False,
                 summary="whether two periods have an instant in common",

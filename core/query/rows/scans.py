@@ -335,7 +335,7 @@ class _Scan:
             [one.estimated_rows for one in accesses if any(call.whole not in one.rest for call in one.searched)],
             default=math.inf,
         )
-        self.access = accesses[0] if len(accesses) == 1 else min(accesses, key=self._cost)
+        self.access = accesses[0] if len(accesses) == 1 else self._cheapest(accesses)
         if self.access.cost > GOOD_COST:
             preparer.deciding |= deciding_parameters(self.table, node, conditions, self.statistics)
         if self.access.may_have_arrays and (not self.wanted or self._direction(self.access) is None):
@@ -372,6 +372,21 @@ class _Scan:
         return [
             access for access in accesses if not any(other < tested.get(id(access), set()) for other in tested.values())
         ]
+
+    def _cheapest(self, accesses: list[Access]) -> Access:
+        """An access that is cheapest only for its first rows needs a wide lead over a closed range that it would filter
+        by. The rows of a range often lie together in its order, as the ids of one day do, and then it reads nearly all.
+        At the geometric mean of its two costs, either choice can be wrong by the same factor."""
+        best = min(accesses, key=self._cost)
+        if self.row_count is None or not best.rest or (first_cost := self._cost(best)) >= best.cost:
+            return best
+        closed = [
+            access
+            for access in accesses
+            if access.low is not None and access.high is not None and not access.is_guessed
+            if access.cost <= math.sqrt(first_cost * best.cost)
+        ]
+        return min(closed, key=self._cost, default=best)
 
     def _cost(self, access: Access) -> float:
         whole = access.cost

@@ -12,6 +12,7 @@ The plan decides all names, types and conversions, so DuckDB has nothing to infe
 
 from __future__ import annotations
 
+import itertools
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
@@ -68,6 +69,7 @@ from phantomdb.core.plans.plan import (
 )
 from phantomdb.core.query.planning.digits import column_definitions, is_free
 from phantomdb.core.query.vector.lowering.expressions import Environment, ExpressionPrinter, conjuncts_of, has_sort_key
+from phantomdb.core.query.vector.lowering.operands import with_operands_first
 from phantomdb.core.query.vector.lowering.scales import rescaled, scale_of
 from phantomdb.core.values import NUMERIC, Kind, Type, Value, array
 
@@ -102,9 +104,10 @@ def lower(query: Query, environment: Environment) -> Lowered:
     UndefinedFunction."""
     try:
         printer = _Printer(environment)
-        printer.expressions.definitions = definitions = column_definitions(query.plan)
+        tree = with_operands_first(query.plan, itertools.count(FIRST_ITEMS - 1, -1))
+        printer.expressions.definitions = definitions = column_definitions(tree)
         outputs = [(column.id, f"r{position}") for position, column in enumerate(query.columns)]
-        sql, values = _numbered(printer.select(query.plan, outputs), printer.expressions.values)
+        sql, values = _numbered(printer.select(tree, outputs), printer.expressions.values)
         scales = frozenset(
             position
             for position, column in enumerate(query.columns)
