@@ -33,9 +33,20 @@ from phantomdb.core.errors.statements import (
     ProgramLimitExceeded,
     QueryError,
 )
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.conditions import conjuncts
-from phantomdb.core.plans.facts import EFFECTS, LOCKS, MODIFIES, RECORD, ROUTINE, SUBQUERY, facts, has_guarded_subquery
+from phantomdb.core.plans.facts import (
+    EFFECTS,
+    JOINS,
+    LOCKS,
+    MODIFIES,
+    OR,
+    RECORD,
+    ROUTINE,
+    SUBQUERY,
+    facts,
+    has_guarded_subquery,
+)
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.result import TO_STORE, Result, Row, RowStream, result_of
 from phantomdb.core.query.sessions.earlier_view import StatementStart, since
@@ -58,21 +69,13 @@ _OWN_LIMITS = (NumericValueOutOfRange, DatetimeOutOfRange, FeatureNotSupported, 
 
 
 def _may_be_needless(error: PhantomError, query: plan.Query) -> bool:
-    """Whether the row executor might not have raised this error. DuckDB computes a subquery for all rows, also for
-    those that CASE or another condition keeps from it, and a join's operands also for rows without a partner. So an
-    error about values need not be the query's."""
-    is_about_values = isinstance(error, QueryError) and error.sqlstate.startswith(("21", "22"))
-    return is_about_values and bool(facts(query.plan).traits & SUBQUERY or any(map(_computes, walk(query.plan))))
-
-
-def _computes(part: object) -> bool:
-    """Whether it is a join that does more than compare columns."""
-    return isinstance(part, plan.Join) and (
-        part.is_lateral
-        or not all(
-            isinstance(term, plan.Call) and all(isinstance(operand, plan.Column) for operand in term.arguments)
-            for term in conjuncts(part.condition)
-        )
+    """Whether the row executor might not have raised this error. DuckDB computes both sides of AND and OR, a subquery
+    also under CASE, and expressions also for rows that a join drops. So an error about values need not be the
+    query's."""
+    if not (isinstance(error, QueryError) and error.sqlstate.startswith(("21", "22"))):
+        return False
+    return bool(facts(query.plan).traits & (SUBQUERY | JOINS | OR)) or any(
+        isinstance(part, plan.Call) and part.operation is Operation.AND for part in walk(query.plan)
     )
 
 

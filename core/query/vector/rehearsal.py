@@ -1,14 +1,17 @@
 """The part of a streamed query that must succeed before its first row goes out.
 
 The vector executor hands a query back when it meets a value that it cannot hold: an infinite date, NaN, a numeric of
-too many digits. A stream cannot take back its rows, so such values are looked for first.
+too many digits. So it does after an error in a term of AND or OR, which an earlier term may guard. A stream cannot take
+back its rows, so such values are looked for first.
 """
 
 from __future__ import annotations
 
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import EFFECTS, facts
 from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.query.planning.barriers import is_leakproof
 from phantomdb.core.query.planning.optimizer import optimize
 from phantomdb.core.values import Kind, Type
 
@@ -21,12 +24,22 @@ def rehearsal_of(query: plan.Query) -> plan.Query | None:
     parts = list(walk(query.plan))
     scanned = [item.column for part in parts if isinstance(part, plan.Scan) for item in part.columns]
     values = [*scanned, *[part for part in parts if isinstance(part, plan.Expression)]]
-    if facts(query.plan).traits & EFFECTS or not any(_may_not_fit(value.type) for value in values):
+    is_in_doubt = any(_may_not_fit(value.type) for value in values) or any(map(_has_guarded_term, parts))
+    if facts(query.plan).traits & EFFECTS or not is_in_doubt:
         return None
     safe = {column for column in scanned if not _may_not_fit(column.type)}
     safe |= {part.column for part in parts if isinstance(part, plan.Item) and _is_among(part.expression, safe)}
     columns = tuple([column for column in query.columns if column not in safe])
     return optimize(plan.Query(query.plan, ("",) * len(columns), columns))
+
+
+def _has_guarded_term(part: object) -> bool:
+    """Whether it computes a column by AND or OR, with a later term that may fail."""
+    return isinstance(part, plan.Item) and any(
+        not all(map(is_leakproof, call.arguments[1:]))
+        for call in walk(part.expression)
+        if isinstance(call, plan.Call) and call.operation in (Operation.AND, Operation.OR)
+    )
 
 
 def _is_among(value: plan.Expression, columns: set[plan.Column]) -> bool:

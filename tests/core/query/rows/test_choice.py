@@ -116,3 +116,24 @@ def test_a_large_join_does_not_fail_for_rows_that_have_no_partner(db):
     assert db.sql(query).scalar() == 199
     with pytest.raises(InvalidTextRepresentation):
         db.sql(query.replace("j.n < 200", "j.n < 201"))
+
+
+@pytest.mark.parametrize(
+    ("aggregate", "value"),
+    [
+        ("count(*) FILTER (WHERE n % 5 <> 0 AND 100 / (n % 5) > 30)", 12000),
+        ("bool_and(n % 5 = 0 OR 100 / (n % 5) > 0)", True),
+    ],
+)
+@pytest.mark.parametrize("form", ["{}", "BEGIN; DECLARE c CURSOR FOR {}; FETCH c"])
+def test_a_condition_guards_the_next_one_in_a_large_table_too(db, aggregate, value, form):
+    query = f"SELECT {aggregate} FROM job"
+    assert "Executor: vector" in explained(db, query)
+    with db.session() as session:
+        assert session.sql(form.format(query)).scalar() == value
+
+
+def test_a_stream_does_not_fail_late_for_a_guarded_condition(db):
+    query = "SELECT n + m = 20020 OR 1 / (20020 - n - m) < 9 FROM job, generate_series(1, 20) m"
+    with db.session() as session:
+        assert session.sql(f"BEGIN; DECLARE c CURSOR FOR {query}; MOVE ALL c").row_count == 400_000
