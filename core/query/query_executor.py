@@ -269,9 +269,10 @@ class QueryExecutor:
             result = self._by_plan(prepared, row_plan, rows, parameters, may_give_up=only is None)
         elif only == "row":
             raise FeatureNotSupported("this query is not for the row executor (phantomdb.executor)")
-        if result is None and only is None and (row_plan := prepared.exact_plan(is_stored=is_stored, is_own=is_own)):
-            return self._by_plan(prepared, row_plan, rows, parameters, may_give_up=False)
-        return result
+        if result is not None or only is not None or not prepared.is_exact(is_stored=is_stored):
+            return result
+        row_plan = prepared.exact_plan(is_stored=is_stored, is_own=is_own, may_delegate=self._may_delegate(rows))
+        return None if row_plan is None else self._by_plan(prepared, row_plan, rows, parameters, may_give_up=False)
 
     def _by_plan(
         self,

@@ -116,6 +116,7 @@ class PreparedQuery(PreparedRun):
         self.writes_beside_calls = bool(traits & ROUTINE and traits & (WRITES | MODIFIES))
         self.names, self.types = tuple(query.names), tuple([column.type for column in query.columns])
         self._forced: RowPlan | None = None
+        self._exact: RowPlan | None = None
         self._dividing: tuple[RowPlan | None, list[object]] = None, []  # dividing_plan(), and its last parameters
         self._needs_rows: dict[bool, bool] = (
             {False: True, True: True} if is_exact else {}
@@ -196,7 +197,7 @@ class PreparedQuery(PreparedRun):
                 ]
             )
             self._steps = {table: statistics.row_count + LEAST_STEP for table, statistics in table_statistics.items()}
-            self._forced, self._dividing = None, (None, [])
+            self._forced, self._exact, self._dividing = None, None, (None, [])
             self._passed = self._to_pass = 0
         return row_plan
 
@@ -250,11 +251,24 @@ class PreparedQuery(PreparedRun):
         self._variants[values] = variant
         return variant
 
-    def exact_plan(self, *, is_stored: bool = False, is_own: bool = False) -> RowPlan | None:
+    def exact_plan(self, *, is_stored: bool = False, is_own: bool = False, may_delegate: bool = True) -> RowPlan | None:
         """The plan for a query that the estimates leave to the vector executor, although its numerics would get other
         digits there, the rows of a function another order, or its run quadratic time. None: they would not, or the row
-        executor cannot run it. `is_stored`: the rows are written to a table."""
-        return self.row_plan(is_forced=True, is_own=is_own) if self.is_exact(is_stored=is_stored) else None
+        executor cannot run it. `is_stored`: the rows are written to a table. `may_delegate`: large aggregations may be
+        queries of their own. Those count as stored, so they keep their digits, and delegate no further."""
+        if not self.is_exact(is_stored=is_stored):
+            return None
+        if is_stored or not may_delegate or self.origin is not self.source:
+            return self.row_plan(is_forced=True, is_own=is_own)
+        from phantomdb.core.query.planning.averages import with_divisions
+        from phantomdb.core.query.planning.digits import needs_own_digits
+
+        if (row_plan := None if is_own else self._exact) is None:
+            delegates = needs_own_digits(self.query, is_stored=False)
+            query = (delegates and with_divisions(self.query)) or self.query
+            row_plan = executor.prepare(query, self.catalog, self._engine, is_forced=True, delegates_groups=delegates)
+            self._exact = self._exact if is_own else row_plan
+        return row_plan
 
     def is_exact(self, *, is_stored: bool) -> bool:
         """Whether the query needs exact_plan()."""

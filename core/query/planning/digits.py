@@ -5,6 +5,7 @@ column, so zeros at the end may differ. A report can bear that. These cannot:
 
     INSERT ... SELECT n, m / 3      the digits are stored
     n::text, scale(n)               each row's zeros at the end become visible
+    avg(n) || ' kg'                 so do a group's, in a text; in JSON it stays a number, as in the report itself
 """
 
 from __future__ import annotations
@@ -17,10 +18,13 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.values import Kind, Type
 
-STORED = 1  # the value has the digits of a table's row
-ROUNDED = 2  # it is a quotient, a root or the like, of a table's row
-OF_ROWS = 4  # it depends on a table's row, and not just on groups of them
-SHOWING = (Kind.TEXT, Kind.JSON, Kind.ANY)  # kinds in which a numeric shows its digits
+VARYING = 1  # the value's number of digits may differ from row to row
+OF_ROWS = 2  # it depends on a table's row
+OF_GROUPS = 4  # it depends on a group of rows
+_SHOWING = (Kind.TEXT, Kind.BYTES, Kind.JSON, Kind.ANY)  # kinds in which a numeric shows its digits
+_ADDING_DIGITS = (Operation.ADD, Operation.SUBTRACT, Operation.MULTIPLY)  # the operands' scales give the result's
+
+Conversion = plan.Call | plan.AggregateCall | plan.Cast
 
 
 def column_definitions(tree: plan.Node) -> dict[int, plan.Expression]:
@@ -46,6 +50,12 @@ def is_free(type_: Type) -> bool:
     )
 
 
+def shows_digits(part: Conversion) -> bool:
+    """Whether its value tells the zeros at the end of a numeric that it gets."""
+    operation = Operation.OTHER if isinstance(part, plan.Cast) else part.operation
+    return operation is Operation.SCALE or (part.type.innermost.kind in _SHOWING and operation is not Operation.TO_CHAR)
+
+
 def needs_own_digits(query: plan.Query, *, is_stored: bool) -> bool:
     """Whether the query shows or stores digits that the vector executor would change. `is_stored`: its rows are written
     to a table."""
@@ -54,7 +64,7 @@ def needs_own_digits(query: plan.Query, *, is_stored: bool) -> bool:
         if is_stored and not all(_is_exact(column, definitions) for column in query.columns):
             return True
         origins = _Origins(definitions)
-        return any(origins.shows_digits(part) for part in walk(query.plan) if isinstance(part, plan.Call | plan.Cast))
+        return any(origins.shows_varying(part) for part in walk(query.plan) if isinstance(part, Conversion))
     except RecursionError:
         return False
 
@@ -101,14 +111,14 @@ class _Origins:
         self._definitions = definitions
         self._cached: dict[int, int] = {}  # by the id of the expression
 
-    def shows_digits(self, part: plan.Call | plan.Cast) -> bool:
-        arguments = part.arguments if isinstance(part, plan.Call) else (part.argument,)
+    def shows_varying(self, part: Conversion) -> bool:
+        arguments = (part.argument,) if isinstance(part, plan.Cast) else part.arguments
         flags = [self._of(argument) for argument in arguments if is_free(argument.type)]
-        operation = part.operation if isinstance(part, plan.Call) else Operation.OTHER
-        result = part.type.element or part.type
-        return (
-            operation is Operation.SCALE or (result.kind in SHOWING and operation is not Operation.TO_CHAR)
-        ) and any(one & (STORED | ROUNDED) for one in flags)
+        if not flags or not shows_digits(part):
+            return False
+        result = part.type.innermost
+        holds_numbers = result.is_json or result.kind is Kind.ANY or result.composite is not None
+        return any(one & VARYING and (one & OF_ROWS or not holds_numbers) for one in flags)
 
     def _of(self, value: plan.Expression) -> int:
         if id(value) not in self._cached:
@@ -120,9 +130,13 @@ class _Origins:
             case plan.Column() if value.id in self._definitions:
                 return self._of(self._definitions[value.id])
             case plan.Column():
-                return OF_ROWS | STORED * is_free(value.type)
-            case plan.Call():
+                return OF_ROWS | VARYING * is_free(value.type)
+            case plan.Call() | plan.AggregateCall():
                 parts = value.arguments
+            case plan.WindowCall():
+                parts = value.call.arguments
+            case plan.Subquery():
+                parts = value.outputs
             case plan.Cast():
                 parts = (value.argument,)
             case plan.Case():
@@ -132,14 +146,24 @@ class _Origins:
         flags = 0
         for part in parts:
             flags |= self._of(part)
+        if isinstance(value, plan.AggregateCall) and value.operation is not Operation.ARRAY_AGGREGATE:
+            flags &= ~OF_ROWS
+        if isinstance(value, plan.AggregateCall | plan.WindowCall | plan.Subquery):
+            flags |= OF_GROUPS
         if not is_free(value.type) or rounded_digits(value, self._definitions) is not None:
-            return flags & OF_ROWS
-        if flags and (
-            isinstance(value, plan.Case) or (isinstance(value, plan.Call) and value.overload.unites_arguments)
-        ):
-            return flags | STORED  # each row has the digits of the one that it takes
-        return (
-            OF_ROWS | ROUNDED
-            if flags and isinstance(value, plan.Call) and value.overload.digits is Digits.ROUNDED
-            else flags
-        )
+            return flags & ~VARYING
+        return flags | VARYING if flags and not _has_scale_of_parts(value) else flags
+
+
+def _has_scale_of_parts(value: plan.Expression) -> bool:
+    """Whether the vector executor knows the scale of a numeric, if each of its parts has one scale in all rows."""
+    match value:
+        case _ if value.type.element is not None:
+            return False
+        case plan.Cast():
+            return value.argument.type.kind in (Kind.INT, Kind.DECIMAL)
+        case plan.WindowCall():
+            return len(value.call.arguments) == 1 and _has_scale_of_parts(value.call)
+        case plan.Call() | plan.AggregateCall() if not value.overload.unites_arguments:
+            return value.operation in _ADDING_DIGITS or value.overload.digits is Digits.OF_FIRST
+    return False

@@ -123,3 +123,39 @@ def test_numbers_from_duckdb_are_read_with_their_scale() -> None:
         "0.5",
         "100",
     ]
+
+
+@pytest.fixture(scope="module")
+def large() -> Iterator[SqlSession]:
+    with sql_database("""CREATE TABLE t AS SELECT i, i % 3 AS g, (i % 3 * 1.5)::numeric(10,2) AS p,
+        (i % 3 * 1.50)::numeric AS v FROM generate_series(1, 30000) i""") as session:
+        yield session
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "value",
+    [
+        *["sum(v)", "avg(p)", "sum(p) / 2", "coalesce(sum(p) FILTER (WHERE g = 1), 0)", "round(v, 3)"],
+        *["lag(v) OVER (ORDER BY g)", "(SELECT max(v) FROM t)", "(g || '.50')::numeric", "round(p, g)", "g * 1.50"],
+    ],
+)
+def test_a_large_query_shows_the_digits_of_a_small_one(large: SqlSession, value: str) -> None:
+    for shown in ("quote_literal({})", "scale({})", "numeric_send({})", "ARRAY[{}]::text"):
+        query, answers = f"SELECT {shown.format(value)} FROM t GROUP BY g, p, v ORDER BY g", []
+        for executor in ("row", "auto"):
+            large.execute(f"SET phantomdb.executor = '{executor}'")
+            answers.append(large.execute(query).fetchall())
+        assert answers[0] == answers[1], query
+
+
+@pytest.mark.slow
+def test_aggregates_and_parameters_keep_their_zeros(large: SqlSession) -> None:
+    for value in ("jsonb_agg(v)", "jsonb_agg(round(v, 2))", "array_agg(v)"):
+        assert large.execute(f"SELECT substr({value}::text, 2, 5) FROM t WHERE g = 1").fetchall() == [("1.50,",)]
+    assert large.execute("SELECT max(concat(g, $1::numeric)) FROM t", [Decimal("1.50")]).fetchall() == [("21.50",)]
+
+
+@pytest.mark.slow
+def test_the_sums_of_an_average_in_a_text_are_a_query_of_their_own(large: SqlSession) -> None:
+    assert "Separate Query" in str(large.execute("EXPLAIN SELECT avg(p) || ' EUR' FROM t GROUP BY g").fetchall())

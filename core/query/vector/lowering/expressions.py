@@ -43,7 +43,7 @@ from phantomdb.core.plans.plan import (
     WindowCall,
 )
 from phantomdb.core.plans.rewrite import along, chain, walk
-from phantomdb.core.query.planning.digits import SHOWING, is_free, rounded_digits
+from phantomdb.core.query.planning.digits import is_free, rounded_digits, shows_digits
 from phantomdb.core.query.vector.functions import SHARING, asks_context
 from phantomdb.core.query.vector.lowering.literals import literal, parameter_type_name, parameter_value
 from phantomdb.core.query.vector.lowering.scales import (
@@ -272,7 +272,7 @@ class ExpressionPrinter(Struct):
             return text
         if call.operation not in _MEMBERSHIP and (text := self.for_each_item(call)) is not None:
             return text
-        if call.type.kind in SHOWING and any(is_free(argument.type) for argument in call.arguments):
+        if any(is_free(argument.type) for argument in call.arguments) and shows_digits(call):
             call = replace(call, arguments=tuple(map(self.declared, call.arguments)))
         if call.type == NUMERIC and (call.operation is Operation.DIVIDE or call.overload.digits is Digits.NONE):
             operands = [
@@ -298,7 +298,7 @@ class ExpressionPrinter(Struct):
         None for any other value."""
         if (digits := rounded_digits(value, self.definitions)) is not None or value.type != NUMERIC:
             return digits
-        scale = None if isinstance(value, Parameter) else scale_of(value, self.definitions, self.environment.parameters)
+        scale = scale_of(value, self.definitions, self.environment.parameters)
         return scale if scale is not None and scale < FREE_SCALE else None
 
     def declared(self, value: Expression) -> Expression:
@@ -567,6 +567,8 @@ class ExpressionPrinter(Struct):
         (...), where there is one."""
         if call.operation is Operation.ROUTINE:
             raise FeatureNotSupported("an aggregate of CREATE AGGREGATE in a query that needs the vector executor")
+        if shows_digits(call):
+            call = replace(call, arguments=tuple(map(self.declared, call.arguments)))
 
         def once(expression: Expression) -> str:
             if not self.is_volatile(expression) or (call.is_distinct and call.order_by):  # both need the same text
@@ -594,7 +596,7 @@ class ExpressionPrinter(Struct):
         if call.is_distinct and any(type_.has_key or type_.innermost.is_padded for type_ in ordered_types):
             return self._distinct_in_order(call, arguments, " ".join(tail))
         keys = call.order_by
-        if call.operation is Operation.INTERPOLATED_PERCENTILE:  # DuckDB computes with what it orders
+        if call.operation is Operation.INTERPOLATED_PERCENTILE:  # DuckDB sorts a list faster by its own values
             keys = tuple(
                 [
                     SortKey(value, key.is_descending, key.nulls_first)
