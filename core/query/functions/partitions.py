@@ -6,12 +6,12 @@ import datetime
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
+from phantomdb.core._ext.values.lookup3 import seeded_hash
 from phantomdb.core.catalog.partitions import tree
 from phantomdb.core.catalog.system import lookup
 from phantomdb.core.catalog.system.oids import id_of, oid
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Volatility, register, scalar
-from phantomdb.core.functions.text.hashes import seeded_hash
 from phantomdb.core.query.functions.object_names import define
 from phantomdb.core.values import BIGINT, BOOL, INT, OID, REGCLASS, TEXT, Kind, Type
 
