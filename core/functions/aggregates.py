@@ -198,11 +198,14 @@ class IntervalAverage(_IntervalSum):
     """The sum divided by the count, as intervals are divided."""
 
     def result(self) -> Interval | None:
-        if not self.count:
-            return None
-        from phantomdb.core.functions.datetimes.arithmetic import divide
+        return interval_average(self.months, self.days, self.microseconds, self.count) if self.count else None
 
-        return divide(Interval(self.months, self.days, self.microseconds), self.count)
+
+def interval_average(months: int | Decimal, days: int | Decimal, microseconds: int | Decimal, count: int) -> Interval:
+    """The average of intervals whose parts have these sums."""
+    from phantomdb.core.functions.datetimes.arithmetic import divide
+
+    return divide(Interval(int(months), int(days), int(microseconds)), count)
 
 
 def _sum_type(types: Sequence[Type]) -> Type:
@@ -232,11 +235,10 @@ def _finite_sql(name: str, type_name: str) -> DuckDBSql:
     return to_sql
 
 
-def _interval_sum_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
-    """DuckDB's SQL, which sums each part of the intervals; so it does not hold for DISTINCT."""
-    span = arguments[0]
+def _part_sums(span: str) -> list[str]:
+    """DuckDB's SQL for the sums of the months, days and microseconds of intervals. It does not hold for DISTINCT."""
     minutes = f"date_part('hour', {span}) * 60 + date_part('minute', {span})"
-    parts = [
+    return [
         f"sum({part}){TAIL}"
         for part in (
             f"date_part('year', {span}) * 12 + date_part('month', {span})",
@@ -245,6 +247,13 @@ def _interval_sum_sql(arguments: Sequence[str], _types: Sequence[Type], _result:
         )
     ]
 
+
+def _interval_average_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
+    sums = ", ".join(f"CAST({total} AS DECIMAL({DECIMAL_DIGITS_MAX},0))" for total in _part_sums(arguments[0]))
+    return f"{EACH}{DIVIDE}({sums}, count({arguments[0]}){TAIL})"
+
+
+def _interval_sum_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
     def check(names: Sequence[str]) -> str:
         months, days, clock = names
         return (
@@ -254,7 +263,7 @@ def _interval_sum_sql(arguments: Sequence[str], _types: Sequence[Type], _result:
             f"+ to_microseconds(CAST({clock} AS BIGINT)) END"
         )
 
-    return EACH + once(parts, check)
+    return EACH + once(_part_sums(arguments[0]), check)
 
 
 def _average_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str:
@@ -371,7 +380,14 @@ aggregate(
     can_continue=True,
 )
 aggregate(
-    "avg", (INTERVAL,), INTERVAL, IntervalAverage, None, "average", operation=Operation.AVERAGE, can_continue=True
+    "avg",
+    (INTERVAL,),
+    INTERVAL,
+    IntervalAverage,
+    _interval_average_sql,
+    "average",
+    operation=Operation.AVERAGE,
+    can_continue=True,
 )
 
 

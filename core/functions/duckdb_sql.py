@@ -35,6 +35,7 @@ PYTHON, DIVIDE, VARIANCE, DISTINCT, ORDER, NULLS, TAIL, EACH = (
 LOCAL, TIMESTAMPTZ_OF, IS_UTC, LOCAL_IN, TIMESTAMPTZ_IN = (
     f"\0{name}\0" for name in ("local", "timestamptz of", "is utc", "local in", "timestamptz in")
 )
+NOW = "\0now\0"  # the statement's now()
 # An argument of this length, or with a call in it, is bound to a name instead of written twice.
 _REPEATABLE_CHARACTERS = 60
 _CALL = pattern(r"(?i)\b(?!(?:cast|as|decimal|in|and|or)\b)[a-z_]\w*\"?\s*\(|\b(?:lambda|select|case)\b|\0")

@@ -75,6 +75,11 @@ class Operation(StrEnum):
     FIELD = auto()
     FIELD_AS_TEXT = auto()
     PATH = auto()  # the part of a document at an array of steps, or at its further arguments; also as text
+    KIND_OF = auto()  # of jsonb, as are the next four
+    ELEMENT_COUNT = auto()
+    EACH_ELEMENT = auto()  # also as text
+    EACH_KEY = auto()
+    EACH_FIELD = auto()  # its key and its value; also as text
     HAS_KEY = auto()
     HAS_ALL_ELEMENTS = auto()
     HAS_ANY_ELEMENT = auto()

@@ -7,14 +7,16 @@ recurrence, which keeps the digits that a difference of squares would lose.
 from __future__ import annotations
 
 import math
+import sys
 from collections.abc import Callable, Sequence
 from decimal import Decimal
 from typing import Any
 
+from phantomdb.core._ext.values.moments import MomentSums
 from phantomdb.core._ext.values.numerics import scale_of
 from phantomdb.core.errors.statements import InvalidParameterValue, NumericValueOutOfRange
 from phantomdb.core.functions.aggregates import Count, aggregate
-from phantomdb.core.functions.duckdb_sql import EACH, ORDER, TAIL, VARIANCE
+from phantomdb.core.functions.duckdb_sql import EACH, ORDER, TAIL, VARIANCE, once
 from phantomdb.core.functions.numbers.arithmetic import INTEGERS, numeric_quotient, numeric_root
 from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import DuckDBSql, Like
@@ -92,31 +94,11 @@ def _exact_sql(is_sample: bool, is_deviation: bool) -> DuckDBSql:
     return to_sql
 
 
-def _with_square(squares: float, square: float, value: float, total: float) -> float:
-    """The sum of squares after `value` has joined `total`. NaN: a value was not finite. Infinite: an overflow."""
-    if math.isnan(squares) or not math.isfinite(value):
-        return math.nan
-    return math.inf if math.isinf(total) else squares + square
-
-
-class Moments:
-    """Count, sums, and sums of squared deviations of pairs (x, y); for a single column x is always 0."""
+class Moments(MomentSums):
+    """The state of an aggregate whose result `finish` computes from the sums."""
 
     def __init__(self, finish: Callable[[Moments], float | None]) -> None:
         self.finish = finish
-        self.count = 0
-        self.sum_x = self.sum_y = self.xx = self.yy = self.xy = 0.0
-
-    def add(self, y: float | None, x: float | None = 0.0) -> None:
-        if y is None or x is None:
-            return
-        self.count += 1
-        self.sum_x, self.sum_y = self.sum_x + x, self.sum_y + y
-        dx, dy = x * self.count - self.sum_x, y * self.count - self.sum_y
-        scale = 1.0 / max(self.count * (self.count - 1), 1)
-        self.xx = _with_square(self.xx, dx * dx * scale, x, self.sum_x)
-        self.yy = _with_square(self.yy, dy * dy * scale, y, self.sum_y)
-        self.xy = math.nan if math.isnan(self.xx + self.yy) else self.xy + dx * dy * scale
 
     def result(self) -> float | None:
         value = self.finish(self)
@@ -197,7 +179,10 @@ def _if_any(compute: Callable[[Moments], float | None], least: int = 1) -> Calla
 def _correlation(moments: Moments) -> float | None:
     if not moments.xx or not moments.yy:
         return None
-    value = moments.xy / math.sqrt(moments.xx) / math.sqrt(moments.yy)
+    if sys.float_info.min <= (product := moments.xx * moments.yy) < math.inf:  # with PostgreSQL's last digit
+        value = moments.xy / math.sqrt(product)
+    else:
+        value = moments.xy / math.sqrt(moments.xx) / math.sqrt(moments.yy)
     return value if math.isnan(value) else max(-1.0, min(1.0, value))
 
 
@@ -326,16 +311,32 @@ class Mode:
 _FRACTION = pattern(r"CAST\('(\d+(?:\.\d+)?(?:e-\d+)?)' AS DOUBLE\)")
 
 
-def _percentile_sql(name: str) -> DuckDBSql:
+def _continuous_sql(values: str, fraction: str) -> str:
+    position = f"({fraction} * (len({values}) - 1))"
+    low, high = (f"{values}[CAST({side}({position}) AS BIGINT) + 1]" for side in ("floor", "ceil"))
+    return f"if({low} = {high}, {low}, {low} + ({high} - {low}) * ({position} - floor({position})))"
+
+
+def _discrete_sql(values: str, fraction: str) -> str:
+    return f"{values}[greatest(CAST(ceil({fraction} * len({values})) AS BIGINT), 1)]"
+
+
+def _percentile_sql(pick: Callable[[str, str], str]) -> DuckDBSql:
+    """DuckDB only sorts. Its own percentiles round otherwise, and so give other last digits, or the next value."""
+
     def to_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
-        if types[1].kind in (Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.INTERVAL) or types[1].is_padded:
+        if types[1].kind in (Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.INTERVAL) or types[1].is_padded or types[1].has_key:
             return None
-        if types[1].has_key:  # DuckDB would give the key by which it sorts
+        items = arguments[0].removeprefix("CAST([").removesuffix("] AS DOUBLE[])").split(", ")
+        fractions = map(_FRACTION.fullmatch, items)  # the definition gets all but valid constants
+        if not all(fraction and 0 <= float(fraction[1]) <= 1 for fraction in fractions):
             return None
-        fraction = _FRACTION.fullmatch(arguments[0])  # DuckDB takes only a constant
-        if fraction is None or not 0 <= float(fraction.group(1)) <= 1:
-            return None
-        return f"{name}({arguments[0]}) WITHIN GROUP ({ORDER}){TAIL}"
+
+        def body(names: Sequence[str]) -> str:
+            picked = ", ".join(pick(names[0], item) for item in items)
+            return picked if types[0].element is None else f"CASE WHEN len({names[0]}) > 0 THEN [{picked}] END"
+
+        return once([f"list_filter(list({arguments[1]}{ORDER}){TAIL}, lambda v: v IS NOT NULL)"], body)
 
     return to_sql
 
@@ -345,7 +346,7 @@ aggregate(
     (DOUBLE, DOUBLE),
     DOUBLE,
     ContinuousPercentile,
-    _percentile_sql("percentile_cont"),
+    _percentile_sql(_continuous_sql),
     "the value at a fraction of the sorted values, interpolated between two",
     operation=Operation.INTERPOLATED_PERCENTILE,
 )
@@ -363,7 +364,7 @@ aggregate(
     (array(DOUBLE), DOUBLE),
     array(DOUBLE),
     ContinuousPercentile,
-    None,
+    _percentile_sql(_continuous_sql),
     "the values at several fractions of the sorted values",
     operation=Operation.INTERPOLATED_PERCENTILE,
 )
@@ -381,7 +382,7 @@ aggregate(
     (DOUBLE, Like.ELEMENT),
     lambda types: types[1],
     DiscretePercentile,
-    _percentile_sql("percentile_disc"),
+    _percentile_sql(_discrete_sql),
     "the first value at or after a fraction of the sorted values",
 )
 aggregate(
@@ -389,7 +390,7 @@ aggregate(
     (array(DOUBLE), Like.ELEMENT),
     lambda types: array(types[1]),
     DiscretePercentile,
-    None,
+    _percentile_sql(_discrete_sql),
     "the values at several fractions of the sorted values",
 )
 aggregate("mode", (Like.ELEMENT,), Like.ELEMENT, Mode, None, "the most frequent value", takes_types=True)

@@ -321,6 +321,8 @@ def cases() -> list[Any]:
             continue
         if overload.volatility is Volatility.VOLATILE:
             continue
+        if any(isinstance(pattern, registry.Derived) for pattern in overload.arguments):
+            continue  # ranges, which test_edges.py has values of
         for types in dict.fromkeys(concrete(overload)):
             fit = registry._fit(overload, types, [False] * len(types))
             if fit is None or None in map(_storable, (*types, fit[1].result)):

@@ -9,10 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from phantomdb.core.functions.datetimes.fields import UNITS
+from phantomdb.core.functions.datetimes.fields import UNITS, digits_of_field
+from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE
 from phantomdb.core.functions.duckdb_sql import (
     IS_UTC,
     LOCAL,
+    NOW,
     PYTHON,
     fast,
     local,
@@ -81,6 +83,11 @@ def moved_timestamptz(symbol: str, *, is_span_first: bool = False) -> DuckDBSql:
 
 def age_of_timestamptz(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
     return f"age({local(arguments[0])}, {local(arguments[1])})"
+
+
+def age_today(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str:
+    start = local(arguments[0]) if types[0].kind is Kind.TIMESTAMPTZ else arguments[0]
+    return f"age({_truncated('day', local(NOW))}, {start})"
 
 
 # ---- intervals
@@ -208,24 +215,20 @@ _FIELDS: dict[Kind, dict[str, str]] = {
 }
 
 
-def extracted(type_name: str) -> DuckDBSql:
-    """extract() and date_part(); `type_name` is DuckDB's type of the result."""
-
-    def to_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
-        unit = UNITS.get((text_of(arguments[0]) or "").lower(), "")
-        if types[1].kind is Kind.TIMESTAMPTZ and unit == "epoch":
-            field, value = _EPOCH, arguments[1]
-        else:
-            field = _FIELDS[types[1].kind].get(unit, "")
-            value = local(arguments[1]) if types[1].kind is Kind.TIMESTAMPTZ else arguments[1]
-        if not field:
-            return None
-        there = f"CAST({{}} AS {type_name})".format
-        if field.count("{0}") == 1:
-            return there(field.format(value))
-        return once([value], lambda names: there(field.format(names[0])))
-
-    return to_sql
+def extracted(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
+    """extract() and date_part(). A numeric gets its own scale at once: lowering a scale divides in 128 bits."""
+    unit = UNITS.get((text_of(arguments[0]) or "").lower(), "")
+    if types[1].kind is Kind.TIMESTAMPTZ and unit == "epoch":
+        field, value = _EPOCH, arguments[1]
+    else:
+        field = _FIELDS[types[1].kind].get(unit, "")
+        value = local(arguments[1]) if types[1].kind is Kind.TIMESTAMPTZ else arguments[1]
+    if not field:
+        return None
+    digits = digits_of_field(unit, types[1]) or 0
+    name = "DOUBLE" if result.kind is Kind.FLOAT else f"DECIMAL({DECIMAL_DIGITS_MAX - FREE_SCALE + digits},{digits})"
+    there = f"CAST({field} AS {name})".format
+    return there(value) if field.count("{0}") == 1 else once([value], lambda names: there(names[0]))
 
 
 # ---- date_trunc

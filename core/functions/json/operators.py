@@ -332,6 +332,7 @@ _register(
     documents.kind_of,
     None,
     "object, array, string, number, boolean or null",
+    operation=Operation.KIND_OF,
     is_linear=True,
 )
 
@@ -343,7 +344,9 @@ def _array_length(document: object) -> int:
     return len(document)
 
 
-_register("jsonb_array_length", (JSON,), INT, _array_length, None, "the number of elements")
+_register(
+    "jsonb_array_length", (JSON,), INT, _array_length, None, "the number of elements", operation=Operation.ELEMENT_COUNT
+)
 
 
 # ---- changed documents
@@ -464,18 +467,34 @@ def _table(
     python: Callable[..., object],
     result: Type,
     summary: str,
+    operation: Operation,
     columns: tuple[tuple[str, Type], ...] = (),
 ) -> None:
-    register(Overload(name, FunctionKind.TABLE, (JSON,), result, python, summary=summary, columns=columns))
+    register(
+        Overload(
+            name, FunctionKind.TABLE, (JSON,), result, python, summary=summary, columns=columns, operation=operation
+        )
+    )
 
 
-_table("jsonb_array_elements", _elements, JSON, "a row for each element")
+_table("jsonb_array_elements", _elements, JSON, "a row for each element", Operation.EACH_ELEMENT)
 _table(
-    "jsonb_array_elements_text", lambda document: [text_of(item) for item in _elements(document)], TEXT, "... as text"
+    "jsonb_array_elements_text",
+    lambda document: [text_of(item) for item in _elements(document)],
+    TEXT,
+    "... as text",
+    Operation.EACH_ELEMENT,
 )
-_table("jsonb_object_keys", _keys, TEXT, "a row for each key")
+_table("jsonb_object_keys", _keys, TEXT, "a row for each key", Operation.EACH_KEY)
 for _name, _convert, _value_type, _summary in (
     ("jsonb_each", outer, JSON, "a row for each field"),
     ("jsonb_each_text", text_of, TEXT, "... as text"),
 ):
-    _table(_name, _pairs(_name, _convert), _value_type, _summary, (("key", TEXT), ("value", _value_type)))
+    _table(
+        _name,
+        _pairs(_name, _convert),
+        _value_type,
+        _summary,
+        Operation.EACH_FIELD,
+        (("key", TEXT), ("value", _value_type)),
+    )

@@ -47,6 +47,9 @@ _ROMAN = (
 )
 _ROMAN_COLUMNS = 15
 _FLOAT_DIGITS = {32: 6, 64: 15}  # digits that a float certainly has
+_SHAPE = bytes.maketrans(b"23456789", b"11111111")  # a layout only asks whether a digit is 0
+_FIRST_MARK = 0xD800  # surrogates stand for the digits while a layout is made, since no text has any
+_SHORT = 200  # characters of a template and a number whose layout is kept
 _DATA = "0123456789.,+-"  # characters that to_number() does not skip, unlike a currency sign
 
 
@@ -209,7 +212,7 @@ def format_numeric(value: Decimal, text: str) -> str | None:
         return _signed(_scientific(value, template.after))
     if template.has_shift:
         value = EXACT.scaleb(value, template.shift)
-    return _digits(template, f"{round_half_away(value, template.after):f}")
+    return _laid_out(text, template.after, f"{round_half_away(value, template.after):f}")
 
 
 def format_int(value: int, text: str) -> str | None:
@@ -232,7 +235,7 @@ def format_float(value: float, text: str, bits: int = 64) -> str | None:
     whole_digits, digits = len(special or f"{abs(value):.0f}"), _FLOAT_DIGITS[bits]
     # digits beyond a float's precision are not shown
     after = 0 if whole_digits >= digits else min(template.after, digits - whole_digits)
-    return _digits(replace(template, after=after), "-" * (value < 0) + special if special else f"{value:.{after}f}")
+    return _laid_out(text, after, "-" * (value < 0) + special if special else f"{value:.{after}f}")
 
 
 def _signed(text: str) -> str:
@@ -255,6 +258,25 @@ def _roman(value: Decimal) -> str:
     for worth, sign in _ROMAN:
         letters, number = letters + sign * (number // worth), number % worth
     return letters
+
+
+def _laid_out(text: str, after: int, number: str) -> str:
+    """Lays a number out by the template `text`, of whose digits `after` the point it has so many."""
+    if len(text) + len(number) <= _SHORT and (layout := _layout(text, after, number.encode().translate(_SHAPE))):
+        return layout.format(*number)
+    return _digits(replace(_template(text), after=after), number)
+
+
+@lru_cache(maxsize=4096)
+def _layout(text: str, after: int, shape: bytes) -> str | None:
+    """A format for the characters of any number of this shape, so that the template is not walked for each. None: the
+    template has an ordinal suffix, which tells the digits 1 to 9 apart."""
+    template = replace(_template(text), after=after)
+    if any(part.is_pattern and part.text.upper() == "TH" for part in template.parts):
+        return None
+    marked = "".join(chr(_FIRST_MARK + at) if letter == "1" else letter for at, letter in enumerate(shape.decode()))
+    fields = {_FIRST_MARK + at: f"{{{at}}}" for at in range(len(shape))}
+    return _digits(template, marked).replace("{", "{{").replace("}", "}}").translate(fields)
 
 
 def _digits(template: _Template, text: str) -> str:

@@ -1,4 +1,4 @@
-"""DuckDB's SQL for LIKE, and for the constant regular expressions that its library, RE2, reads as we do.
+"""DuckDB's SQL for LIKE, and for the constant regular expressions, also of SIMILAR TO, that its RE2 reads as we do.
 
 Those have plain characters, brackets of them, groups, alternatives, anchors and greedy quantifiers. RE2 knows \\d, \\w
 and the cases of letters otherwise outside ASCII, so with these the definition gets the texts that are not ASCII.
@@ -24,6 +24,8 @@ _COMMON = pattern(rf"(?:(?:{_ATOM})(?:[*+?]|\{{\d\d?(?:,\d?\d?)?\}})?|\((?:\?:)?
 _OF_ASCII = pattern(r"\\[dDwW]")
 _LITERAL_PART = pattern(rf"{_ESCAPE}|\[\^?(?:{_MEMBER})+-?\]")
 _REPLACEMENT = pattern(r"(?:[^\\]|\\[1-9])*")
+_SIMILAR_PART = pattern(r"\[[^]]*\]|\\?.")
+_OF_SIMILAR = {"%": ".*", "_": ".", "(": "(?:", ".": r"\.", "^": r"\^", "$": r"\$"}
 _LIKE_ESCAPES = ("", *"\\/!#^|~=$")
 
 
@@ -79,6 +81,24 @@ def match_sql(*, ignores_case: bool, is_negated: bool) -> SqlWriter:
             lambda text: f"({'NOT ' * is_negated}regexp_matches({text}, {arguments[1]}, 's{'i' * ignores_case}'))",
             needs_ascii=ignores_case or _OF_ASCII.search(source) is not None,
         )
+
+    return to_sql
+
+
+def similar_sql(*, is_negated: bool) -> SqlWriter:
+    """Returns the writer of DuckDB's SQL for SIMILAR TO. The definition gets a pattern in which an escape does more
+    than to make % or _ plain."""
+
+    def to_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str | None:
+        source, escape = text_of(arguments[1]), text_of(arguments[2]) if len(arguments) > 2 else "\\"
+        if source is None or escape != "\\":
+            return None
+        if any(escape in part and part not in (r"\%", r"\_") for part in _SIMILAR_PART.findall(source)):
+            return None
+        regular = _SIMILAR_PART.sub(lambda part: _OF_SIMILAR.get(part[0], part[0].lstrip("\\")), arguments[1])
+        if _common(regular) is None:
+            return None
+        return f"({'NOT ' * is_negated}regexp_full_match({arguments[0]}, {regular}, 's'))"
 
     return to_sql
 

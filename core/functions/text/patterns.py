@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import scalar
-from phantomdb.core.functions.text.duckdb_patterns import like_sql, match_sql, replace_sql, substring_sql
+from phantomdb.core.functions.text.duckdb_patterns import like_sql, match_sql, replace_sql, similar_sql, substring_sql
 from phantomdb.core.functions.text.pattern_syntax import like_pattern, regular_expression, similar_pattern
 from phantomdb.core.values import BOOL, INT, TEXT, array
 from phantomdb.core.values.lengths import limited
@@ -134,7 +134,7 @@ scalar(
     (TEXT, TEXT, TEXT),
     BOOL,
     _similar,
-    None,
+    similar_sql(is_negated=False),
     "whether the text matches an SQL regular expression",
     optional=1,
     is_long=True,
@@ -146,7 +146,7 @@ scalar(
     (TEXT, TEXT, TEXT),
     BOOL,
     _not(_similar),
-    None,
+    similar_sql(is_negated=True),
     "the opposite of similar to",
     optional=1,
     is_long=True,

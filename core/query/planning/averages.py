@@ -4,17 +4,25 @@
 
 DuckDB has one scale for a column, and ours for averages holds 14 digits before the point. Those of 64-bit ids or of
 nanoseconds have more. The sums still fit, and the row executor divides them with all of PostgreSQL's digits.
+
+It also spares a query for the top groups the divisions of all others.
 """
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from msgspec.structs import replace
 
 from phantomdb.core.functions import registry
+from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.rewrite import outputs, transform, walk
-from phantomdb.core.values import BIGINT, NUMERIC
+from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.rewrite import outputs, references, transform, walk
+from phantomdb.core.values import BIGINT, NUMERIC, decimal
+
+TOP_GROUPS_MAX = 100  # for more, dividing all at once may cost less
 
 
 def with_divisions(query: plan.Query) -> plan.Query | None:
@@ -24,6 +32,46 @@ def with_divisions(query: plan.Query) -> plan.Query | None:
     ):
         return None
     return replace(query, plan=transform(query.plan, _divided))
+
+
+def with_late_divisions(node: plan.Node, parameters: Sequence[object]) -> plan.Node:
+    """Returns a query's plan, which divides after its ORDER BY and LIMIT if these need no exact average."""
+    match node:
+        case plan.Project(input=plan.Limit()):
+            return replace(node, input=with_late_divisions(node.input, parameters))
+        case plan.Limit(input=plan.Sort(input=plan.Project(input=plan.Aggregate() as groups) as listed) as sort):
+            count = _constant(node.count, parameters)
+        case _:
+            return node
+    if not isinstance(count, int) or count > TOP_GROUPS_MAX or facts(node).traits & (SUBQUERY | VOLATILE):
+        return node
+    if not isinstance(divided := _divided(groups), plan.Project):
+        return node
+    averages = {item.column.id for item in groups.aggregates if _is_average(item)}
+    late = [item for item in listed.items if references(item.expression) & averages]
+    if references(sort.keys) & {item.column.id for item in late}:
+        return node
+    sums = outputs(divided.input)
+    early = [item for item in listed.items if item not in late and item.column not in sums]
+    top = replace(node, input=replace(sort, input=plan.Project(divided.input, (*_passed(sums), *early))))
+    # Without a projection of its own, the LIMIT would be printed into the SELECT that divides.
+    quotients = plan.Project(
+        plan.Project(top, _passed(outputs(top))), (*divided.items, *_passed([item.column for item in early]))
+    )
+    return plan.Project(quotients, (*_passed([item.column for item in listed.items if item not in late]), *late))
+
+
+def _constant(value: plan.Expression | None, parameters: Sequence[object]) -> object:
+    match value:
+        case plan.Cast():
+            return _constant(value.argument, parameters)
+        case plan.Parameter():
+            return parameters[value.index]
+    return value.value if isinstance(value, plan.Literal) else None
+
+
+def _passed(columns: Sequence[plan.Column]) -> tuple[plan.Item, ...]:
+    return tuple([plan.Item(column, column) for column in columns])
 
 
 def _is_average(item: plan.Item) -> bool:
@@ -48,6 +96,8 @@ def _divided(node: object) -> object:
             for name, type_ in (("sum", sum_type), ("count", BIGINT))
         ]
         aggregates += parts
-        quotients[item.column] = plan.Call(NUMERIC, "/", tuple([plan.Cast(NUMERIC, part.column) for part in parts]))
+        # Python divides by so wide a count. DuckDB would plan its SQL for a quotient longer than a few rows take.
+        total, count = plan.Cast(NUMERIC, parts[0].column), plan.Cast(decimal(DECIMAL_DIGITS_MAX), parts[1].column)
+        quotients[item.column] = plan.Call(NUMERIC, "/", (total, count))
     items = [plan.Item(column, quotients.get(column, column)) for column in outputs(node)]
     return plan.Project(replace(node, aggregates=tuple(aggregates)), tuple(items))

@@ -77,6 +77,7 @@ from phantomdb.core.query.vector.kernels import (
     number_texts,
     of_present_rows,
 )
+from phantomdb.core.query.vector.lowering.literals import literal
 from phantomdb.core.query.vector.repeats import is_constant, of_distinct_rows
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import (
@@ -85,9 +86,11 @@ from phantomdb.core.values import (
     BYTES,
     DOUBLE,
     INT,
+    INTERVAL,
     JSON,
     NUMERIC,
     TEXT,
+    TIMESTAMPTZ,
     Kind,
     Type,
     array,
@@ -417,8 +420,14 @@ class StatementFunctions:
         return self._with_zone(text)
 
     def _average(self, type_: Type) -> str:
-        from phantomdb.core.functions.aggregates import sum_type
+        from phantomdb.core.functions.aggregates import interval_average, sum_type
 
+        if type_.kind is Kind.INTERVAL:
+            name, sums = "average of intervals", [*[decimal(DECIMAL_DIGITS_MAX)] * 3, BIGINT]
+            self._functions.ensure(
+                name, interval_average, sums, INTERVAL, is_strict=True, asks_context=False, is_volatile=False
+            )
+            return _quoted(name)
         total = sum_type(type_)
         name, define = f"average of {total}", partial(_average, total.scale or 0)
         self._functions.ensure(
@@ -434,7 +443,10 @@ class StatementFunctions:
         return _quoted(name)
 
     def _with_zone(self, text: str) -> str:
-        """Fills in the marks of time zones."""
+        """Fills in the marks of the clock and of time zones."""
+        if duckdb_sql.NOW in text:
+            self.asks_context = True
+            text = text.replace(duckdb_sql.NOW, literal(self._functions.contexts[self._number].now, TIMESTAMPTZ))
         if duckdb_sql.LOCAL in text or duckdb_sql.TIMESTAMPTZ_OF in text or duckdb_sql.IS_UTC in text:
             self.asks_context = True
             zone = self._functions.contexts[self._number].timezone

@@ -1,7 +1,7 @@
 """Functions that DuckDB lacks and that reports call for every row, computed for a whole Arrow column in one call.
 
-They are the parts, keys and containment of jsonb, which stays encoded, the parts of json, casts to both, and the
-average of exact numbers. Their results equal those of the definitions in core/functions/, which get the rare rows.
+They are the parts, members, kinds and containment of jsonb, which stays encoded, the parts of json, casts to both, and
+the average of exact numbers. Their results equal those of the definitions in core/functions/, which get the rare rows.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 Definition = Callable[..., Any]  # a function of core/functions, for one row
 _DECIMAL_BYTES = 16
 _PARTS = (Operation.FIELD, Operation.FIELD_AS_TEXT, Operation.PATH)
+_MEMBERS = (Operation.EACH_ELEMENT, Operation.EACH_KEY, Operation.EACH_FIELD)
 
 
 class Kernel:
@@ -52,6 +53,12 @@ def json_kernel(resolved: Resolved) -> Kernel | None:
         compute = _contained
     elif operation is Operation.HAS_KEY and arguments == (JSON, TEXT):
         compute = _having_keys
+    elif operation is Operation.KIND_OF:
+        compute = _kinds
+    elif operation is Operation.ELEMENT_COUNT:
+        compute = _element_counts
+    elif operation in _MEMBERS and resolved.result.element is not None:
+        compute = partial(_members, operation, resolved.result.element)
     else:
         return None
     of_row = _of_bytes(resolved.overload.python, arguments, resolved.result)
@@ -141,6 +148,39 @@ def _defined_part(
 ) -> bytes | None:
     value: str | bytes | None = find(document if is_jsonb else document.decode(), read_step(step))
     return value.encode() if isinstance(value, str) else value
+
+
+def _kinds(of_row: Definition, columns: Sequence[pa.ChunkedArray]) -> pa.Array:
+    kinds = json_columns.kinds(_offsets_and_data(columns[0]), _present(columns), lambda value: of_row(value).encode())
+    return _array(kinds, TEXT)
+
+
+def _element_counts(of_row: Definition, columns: Sequence[pa.ChunkedArray]) -> pa.Array:
+    import pyarrow as pa
+
+    present = _present(columns)
+    offsets = json_columns.member_offsets(_offsets_and_data(columns[0]), present, of_row, objects=False)
+    return _lists(present, offsets, pa.nulls(memoryview(offsets).cast("i")[-1])).value_lengths()
+
+
+def _members(operation: Operation, type_: Type, of_row: Definition, columns: Sequence[pa.ChunkedArray]) -> pa.Array:
+    """For each document, a column of a table function as a list."""
+    from phantomdb.core.functions.json.documents import text_of
+
+    def defined_text(value: bytes) -> bytes | None:
+        text = text_of(read_document(value))
+        return None if text is None else text.encode()
+
+    present = _present(columns)
+    offsets, members = json_columns.members(
+        _offsets_and_data(columns[0]),
+        present,
+        of_row,
+        None if type_ == JSON else defined_text,
+        objects=operation is not Operation.EACH_ELEMENT,
+        keys=operation is Operation.EACH_KEY,
+    )
+    return _lists(present, offsets, _array(members, type_))
 
 
 def _containing(of_row: Definition, columns: Sequence[pa.ChunkedArray]) -> pa.Array:
@@ -233,6 +273,13 @@ def _array(results: tuple[bytearray, bytearray, bytes], type_: Type) -> pa.Array
     valid, offsets, data = results
     buffers = [_bits(valid), pa.py_buffer(offsets), pa.py_buffer(data)]
     return pa.Array.from_buffers(arrow_type(type_), len(valid), buffers)
+
+
+def _lists(present: memoryview, offsets: bytearray, items: pa.Array) -> pa.Array:
+    import pyarrow as pa
+
+    buffers = [_bits(present), pa.py_buffer(offsets)]
+    return pa.Array.from_buffers(pa.list_(items.type), len(present), buffers, children=[items])
 
 
 def _bits(flags: bytearray | memoryview) -> pa.Buffer:

@@ -14,7 +14,7 @@ from phantomdb.core.errors.statements import InvalidRange, NullValueNotAllowed, 
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Derived, FunctionKind, Overload, Pattern, register, scalar
 from phantomdb.core.types import unchanged
-from phantomdb.core.types.ranges import algebra
+from phantomdb.core.types.ranges import algebra, duckdb_sql
 from phantomdb.core.types.ranges.algebra import AT, FINITE, Span, Spans
 from phantomdb.core.types.ranges.data_types import BUILT_IN, SpanType, span_type
 from phantomdb.core.values import BOOL, TEXT, Type
@@ -61,7 +61,7 @@ def _define(
             return lambda value: write(compute(first(value)))
         return lambda one, other: write(compute(first(one), last(other)))
 
-    scalar(name, arguments, result, make, None, summary, is_made_for_types=True, **more)
+    scalar(name, arguments, result, make, summary=summary, is_made_for_types=True, **more)
 
 
 # -------------------------------------------------------------------- constructors
@@ -95,7 +95,7 @@ _RANGE_CALL: dict[str, Any] = {
 _MULTIRANGE_CALL: dict[str, Any] = {"summary": "the union of the ranges", "is_variadic": True, "is_strict": False}
 for _type in BUILT_IN:
     _element, _multi = span_type(_type).element_type, span_type(_type).multirange_type
-    scalar(_type.name, (_element, _element, TEXT), _type, partial(_range, _type), **_RANGE_CALL)
+    scalar(_type.name, (_element, _element, TEXT), _type, partial(_range, _type), duckdb_sql.constructed, **_RANGE_CALL)
     scalar(_multi.name, (_type,), _multi, partial(_multirange, _multi), **_MULTIRANGE_CALL)
     for _same in (_type, _multi):
         scalar(_same.name, (_same,), _same, unchanged, summary="a literal as this type")
@@ -134,7 +134,8 @@ for _symbol, _word, _commutator, _pairs, _test, _summary in (
     ("-|-", "adjacent", "-|-", _SETS, algebra.is_adjacent, "whether one ends where the other begins"),
 ):  # fmt: skip
     for _pair in _pairs:
-        _define(_symbol, _pair, BOOL, _test, _summary, commutator=_commutator)
+        _sql = None if MULTIRANGE in _pair else duckdb_sql.TESTS.get(_symbol)
+        _define(_symbol, _pair, BOOL, _test, _summary, commutator=_commutator, duckdb=_sql)
         _name = f"{_WORDS[_pair[0]]}_{_word}_{_WORDS[_pair[1]]}"
         _define(_name.removesuffix("_range") if _pair == (RANGE, RANGE) else _name, _pair, BOOL, _test, f"`{_symbol}`")
 

@@ -24,6 +24,26 @@ def parts(
 ) -> _Results:
     """The field or element of each document. A step is a key for `objects`, and an index in digits for `arrays`."""
 
+def kinds(documents: _Column, present: memoryview, define: Callable[[bytes], bytes]) -> _Results:
+    """jsonb_typeof()."""
+
+def member_offsets(
+    documents: _Column, present: memoryview, define: Callable[[bytes], object], *, objects: bool
+) -> bytearray:
+    """Arrow's offsets for lists of the fields of `objects`, else of the elements of arrays. `define` raises the error
+    for any other jsonb."""
+
+def members(
+    documents: _Column,
+    present: memoryview,
+    define: Callable[[bytes], object],
+    text_of: Callable[[bytes], bytes | None] | None,
+    *,
+    objects: bool,
+    keys: bool,
+) -> tuple[bytearray, _Results]:
+    """member_offsets(), and the members' `keys` or values. With `text_of`, which gets the unusual ones, as texts."""
+
 def containing(
     documents: _Column, parts: _Column, present: memoryview, define: Callable[[bytes, bytes], bool]
 ) -> bytearray:

@@ -6,9 +6,10 @@ its arguments for any other row. So the definition alone knows how an exponent i
 """
 cimport cython
 from libc.stdint cimport int32_t, int64_t, uint8_t, uint64_t
+from libc.stdlib cimport qsort
 from libc.string cimport memchr, memcmp
 
-from ...storage.status cimport raise_status
+from ...storage.status cimport checked, raise_status
 from ...text.json_text cimport MARK_START, Scan, next_part, scan_open
 from ...values.document cimport MAX_DOCUMENT_DEPTH, Container, container_find, container_open, container_piece
 from ...values.objects cimport float_text
@@ -253,6 +254,114 @@ def parts(
         else:
             results.end_row(row, outcome)
     return results.column()
+
+
+# -------------------------------------------------------------------- kinds, lengths and members of jsonb
+
+cdef dict _KINDS = {
+    VALUE_NULL: b"null", VALUE_BOOL: b"boolean", VALUE_INT: b"number", VALUE_FLOAT: b"number",
+    VALUE_DECIMAL: b"number", VALUE_TEXT: b"string", VALUE_JSON: b"object", VALUE_ARRAY: b"array",
+}
+
+cdef struct Member:
+    Bytes key
+    Bytes value
+
+
+cdef int _kind(Bytes document, Container *container) noexcept nogil:
+    """Also opens an object or an array."""
+    if document.size and is_scalar(<uint8_t> document.p[0]):
+        return <uint8_t> document.p[0]
+    return UNDECIDED if container_open(document.p, document.size, container) < 0 else container.kind
+
+
+def kinds(tuple documents, const uint8_t[::1] present, define):
+    cdef Py_ssize_t count = present.shape[0], row
+    cdef _Column column = _Column(documents, count)
+    cdef _Results results = _Results(count)
+    cdef Container container
+    cdef Bytes document
+    for row in range(count):
+        document = column.at(row)
+        if present[row]:
+            results.put_row(row, _KINDS.get(_kind(document, &container)) or define(document.p[:document.size]))
+        else:
+            results.end_row(row, False)
+    return results.column()
+
+
+def member_offsets(tuple documents, const uint8_t[::1] present, define, *, bint objects):
+    cdef Py_ssize_t count = present.shape[0], row
+    cdef _Column column = _Column(documents, count)
+    cdef bytearray offsets = bytearray(4 * (count + 1))
+    cdef Container container
+    cdef Bytes document
+    cdef int32_t total = 0               # each member takes a byte of a column whose offsets have 32 bits
+    for row in range(count):
+        if present[row]:
+            document = column.at(row)
+            if _kind(document, &container) != (VALUE_JSON if objects else VALUE_ARRAY):
+                define(document.p[:document.size])
+                raise ValueError("a document has no such members")
+            total += <int32_t> (container.piece_count // 2 if objects else container.piece_count)
+        (<int32_t *> <char *> offsets)[row + 1] = total
+    return offsets
+
+
+cdef int _key_order(const void *one, const void *other) noexcept nogil:
+    cdef Bytes key = (<const Member *> one).key, other_key = (<const Member *> other).key
+    if key.size != other_key.size:
+        return -1 if key.size < other_key.size else 1
+    return memcmp(key.p, other_key.p, key.size)
+
+
+cdef int _list_members(Bytes document, Buffer *out) except -1:
+    """Replaces `out` by a Member for each element, or for each field in jsonb's order."""
+    cdef Container container
+    cdef Member member = Member(Bytes(NULL, 0), Bytes(NULL, 0))
+    cdef uint64_t index = 0
+    out.size = 0
+    checked(container_open(document.p, document.size, &container))
+    while index < container.piece_count:
+        if container.kind == VALUE_JSON:
+            checked(container_piece(&container, index, &member.key.p, &member.key.size))
+            index += 1
+        checked(container_piece(&container, index, &member.value.p, &member.value.size))
+        index += 1
+        checked(buffer_append(out, <const char *> &member, sizeof(Member)))
+    if container.kind == VALUE_JSON and out.size:
+        qsort(out.data, out.size // sizeof(Member), sizeof(Member), _key_order)
+    return 0
+
+
+def members(tuple documents, const uint8_t[::1] present, define, text_of, *, bint objects, bint keys):
+    cdef bytearray offsets = member_offsets(documents, present, define, objects=objects)
+    cdef Py_ssize_t count = present.shape[0], row, number = 0
+    cdef _Column column = _Column(documents, count)
+    cdef _Results results = _Results((<int32_t *> <char *> offsets)[count])
+    cdef Buffer listed
+    cdef Bytes part
+    cdef size_t index
+    cdef int outcome
+    buffer_init(&listed, NULL, 0)
+    try:
+        for row in range(count):
+            if not present[row]:
+                continue
+            _list_members(column.at(row), &listed)
+            for index in range(listed.size // sizeof(Member)):
+                part = (<Member *> listed.data)[index].key if keys else (<Member *> listed.data)[index].value
+                if keys or text_of is None:
+                    checked(buffer_append(&results.out, part.p, part.size))
+                    results.end_row(number, True)
+                elif part.size and (outcome := _scalar_text(part, &results.out)) >= 0:
+                    results.end_row(number, outcome)
+                else:
+                    results.put_row(number, text_of(part.p[:part.size]))
+                number += 1
+        return offsets, results.column()
+    finally:
+        buffer_free(&listed)
 
 
 # -------------------------------------------------------------------- containment and keys

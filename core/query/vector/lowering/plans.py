@@ -67,6 +67,7 @@ from phantomdb.core.plans.plan import (
     WindowCall,
     With,
 )
+from phantomdb.core.query.planning.averages import with_late_divisions
 from phantomdb.core.query.planning.digits import column_definitions, is_free
 from phantomdb.core.query.vector.lowering.expressions import Environment, ExpressionPrinter, conjuncts_of, has_sort_key
 from phantomdb.core.query.vector.lowering.operands import with_operands_first
@@ -103,6 +104,7 @@ def lower(query: Query, environment: Environment) -> Lowered:
     """Returns the query as SQL for DuckDB. Raises StatementTooComplex beyond MAX_NESTING levels, FeatureNotSupported or
     UndefinedFunction."""
     try:
+        query = replace(query, plan=with_late_divisions(query.plan, environment.parameters))
         printer = _Printer(environment)
         tree = with_operands_first(query.plan, itertools.count(FIRST_ITEMS - 1, -1))
         printer.expressions.definitions = definitions = column_definitions(tree)
@@ -648,7 +650,7 @@ def _list_of(resolved: Resolved, position: int, column: Column) -> Resolved:
     def values(*arguments: object) -> list[Value]:
         return [_row(overload, row)[position] for row in _counted(overload.python(*arguments))]
 
-    result = array(column.type)
+    result, gives_keys = array(column.type), overload.operation is Operation.EACH_FIELD and position == 0
     return Resolved(
         replace(
             overload,
@@ -658,6 +660,7 @@ def _list_of(resolved: Resolved, position: int, column: Column) -> Resolved:
             python=values,
             duckdb=None,
             columns=(),
+            operation=Operation.EACH_KEY if gives_keys else overload.operation,
         ),
         resolved.arguments,
         result,

@@ -11,9 +11,10 @@ import pytest
 import phantomdb
 from phantomdb.core._ext.rows.arrow import json_columns
 from phantomdb.core._ext.rows.arrow.averages import averages
-from phantomdb.core.errors.statements import InvalidRegularExpression
+from phantomdb.core.errors.statements import InvalidParameterValue, InvalidRange, InvalidRegularExpression
+from phantomdb.core.functions.numbers import formats
 from phantomdb.core.functions.numbers.arithmetic import numeric_quotient
-from phantomdb.core.functions.text.duckdb_patterns import match_sql, replace_sql
+from phantomdb.core.functions.text.duckdb_patterns import match_sql, replace_sql, similar_sql
 from phantomdb.core.query.vector import functions
 from phantomdb.core.query.vector.arrow.values import write_document
 from phantomdb.core.values.json import read_json
@@ -197,6 +198,13 @@ def test_texts_become_the_same_moments(db, type_):
         "doc::text::json #>> '{tags,1}'",
         "jsonb_extract_path_text(doc::jsonb, 'tags', '0')",
         "doc -> 'tags' ->> 0",
+        "jsonb_typeof(doc::jsonb)",
+        "jsonb_array_length(('[' || doc::text || ']')::jsonb)",
+        "(SELECT max(v) FROM jsonb_array_elements_text(('[' || (doc ->> 'n') || ']')::jsonb) v)",
+        "(SELECT max(key || jsonb_typeof(value)) FROM jsonb_each(doc::jsonb))",
+        "age(to_timestamp((doc ->> 'n')::int))",
+        "doc ->> 'n' SIMILAR TO '%(1|2)_'",
+        "int4range(0, (doc ->> 'n')::int) @> 7",
         "(doc ->> 'price')::numeric",
         "(doc::jsonb -> 'price')::numeric",
         "(doc ->> 'at')::timestamptz",
@@ -326,7 +334,7 @@ def test_a_sum_of_hours_that_arrow_cannot_hold_is_right(db, value):
 @pytest.mark.parametrize(
     ("value", "executor"),
     [
-        ("avg(n * interval '1 s') OVER (ORDER BY n)", "rows"),
+        ("avg(n * interval '1 s') OVER (ORDER BY n)", "vector"),
         ("corr(n, n) OVER (PARTITION BY n % 2)", "rows"),
         ("corr(n, n) OVER (ORDER BY n ROWS 2 PRECEDING)", "vector"),
         ("sum(n) OVER (ORDER BY n)", "vector"),
@@ -365,3 +373,116 @@ def test_the_blanks_of_patterns_in_an_array_count(db):
 @pytest.mark.parametrize("value", ["NaN", "Infinity"])
 def test_a_correlation_with_a_value_that_is_not_finite_is_nan(db, value):
     assert db.sql(f"SELECT corr(a, b)::text FROM (VALUES ('{value}'::float8, 1), (2, 2)) t (a, b)").scalar() == "NaN"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "name", ["array_elements", "array_elements_text", "array_length", "each", "each_text", "object_keys"]
+)
+def test_members_of_documents_and_their_errors(db, name):
+    chance, kind = random.Random(5), "array" if "array" in name else "object"
+    db.sql("CREATE TABLE t (id int PRIMARY KEY, doc jsonb)")
+    db.executemany(
+        "INSERT INTO t VALUES (?, ?::text::jsonb)", [(n, document(chance) if n % 50 else None) for n in range(3000)]
+    )
+    db.sql("INSERT INTO t VALUES (-1, ?)", [{"zz": 1e-7, "b": b"x", "é": 0.5, "a": None}])
+    assert_alike(db, "SELECT jsonb_typeof(doc), jsonb_typeof(doc -> 'b') FROM t ORDER BY id")
+    query = f"SELECT m::text FROM t, jsonb_{name}(CASE jsonb_typeof(doc) WHEN '{{}}' THEN doc END) WITH ORDINALITY m"
+    assert_alike(db, query.format(kind) + " ORDER BY id, ordinality")
+    db.sql("SET phantomdb.executor = 'vector'")
+    for other in {"array", "object", "null", "string"} - {kind}:
+        with pytest.raises(InvalidParameterValue, match="cannot"):
+            db.sql(query.format(other)).fetchall()
+
+
+@pytest.mark.parametrize("name", ["percentile_cont", "percentile_disc"])
+@pytest.mark.parametrize("order", ["x", "x DESC", "n NULLS FIRST"])
+def test_percentiles_round_alike(db, name, order):
+    db.sql("""CREATE TABLE t AS SELECT g, nullif(n, 1) AS n, sin(nullif(n, 1) * g) AS x
+        FROM generate_series(1, 30) g, generate_series(1, g) n;
+        INSERT INTO t VALUES (3, 0, 'NaN'), (4, 0, 'Infinity'), (4, 0, 'Infinity'), (5, 0, '-Infinity')""")
+    fractions = ["0.28", "ARRAY[0, 0.1, 0.28, 0.99, 1]", "ARRAY[0.5, NULL]", "'{}'::float8[]"]
+    values = [f"({name}({one}) WITHIN GROUP (ORDER BY {order}) FILTER (WHERE g <> 9))::text" for one in fractions]
+    assert_alike(db, f"SELECT {', '.join(values)} FROM t GROUP BY g ORDER BY g")
+
+
+def test_a_correlation_has_the_last_digit_of_postgresql(db):
+    db.sql("CREATE TABLE t AS SELECT g, sin(n * g) AS y, n FROM generate_series(1, 20) g, generate_series(1, 9) n")
+    test = "corr(y, n) = regr_sxy(y, n) / sqrt(regr_sxx(y, n) * regr_syy(y, n))"
+    assert db.sql(f"SELECT DISTINCT {test} FROM t GROUP BY g").fetchall() == [(True,)]
+
+
+@pytest.mark.parametrize("zone", ["UTC", "Pacific/Kiritimati", "America/Adak"])
+def test_ages_and_averages_of_intervals(db, zone):
+    db.sql(f"""SET TIME ZONE '{zone}'; CREATE TABLE t AS SELECT n, now() + nullif(n % 300, 0) * interval '31:07' AS at,
+        make_interval(0, n % 29, 0, -nullif(n % 7, 0), n, 0, n / 7.0) AS d FROM generate_series(-400, 300) n""")
+    values = "avg(d)::text, avg(DISTINCT d)::text, (avg(d) FILTER (WHERE n > 9))::text"
+    assert_alike(db, f"SELECT {values} FROM t GROUP BY n % 14 ORDER BY n % 14")
+    assert_alike(db, "SELECT (avg(d) OVER (ORDER BY n ROWS 2 PRECEDING))::text FROM t ORDER BY n")
+    with db.transaction() as one_moment:
+        assert_alike(
+            one_moment, "SELECT age(at)::text, age(at::timestamp)::text, age(at::date)::text FROM t ORDER BY n"
+        )
+
+
+@pytest.mark.slow
+def test_patterns_of_similar_to_match_alike(db):
+    chance, pieces = random.Random(6), [*PIECES, *r"% % % _ _ \% \_ [%_] [.] '' a b".split(), " "]
+    db.sql("CREATE TABLE t AS SELECT unnest(?::text[]) AS s", [[*TEXTS, *"%_.^$' ", "a%", "^a"]])
+    patterns = sorted({f"'{''.join(chance.choices(pieces, k=1 + n % 6))}'" for n in range(3000)})
+    form = similar_sql(is_negated=False)
+    tests = [f"s {chance.choice(['', 'NOT'])} SIMILAR TO {one}" for one in patterns if form(["s", one], (), None)]
+    assert len(tests) > 300
+    assert_alike(db, f"SELECT {', '.join(tests)} FROM t ORDER BY s")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "element", "points"),
+    [
+        ("int4range", "int", "-2147483648,0,1"),
+        ("int8range", "bigint", "-9,10,9223372036854775806"),
+        ("daterange", "date", "0001-01-01,0001-01-02,9999-12-31"),
+        ("tsrange", "timestamp", "0099-01-01,2024-01-01 00:00:00.12,2024-01-01 00:00:00.120001"),
+        ("tstzrange", "timestamptz", "0099-01-01,2024-01-01 00:00:00.12,2024-01-01 00:00:00.120001"),
+    ],
+)
+def test_ranges_are_made_and_tested_alike(db, name, element, points):
+    made = ", ".join(f"{name}(a.v, b.v{brackets})" for brackets in ("", ", '[]'", ", '(]'", ", '()'"))
+    pairs = "p a, p b WHERE (a.v <= b.v) IS NOT FALSE"
+    db.sql(f"SET TIME ZONE 'Asia/Kolkata'; CREATE TABLE p AS SELECT unnest('{{{points},NULL}}'::{element}[]) AS v")
+    db.sql(f"CREATE TABLE t AS SELECT DISTINCT unnest(ARRAY[{made}, NULL]) AS r FROM {pairs}")
+    if "int" not in name:
+        db.sql("INSERT INTO t VALUES ('[-infinity,infinity]'), ('(2024-01-01,infinity)'), ('[infinity,)')")
+    assert_alike(db, f"SELECT {made} FROM {pairs} ORDER BY a.v, b.v")
+    assert_alike(db, "SELECT a.r @> b.r, a.r <@ b.r, a.r && b.r FROM t a, t b ORDER BY a.r, b.r")
+    constant = f"'[{points.partition(',')[2]}]'::{name}"
+    assert_alike(db, f"SELECT r @> v, v <@ {constant}, {name}(v, NULL) && r FROM t, p ORDER BY r, v")
+    db.sql("SET phantomdb.executor = 'vector'")
+    with pytest.raises(InvalidRange):
+        db.sql(f"SELECT {name}(a.v, b.v) FROM p a, p b").fetchall()
+
+
+@pytest.mark.parametrize("type_", ["int", "bigint", "numeric(9, 2)", "numeric"])
+def test_only_the_averages_of_top_groups_are_divided(db, type_):
+    db.sql(
+        f"CREATE TABLE t AS SELECT n % 9 AS g, (nullif(n % 9, 7) * n * n / 7.0)::numeric(9, 2)::{type_} AS v "
+        "FROM generate_series(1, 60) n"
+    )
+    query = (
+        "SELECT avg(v), g + 1, round(avg(DISTINCT v), 1) + g, count(*) FROM t GROUP BY g ORDER BY {} LIMIT 4 OFFSET 1"
+    )
+    for order in ("1", "3, g", "4, 2 DESC", "max(v) DESC"):
+        assert_alike(db, query.format(order))
+    if type_ == "bigint":
+        db.sql("INSERT INTO t VALUES (99, 1e18)")  # too wide for the vector executor's averages
+        assert_alike(db, query.format("g"))
+
+
+@pytest.mark.parametrize("mode", ["", "FM"])
+@pytest.mark.parametrize("template", ["9,990.09", "S0999.99", '"{0}1"999D9PR', "999th", "99V9MI", ".999", "L9G999"])
+def test_a_kept_layout_writes_a_number_as_its_template_does(mode, template, monkeypatch):
+    numbers = [Decimal(n * 37).scaleb(-(n % 5)) for n in range(-200, 300)]
+    kept = [formats.format_numeric(number, mode + template) for number in numbers]
+    monkeypatch.setattr(formats, "_layout", lambda *_: None)
+    assert kept == [formats.format_numeric(number, mode + template) for number in numbers]
