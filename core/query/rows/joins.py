@@ -272,7 +272,7 @@ def _hashed(
     for condition in conditions:
         if (pair := _pair(condition, ours, theirs)) is not None:
             pairs.append(pair)
-        elif facts(condition).columns.isdisjoint(ours):
+        elif facts(condition).columns.isdisjoint(ours) and not facts(condition).traits & VOLATILE:
             pushed.append(condition)
         else:
             tested.append(condition)

@@ -24,20 +24,21 @@ def rehearsal_of(query: plan.Query) -> plan.Query | None:
     parts = list(walk(query.plan))
     scanned = [item.column for part in parts if isinstance(part, plan.Scan) for item in part.columns]
     values = [*scanned, *[part for part in parts if isinstance(part, plan.Expression)]]
-    is_in_doubt = any(_may_not_fit(value.type) for value in values) or any(map(_has_guarded_term, parts))
+    items = [item for part in parts if isinstance(part, plan.Project) for item in part.items]
+    is_in_doubt = any(_may_not_fit(value.type) for value in values) or any(map(_has_guarded_term, items))
     if facts(query.plan).traits & EFFECTS or not is_in_doubt:
         return None
     safe = {column for column in scanned if not _may_not_fit(column.type)}
-    safe |= {part.column for part in parts if isinstance(part, plan.Item) and _is_among(part.expression, safe)}
+    safe |= {item.column for item in items if _is_among(item.expression, safe)}
     columns = tuple([column for column in query.columns if column not in safe])
     return optimize(plan.Query(query.plan, ("",) * len(columns), columns))
 
 
-def _has_guarded_term(part: object) -> bool:
+def _has_guarded_term(item: plan.Item) -> bool:
     """Whether it computes a column by AND or OR, with a later term that may fail."""
-    return isinstance(part, plan.Item) and any(
+    return any(
         not all(map(is_leakproof, call.arguments[1:]))
-        for call in walk(part.expression)
+        for call in walk(item.expression)
         if isinstance(call, plan.Call) and call.operation in (Operation.AND, Operation.OR)
     )
 

@@ -13,6 +13,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.conditions import conjunction, conjuncts, filtered
 from phantomdb.core.plans.facts import EFFECTS, VOLATILE, facts
 from phantomdb.core.plans.rewrite import outputs, references
 from phantomdb.core.query.planning.optimizer.walks import transform_where, with_plan
@@ -20,8 +21,17 @@ from phantomdb.core.values import BOOL
 
 
 def place_effects(query: plan.Query) -> plan.Query:
-    placed = transform_where(VOLATILE, query.plan, lambda part: _postponed(_read_once(part)))
+    placed = transform_where(VOLATILE, query.plan, lambda part: _postponed(_read_once(_for_each_pair(part))))
     return with_plan(query, placed)
+
+
+def _for_each_pair(part: object) -> object:
+    """Moves the volatile conditions of an inner join above it, where no executor tests them on one side alone."""
+    if not isinstance(part, plan.Join) or part.kind is not plan.JoinKind.INNER:
+        return part
+    volatile = [term for term in conjuncts(part.condition) if facts(term).traits & VOLATILE and not facts(term).columns]
+    others = [term for term in conjuncts(part.condition) if term not in volatile]
+    return filtered(replace(part, condition=conjunction(others)), volatile) if volatile else part
 
 
 def _read_once(part: Any) -> object:

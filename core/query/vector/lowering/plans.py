@@ -199,6 +199,9 @@ class _Printer(Struct, dict=True):
         where = f" WHERE {' AND '.join(reversed(terms))}" if terms else ""
         if isinstance(node, Values) and not node.columns and len(node.rows) == 1:
             return f"{where}{keys}{limit}"
+        if not isinstance(node, Scan) and any(facts(condition).traits & VOLATILE for condition in conditions):
+            # DuckDB would test random() < 0.1 once for all the rows that a row of a table becomes.
+            return f" FROM (SELECT * FROM {self.relation(node, conditions)} OFFSET 0){where}{keys}{limit}"
         return f" FROM {self.relation(node, conditions)}{where}{keys}{limit}"
 
     def relation(self, node: Node, conditions: Sequence[Expression] = ()) -> str:
@@ -387,9 +390,9 @@ class _Printer(Struct, dict=True):
         return number
 
     def limit(self, node: Limit) -> str:
-        if node.is_barrier:
-            return " OFFSET 0"  # DuckDB moves no filter through it
         count, offset = self.count(node.count, "LIMIT"), self.count(node.offset, "OFFSET")
+        if node.is_barrier or (count, offset) == (None, 0):
+            return " OFFSET 0"  # DuckDB moves no filter through it
         return ("" if count is None else f" LIMIT {count}") + ("" if offset in (None, 0) else f" OFFSET {offset}")
 
     def limit_with_ties(self, node: Limit) -> str:

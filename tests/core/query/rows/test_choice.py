@@ -108,14 +108,16 @@ def test_a_sort_compares_uuids_by_their_numbers(db, monkeypatch):
     assert db.sql(f"{query} ORDER BY 1").fetchall() == [*expected, (None,)]
 
 
-def test_a_large_join_does_not_fail_for_rows_that_have_no_partner(db):
-    values = "(SELECT id, CASE WHEN id < 200 THEN '1' ELSE kind END AS value FROM job OFFSET 0)"
-    partner = "CASE WHEN j.n < 200 THEN j.n ELSE j.n * 1000 END"
-    query = f"SELECT count(*) FROM {values} v JOIN job j ON {partner} = v.id AND v.value::int <= j.day"
+def test_a_large_join_does_not_fail_for_rows_that_have_no_partner(opened):
+    db = opened()
+    db.sql("""CREATE TABLE a AS SELECT id, CASE id % 2 WHEN 0 THEN '1' ELSE 'x' END AS v
+            FROM generate_series(1, 20000) id;
+        CREATE TABLE b AS SELECT id * 2 AS id FROM generate_series(1, 10000) id""")
+    query = "SELECT count(*) FROM a JOIN b ON a.id = b.id AND v::int <= b.id"
     assert "Executor: vector" in explained(db, query)
-    assert db.sql(query).scalar() == 199
+    assert db.sql(query).scalar() == 10000
     with pytest.raises(InvalidTextRepresentation):
-        db.sql(query.replace("j.n < 200", "j.n < 201"))
+        db.sql(query.replace("a.id = b.id", "a.id = b.id + 1"))
 
 
 @pytest.mark.parametrize(
@@ -137,3 +139,32 @@ def test_a_stream_does_not_fail_late_for_a_guarded_condition(db):
     query = "SELECT n + m = 20020 OR 1 / (20020 - n - m) < 9 FROM job, generate_series(1, 20) m"
     with db.session() as session:
         assert session.sql(f"BEGIN; DECLARE c CURSOR FOR {query}; MOVE ALL c").row_count == 400_000
+
+
+SORTED = "(SELECT id FROM job ORDER BY n % 5, id DESC LIMIT 40)"
+BELOW = "(SELECT max(n) FROM job WHERE n < x.id - 19900)"
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        f"WITH x AS {SORTED} SELECT id, {BELOW} FROM x",
+        f"SELECT * FROM {SORTED} x LEFT JOIN LATERAL {BELOW} y ON true",
+        f"SELECT id FROM {SORTED} x WHERE coalesce({BELOW}, 0) <= id",
+        f"SELECT unnest(array_agg(greatest(id, {BELOW}))) FROM {SORTED} x",
+    ],
+)
+def test_subqueries_leave_a_page_in_its_order(db, query):
+    assert [row[0] for row in db.sql(query)] == list(range(20000, 19800, -5))
+
+
+@pytest.mark.parametrize("executor", ["row", "vector"])
+@pytest.mark.parametrize(
+    "pairs", ["a, generate_series(1, 100) WHERE", "a JOIN b ON a.id = b.id AND", "b LEFT JOIN a ON a.id = b.id AND"]
+)
+def test_a_random_condition_of_a_join_is_drawn_for_each_pair(db, executor, pairs):
+    """Each row of `a` has a hundred pairs, so the chance that it loses all of them is 2 ** -100."""
+    tables = "a AS (SELECT id FROM job WHERE id <= 50), b AS (SELECT id % 50 + 1 AS id FROM job WHERE id <= 5000)"
+    with db.session() as session:
+        session.sql(f"SET phantomdb.executor = {executor}")
+        assert session.sql(f"WITH {tables} SELECT count(DISTINCT a.id) FROM {pairs} random() < 0.5").scalar() == 50
