@@ -30,11 +30,11 @@ def _needs_order_of_outer_rows(query: plan.Query) -> bool:
         while True:
             match node:
                 case plan.Project():
-                    node, is_shuffled = node.input, is_shuffled or _has_correlated(node.items)
+                    is_shuffled, node = is_shuffled or _has_correlated(node.items), node.input
                 case plan.Filter():
-                    node, is_shuffled = node.input, is_shuffled or _has_correlated(node.condition)
+                    is_shuffled, node = is_shuffled or _has_correlated(node.condition), node.input
                 case plan.Join(is_lateral=True):
-                    node, is_shuffled = node.left, is_shuffled or not isinstance(node.right, plan.TableFunction)
+                    is_shuffled, node = is_shuffled or not isinstance(node.right, plan.TableFunction), node.left
                 case plan.Limit() | plan.With():
                     node = node.input
                 case plan.CommonScan() if node.table in tables:
