@@ -303,10 +303,23 @@ class ExpressionBinder(BaseExpressionBinder):
                     BOOL, "or", tuple([self.rows.compared_whole("=", value, other, position) for other in others])
                 )
             else:
-                unified = self.builder.unify([value, *self._listed(value, others)], "IN", position)
-                self.builder.require_comparable(unified[:1], position)
-                inside = plan.Call(BOOL, "in", tuple(unified))
+                inside = self._among(value, others, position)
         return self.builder.negate(inside) if names_of(body["name"])[-1] == "<>" else inside
+
+    def _among(self, value: plan.Expression, items: list[plan.Expression], position: int | None) -> plan.Expression:
+        """Binds IN with a list. As in PostgreSQL, an item that names a column is compared as by `=`, whatever the other
+        items are: 'a ' equals a char 'a', but not a text 'a'. Items that are compared in one type share a call."""
+        fixed = [item for item in items if not facts(item).columns]
+        groups: dict[object, list[plan.Expression]] = {None: fixed} if fixed else {}
+        for item in items:
+            if facts(item).columns:
+                groups.setdefault((item.type, item.type.name), []).append(item)
+        lists = [self.builder.unify([value, *self._listed(value, group)], "IN", position) for group in groups.values()]
+        if len(lists) > 1 and len({without_parameters(unified[0].type) for unified in lists}) == 1:
+            lists = [self.builder.unify([value, *self._listed(value, items)], "IN", position)]
+        self.builder.require_comparable([unified[0] for unified in lists], position)
+        tests = tuple([plan.Call(BOOL, "in", tuple(unified)) for unified in lists])
+        return tests[0] if len(tests) == 1 else plan.Call(BOOL, "or", tests)
 
     def _listed(self, value: plan.Expression, items: list[plan.Expression]) -> list[plan.Expression]:
         """Returns the items of an IN list as they are compared. Several items without columns get a common type with

@@ -74,3 +74,8 @@ select 65::"char", 'A'::"char"::int, ''::"char", '\101'::"char", '\377'::"char",
 select pg_typeof(av), pg_typeof(array[v]), pg_typeof(array[a, b]), pg_typeof(array[[t]]::varchar[]),
   pg_typeof(coalesce(v, w)), pg_typeof('{a}'::_text) from c where id = 1;
 select array_agg(distinct a order by a) from c;
+create table listed (c char(4), t text, v varchar(4), i int);
+insert into listed values ('ab', 'x', 'y', 1), ('x', 'ab', 'ab ', 2), ('ab', 'ab ', 'ab ', 3), (null, 'x', 'x ', 4), ('x', 'y', 'x ', 5);
+select i, 'ab ' in (c, t), 'ab ' not in (t, c), 'ab ' in (c, v), 'ab ' in (c, 'ab'), 'ab ' in (c, 'ab', 'z') from listed;
+select i, v in (c, t), c in (v, t), c in (t, v), t in (c, v), c in ('ab ', t), v in (c, 'ab') from listed;
+select i, '1' in (i, t), i in (1, i + 0.5, null) from listed;
