@@ -613,6 +613,15 @@ class Aggregate(PublicStruct, frozen=True):
         return list(filter(None, [*named, self.combine]))
 
 
+def _as_declared(type_: Type) -> str:
+    """Spells a type, but unlike str() tells apart the equal types for each of which a function may exist."""
+    if type_.element is not None:
+        return f"{_as_declared(type_.element)}[]"
+    if type_.name == "varchar" and type_.length is None:
+        return "character varying"
+    return {JSON_AS_JSONB.name: "json", "name": "name"}.get(type_.name) or str(type_)
+
+
 class Function(PublicStruct, frozen=True):
     """CREATE FUNCTION, PROCEDURE and AGGREGATE. `text`: the body, in `language`. `parameters`: those that a call
     passes; `columns`: OUT, INOUT and TABLE (...). Release 799e944 stored no language: its body is `block` if there is
@@ -646,12 +655,7 @@ class Function(PublicStruct, frozen=True):
     @property
     def signature(self) -> str:
         """Identifies the function: several may share a name and differ in the types of their arguments."""
-        types = [parameter.type for parameter in self.parameters]
-        names = [
-            str(type_).replace("jsonb", "json") if type_.innermost.name == JSON_AS_JSONB.name else str(type_)
-            for type_ in types
-        ]
-        return f"{self.name}({', '.join(names)})"
+        return f"{self.name}({', '.join([_as_declared(parameter.type) for parameter in self.parameters])})"
 
     @property
     def is_variadic(self) -> bool:

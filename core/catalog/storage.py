@@ -355,7 +355,7 @@ class CatalogCache:
                 if (comparison := comparison_by_keys(parts(item))) is not None:
                     newer = FORMAT_OF_TYPES, comparison
             if isinstance(item, Function) and _has_twin(item, catalog):
-                newer = FORMAT_OF_TYPES, "a function for both json and jsonb"
+                newer = FORMAT_OF_TYPES, "a function for both json and jsonb, or for two types of text"
             if newer is None:
                 continue
             needed, part = newer
@@ -398,8 +398,10 @@ def _require_independent(transaction: KeyTransaction, own: Catalog, stored: Cata
 
 def _has_twin(function: Function, catalog: Catalog) -> bool:
     """Whether another function has its name and equal types, which earlier releases take for the same function."""
-    types = [parameter.type for parameter in function.parameters]
+    from phantomdb.core.values.coercion import without_parameters
+
+    types = [without_parameters(item.type) for item in function.parameters]
     return any(
-        other.id != function.id and [parameter.type for parameter in other.parameters] == types
+        other.id != function.id and [without_parameters(item.type) for item in other.parameters] == types
         for other in catalog.functions(function.schema, function.name)
     )

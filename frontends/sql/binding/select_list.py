@@ -66,7 +66,12 @@ def select_item(target: pg.Node, binder: BaseExpressionBinder) -> NamedColumns:
 def output_type(target: pg.Node, value: plan.Expression, binder: BaseExpressionBinder) -> Type | None:
     """Returns the type of an item's column, or None if it is that of its value. A cast that only lifts a limit leaves
     no trace in the value, so that an index or a group of `name` also serves `name::text`."""
-    cast = target["ResTarget"]["val"].get("TypeCast")
+    return written_type(target["ResTarget"]["val"], value, binder)
+
+
+def written_type(node: pg.Node, value: plan.Expression, binder: BaseExpressionBinder) -> Type | None:
+    """Returns output_type() of any expression."""
+    cast = node.get("TypeCast")
     if cast is None or (wider := unlimited(value.type)) == value.type:
         return None
     if name_of_type(cast["typeName"]) in STANDARD_DOMAINS:

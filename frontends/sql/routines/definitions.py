@@ -55,7 +55,7 @@ from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.tables import is_in_temporary_schema, temporary_schema
 from phantomdb.frontends.sql.routines.embedded import unplaced
 from phantomdb.frontends.sql.routines.inlining import inside, result_types
-from phantomdb.frontends.sql.routines.overloads import functions_named, json_names
+from phantomdb.frontends.sql.routines.overloads import functions_named, own_names
 from phantomdb.frontends.sql.routines.replacing import with_replaced
 from phantomdb.frontends.sql.routines.run import compiled
 from phantomdb.frontends.sql.settings import stored_setting
@@ -297,8 +297,6 @@ def create_function(catalog: Catalog, ddl: DdlContext, function: Function, may_r
             function = _with_documents_for_json(function)
             signature = signature_of(function, catalog)
         _require_same_use(old, function, catalog)
-        if _names_of_texts(old) != _names_of_texts(function):
-            ddl.notice(f"replacing {_kind(old)} {old.signature}: text, varchar and name count as one type of parameter")
         function = replace(function, comment=old.comment, id=old.id, grants=old.grants, owned_by=old.owned_by)
         change = with_replaced(ddl, catalog, function)
     else:
@@ -313,9 +311,9 @@ def create_function(catalog: Catalog, ddl: DdlContext, function: Function, may_r
 
 
 def _with_types(catalog: Catalog, functions: Sequence[Function], types: Sequence[Type]) -> Function | None:
-    """Returns the function with these types of parameters. One for json is not the one for jsonb."""
+    """Returns the function with these types of parameters. Release 799e944 did not store their own_names()."""
     for function in functions:
-        if function.language and json_names([item.type for item in function.parameters]) != json_names(types):
+        if function.language and own_names([item.type for item in function.parameters]) != own_names(types):
             continue
         # release 799e944 stored a regclass as a bigint
         wanted = [BIGINT if type_ == REGCLASS and not function.language else type_ for type_ in types]
@@ -324,11 +322,6 @@ def _with_types(catalog: Catalog, functions: Sequence[Function], types: Sequence
             if list(map(with_documents, declared)) == list(map(with_documents, wanted)):
                 return function
     return None
-
-
-def _names_of_texts(function: Function) -> list[str]:
-    types = [parameter.type.innermost for parameter in function.parameters]
-    return [type_.name for type_ in types if type_.is_text]
 
 
 def _has_documents_for_json(function: Function) -> bool:

@@ -30,6 +30,7 @@ from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.built_ins import is_reached
 from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.frontends.sql.binding.select_list import written_type
 from phantomdb.frontends.sql.syntax.parse import location_of, names_of
 
 if TYPE_CHECKING:
@@ -93,8 +94,13 @@ def invocation_of(binder: BaseExpressionBinder, call: pg.FuncCall) -> Invocation
         return None
     labels = labels_of(nodes)
     inner = binder.within(c.WINDOW_ARGUMENT if "over" in call else c.ARGUMENT) if has_aggregates else binder
-    values = [inner.bind(node["NamedArgExpr"]["arg"] if "NamedArgExpr" in node else node) for node in nodes]
-    best = _fitting(binder, functions, values, labels, "func_variadic" in call)
+    nodes = [node["NamedArgExpr"]["arg"] if "NamedArgExpr" in node else node for node in nodes]
+    values = inner.bind_all(nodes)
+    as_written = [
+        value if (type_ := written_type(node, value, binder)) is None else plan.Cast(type_, value)
+        for node, value in zip(nodes, values, strict=True)
+    ]
+    best = _fitting(binder, functions, as_written, labels, "func_variadic" in call)
     is_plain = len(path) == 1 and not any(labels) and "func_variadic" not in call
     if is_built_in and (not best or (is_plain and _built_in_wins(path[0], values, best[0]))):
         return None
@@ -198,7 +204,7 @@ def _visible(candidates: list[_Candidate]) -> list[_Candidate]:
     one, and a plain function a VARIADIC one."""
     visible: list[_Candidate] = []
     for candidate in candidates:
-        same = next((other for other in visible if other.types == candidate.types), None)
+        same = next((other for other in visible if _take_the_same(other, candidate)), None)
         if same is None or (
             same.function.schema == candidate.function.schema and same.is_expanded is candidate.is_expanded
         ):
@@ -206,6 +212,15 @@ def _visible(candidates: list[_Candidate]) -> list[_Candidate]:
         elif same.function.schema == candidate.function.schema and same.is_expanded:
             visible[visible.index(same)] = candidate
     return visible
+
+
+def _take_the_same(one: _Candidate, other: _Candidate) -> bool:
+    return one.types == other.types and own_names(one.types) == own_names(other.types)
+
+
+def own_names(types: Sequence[Type]) -> list[str]:
+    """Returns what tells equal types apart as parameters: a function may exist for each of text, varchar and name."""
+    return json_names(types) + [type_.innermost.name for type_ in types if type_.innermost.is_text]
 
 
 def json_names(types: Sequence[Type]) -> list[str]:
@@ -220,7 +235,8 @@ def _exact(values: Sequence[plan.Expression], types: Sequence[Type]) -> int:
 
 
 def _texts_named(names: Sequence[str], candidate: _Candidate) -> int:
-    return sum(type_.is_text and type_.name == name for name, type_ in zip(names, candidate.types, strict=True))
+    types = [type_.innermost for type_ in candidate.types]
+    return sum(type_.is_text and type_.name == name for name, type_ in zip(names, types, strict=True))
 
 
 def _best(candidates: list[_Candidate], values: list[plan.Expression]) -> list[_Candidate]:
@@ -243,11 +259,16 @@ def _best(candidates: list[_Candidate], values: list[plan.Expression]) -> list[_
         if texts or len({category(item.types[index]) for item in candidates}) == 1:
             candidates = texts or candidates
             candidates = [item for item in candidates if is_preferred(item.types[index])] or candidates
+            candidates = [item for item in candidates if not item.types[index].is_padded] or candidates
     # text, varchar and name are equal types but for their names: the argument's own wins, and then text
-    own = ["" if is_untyped(value) else value.type.name for value in values]
+    own = ["" if is_untyped(value) else value.type.innermost.name for value in values]
     for names in (own, ["text"] * len(values)):
-        if len(candidates) > 1 and all(item.types == candidates[0].types for item in candidates):
-            candidates = most(partial(_texts_named, names))
+        named = partial(_texts_named, names)
+        candidates = [
+            item
+            for item in candidates
+            if not any(other.types == item.types and named(other) > named(item) for other in candidates)
+        ]
     known = {value.type for value in values if not is_untyped(value)}
     if len(candidates) > 1 and unknown and len(known) == 1:  # the others are taken to have that type, too
         fitting = [

@@ -33,6 +33,7 @@ def db(tmp_path: Path) -> Iterator[phantomdb.Database]:
         "CREATE VIEW v AS SELECT max(m) FROM day",
         "CREATE VIEW v AS SELECT least(m, 'sad') FROM day",
         KIND.format("jsonb"),
+        f"{KIND.format('text')}; {KIND.format('name')}",
     ],
 )
 def test_it_waits_for_the_upgrade(db: phantomdb.Database, statement: str) -> None:
