@@ -581,6 +581,10 @@ class NoActiveTransaction(InvalidTransactionState):
     code, sqlstate = "no_active_transaction", "25P01"
 
 
+class InvalidTransactionTermination(InvalidTransactionState):
+    code, sqlstate, advice = "invalid_transaction_termination", "2D000", "invalid transaction termination"
+
+
 class ReadOnlyTransaction(InvalidTransactionState):
     code, sqlstate, advice = "read_only_transaction", "25006", "this transaction may only read"
 

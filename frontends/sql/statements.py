@@ -387,6 +387,9 @@ class Statements:
                 result = _again(bound.fast, bound.in_session, session, [values[int(key)] for key in bound.keys])
             return self._sql.run(statement, descriptions.typed(description, values)) if result is None else result
 
+        if bound is None and statement.word in ("DO", "CALL") and (self.is_implicit or not session.in_transaction):
+            with session.call_stack.allowing_ends():  # unlike a text of several statements, a pipeline is no block
+                return self._within(statement, work, is_last=is_last)
         return self._within(statement, work, is_last=is_last)
 
     def _within(self, statement: Statement, work: Callable[[], Result], *, is_last: bool) -> Result:

@@ -69,6 +69,12 @@ def _stands_alone(statement: Statement) -> bool:
     )
 
 
+def run_alone(sql: BaseSqlSession, statement: Statement, parameters: Parameters = ()) -> Result:
+    """Runs DO or CALL outside a transaction. A conflict runs it again, unless its body has committed."""
+    with sql.session.call_stack.allowing_ends():
+        return run_together(sql, [statement], is_kept=False, is_undone=False, parameters=parameters)
+
+
 def run_together(
     sql: BaseSqlSession, statements: Sequence[Statement], *, is_kept: bool, is_undone: bool, parameters: Parameters = ()
 ) -> Result:
@@ -112,6 +118,8 @@ def _run_until_done(
             return result
         except RetryableConflict as conflict:
             session.rollback()
+            if session.call_stack.has_committed:
+                raise
             drop_attempt()
             tries.wait(conflict, transaction)
             sql.notices[:] = notices

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Iterator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.sessions.session_fields import CallStackFields
@@ -21,6 +22,8 @@ class CallStack(CallStackFields):
     __slots__ = (
         "_locks",
         "earlier_view",
+        "ending_depth",
+        "has_committed",
         "is_behind_lock",
         "is_call_read_only",
         "read_relations",
@@ -39,7 +42,18 @@ class CallStack(CallStackFields):
         self.transition: Changes = ()  # the rows of the transition tables of the innermost trigger that has some
         self.read_relations: set[int] | None = None  # if set, it collects the relations that routines name
         self.is_behind_lock = False  # see note_lock()
+        self.ending_depth = 0  # how many of the outermost routines may end the transaction
+        self.has_committed = False  # one of them has, so their statement must not run again
         self._locks: set[Hashable] = set()
+
+    @contextmanager
+    def allowing_ends(self) -> Iterator[None]:
+        """Runs DO or CALL outside a transaction block, where its body may commit and roll back."""
+        self.ending_depth = 1
+        try:
+            yield
+        finally:
+            self.ending_depth, self.has_committed = 0, False
 
     def require_depth(self) -> None:
         """Raises StatementTooComplex if one more call would nest routines too deeply."""

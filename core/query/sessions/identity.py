@@ -265,10 +265,13 @@ class Identity(IdentityFields):
     def keeping_role(self) -> Iterator[None]:
         """Runs a routine that may not take another role."""
         before, self.definer = self.definer, self.definer or Definer(self.user, self.role)
+        policy_values = self.policy_values
         try:
             yield
         finally:
             self.definer = before
+            if self.policy_values is not policy_values:  # its COMMIT or ROLLBACK may have undone a SET ROLE
+                self.update()
 
     def as_definer(
         self, owner: str = "", user: str | None = None, *, is_restricted: bool = False

@@ -10,8 +10,8 @@ executors. What is done around each statement is compiled (core/_ext/sessions/se
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import AbstractContextManager, closing, suppress
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, closing, contextmanager, suppress
 from functools import cache, partial
 from importlib import import_module
 from threading import get_ident
@@ -196,8 +196,9 @@ class Session(DefiningSession):
     def nested(
         self, rows: RowTransaction, function: Callable[[], T], *, is_enclosed: bool, may_write: bool = True
     ) -> T:
-        """Calls `function`, whose statements run inside the running one, in the transaction of `rows`. They cannot end
-        it, and their errors do not fail it. Raises StatementTooComplex if routines are nested too deeply."""
+        """Calls `function`, whose statements run inside the running one, in the transaction of `rows`. They end it
+        only by outside_routines(), and their errors do not fail it. Raises StatementTooComplex if routines are nested
+        too deeply."""
         state, call_stack = self.transaction_state, self.call_stack
         call_stack.require_depth()
         if self.cancellation is not None:  # a recursion can take for ever without a loop
@@ -220,14 +221,43 @@ class Session(DefiningSession):
             call_stack.depth -= 1
             call_stack.writing_depth -= may_write
             call_stack.statement_start = start
-            state.transaction, state.rows, state.is_owned, call_stack.is_enclosed, state.is_read_only = before
+            if state.rows is rows or state.rows is None:
+                state.transaction, state.rows, state.is_owned, call_stack.is_enclosed, state.is_read_only = before
+            else:  # the caller goes on in the transaction that the routine has begun
+                _, _, state.is_owned, call_stack.is_enclosed, _ = before
+
+    @contextmanager
+    def outside_routines(self) -> Iterator[None]:
+        """Lets the running DO or CALL end its transaction and begin another, as a client does between statements."""
+        state, call_stack = self.transaction_state, self.call_stack
+        depths = call_stack.depth, call_stack.writing_depth, call_stack.ending_depth
+        call_stack.depth = call_stack.writing_depth = call_stack.ending_depth = 0
+        within, self.within, state.is_owned = self.within, self.cancellation, True
+        try:
+            yield
+        finally:
+            call_stack.depth, call_stack.writing_depth, call_stack.ending_depth = depths
+            self.within, state.is_owned = within, False
+
+    def renew_context(self, rows: RowTransaction) -> None:
+        """Gives the rest of the running statement the context of another transaction."""
+        statement_context.enter(self._context(rows))  # the statement's end restores the context from before it
 
     def _with_free_stack(self, function: Callable[[], T]) -> T:
         return with_free_stack(function, self.interrupt)
 
     def run_routine(self, function: Callable[[], T]) -> T:
         """Runs DO or CALL: one statement, whose own statements see what is committed when each begins."""
-        return self.run(lambda rows: self.nested(rows, function, is_enclosed=False), writes=False, uses_rows=False)
+
+        def work(rows: RowTransaction) -> T:
+            try:
+                return self.nested(rows, function, is_enclosed=False)
+            except LockAwaited as error:
+                if rows.transaction.is_open:
+                    raise
+                raise RetryableConflict(str(error)) from None  # it cannot start again in a transaction that has ended
+
+        return self.run(work, writes=False, uses_rows=False)
 
     def rows_of(self, transaction: KeyTransaction) -> RowTransaction:
         return self.guard(self._all_rows_of(transaction))

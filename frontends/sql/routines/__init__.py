@@ -3,7 +3,7 @@
 definitions.py, triggers.py     CREATE, ALTER and DROP; replacing.py: what follows when a function changes
 calls.py, overloads.py          a call in a statement; bodies.py: the stored text of a function
 inlining.py                     calls that a plan does better without
-cursors.py                      the cursors of PL/pgSQL
+cursors.py                      the cursors of PL/pgSQL; transactions.py: its COMMIT and ROLLBACK
 aggregates/                     CREATE AGGREGATE, and the folding of rows
 run.py                          runs a routine: parse.py reads its body, statements.py makes closures of it
 attempted_calls.py              the many calls of a function in one statement, without the session

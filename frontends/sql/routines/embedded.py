@@ -157,7 +157,9 @@ class EmbeddedStatement:
         self.namespace, self._most_rows = namespace, most_rows
         kind, node = self.statement.kind, self.statement.node
         if kind == "TransactionStmt":
-            raise FeatureNotSupported(f"{self.statement.word} in a function, procedure or DO block is not supported")
+            raise FeatureNotSupported(
+                f"{self.statement.word} is not supported here: a body has only PL/pgSQL's own COMMIT and ROLLBACK"
+            )
         if "tg_argv" in self.statement.text.lower() and namespace.find(["tg_argv"]) is not None:
             written, self.statement = self.statement, self.statement.inner(_counted_from_zero(node))
             self.statement.asks_system_columns = written.asks_system_columns

@@ -4,8 +4,7 @@
         EXECUTE format('DROP TABLE old.%I', t.tablename);
     END LOOP;
 
-A closure returns None, or the Jump with which it leaves the statements around it. A body runs in its caller's
-transaction, so COMMIT and ROLLBACK are refused.
+A closure returns None, or the Jump with which it leaves the statements around it.
 """
 
 from __future__ import annotations
@@ -32,7 +31,7 @@ from phantomdb.core.query.result import Result
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import BOOL, INT, RECORD, TEXT, Type
 from phantomdb.frontends.sql.binding.names import Names
-from phantomdb.frontends.sql.routines import cursors, exceptions
+from phantomdb.frontends.sql.routines import cursors, exceptions, transactions
 from phantomdb.frontends.sql.routines.declarations import Declared, declaring, is_record
 from phantomdb.frontends.sql.routines.embedded import (
     ChangedElement,
@@ -260,6 +259,8 @@ class Compiler:
     def _execsql(self, node: pl.StmtExecsql, names: Namespace) -> Run:
         is_strict = "strict" in node
         statement = embedded(_text(node["sqlstmt"]), names, 1 + is_strict if "into" in node else None)
+        if statement.statement.node.get("VariableSetStmt", {}).get("name") in ("TRANSACTION", "transaction_isolation"):
+            return partial(transactions.set_modes, statement.run)
         if change_at_cursor(statement.statement.node) is not None:
             statement = cursors.ChangeAtCursor(statement.statement, names, self._variable(cursors.CURRENT_ROW))
         targets = self._targets(node["target"], names) if "into" in node else None
@@ -293,9 +294,9 @@ class Compiler:
 
         def run(frame: Frame) -> None:
             if not isinstance(statement, EmbeddedCall):
-                statement.run(frame)
+                transactions.passing_on(statement.run, frame)
                 return
-            invocation, values = statement.call(frame)
+            invocation, values = transactions.passing_on(statement.call, frame)
             written = dict(
                 zip(invocation.places, statement.statement.node["CallStmt"]["funccall"].get("args", ()), strict=True)
             )
@@ -311,6 +312,12 @@ class Compiler:
                 frame.assign(self._target(path, names), held_value(value, parameter.type), parameter.type)
 
         return run
+
+    def _commit(self, node: pl.StmtCommit, _names: Namespace) -> Run:
+        return partial(transactions.end_transaction, commits=True, is_chained="chain" in node)
+
+    def _rollback(self, node: pl.StmtRollback, _names: Namespace) -> Run:
+        return partial(transactions.end_transaction, commits=False, is_chained="chain" in node)
 
     def _dynexecute(self, node: pl.StmtDynexecute, names: Namespace) -> Run:
         execute, is_strict = _dynamic(node["query"], node, names), "strict" in node
@@ -640,9 +647,12 @@ class Compiler:
 
         def run(frame: Frame) -> Jump | None:
             before = frame.values[variable.slot]
-            opening(frame)
-            name = frame.values[variable.slot]
-            jump = loop(frame)
+            cursor = opening(frame)
+            name, cursor.is_in_loop = frame.values[variable.slot], True
+            try:
+                jump = loop(frame)
+            finally:
+                cursor.is_in_loop = False
             frame.session.cursors.pop(name, None)
             if before is None:
                 frame.values[variable.slot] = None
@@ -660,6 +670,8 @@ _STATEMENTS: dict[str, Callable[[Compiler, Any, Namespace], Run]] = {
     "execsql": Compiler._execsql,
     "perform": Compiler._perform,
     "call": Compiler._call,
+    "commit": Compiler._commit,
+    "rollback": Compiler._rollback,
     "dynexecute": Compiler._dynexecute,
     "return": Compiler._return,
     "return_next": Compiler._return_next,

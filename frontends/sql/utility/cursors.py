@@ -45,6 +45,7 @@ class Cursor:
         """`table`: the id of the table whose rows the query gives, with their keys as the last column; or 0."""
         self.table = table
         self.is_binary = False  # whether a simple query of the protocol gets binary values
+        self.is_in_loop = False  # of a FOR in PL/pgSQL, which goes on after a COMMIT in its body
         self.names, self.types = stream.names, stream.types
         self._is_held, self._is_lasting, self._is_scrollable = is_held, False, is_scrollable
         self.text, self._created = "", datetime.now(UTC)
@@ -82,7 +83,7 @@ class Cursor:
     def outlives(self, is_committed: bool) -> bool:
         """Returns whether the cursor stays open after the end of a transaction."""
         self._is_lasting = self._is_lasting or (self._is_held and is_committed)
-        return self._is_lasting
+        return self._is_lasting or self.is_in_loop
 
     def move(self, direction: str, how_many: int) -> range:
         """Moves as FETCH does, and returns the numbers of the rows that FETCH gives. May raise CursorNotScrollable."""

@@ -274,7 +274,7 @@ def _do(sql: BaseSqlSession, statement: Statement, node: pg.DoStmt, _parameters:
     if not sql.session.in_transaction:
         from phantomdb.frontends.sql import texts
 
-        return texts.run_together(sql, [statement], is_kept=False, is_undone=False)
+        return texts.run_alone(sql, statement)
     from phantomdb.frontends.sql.routines.run import run_block
 
     run_block(sql, options["as"])
@@ -287,7 +287,7 @@ def _call(sql: BaseSqlSession, statement: Statement, node: pg.CallStmt, paramete
     from phantomdb.frontends.sql.routines.run import run_call
 
     if not sql.session.in_transaction:
-        return texts.run_together(sql, [statement], is_kept=False, is_undone=False, parameters=parameters)
+        return texts.run_alone(sql, statement, parameters)
     return run_call(sql, statement, node, parameters)
 
 

@@ -150,7 +150,7 @@ def test_a_body_may_have_our_own_syntax(db: phantomdb.Database) -> None:
     ("definition", "named"),
     [
         ("() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END'", "event_trigger"),
-        ("() RETURNS void LANGUAGE plpgsql AS 'BEGIN IF false THEN COMMIT; END IF; END'", "COMMIT"),
+        ("() RETURNS void LANGUAGE plpgsql AS 'BEGIN IF false THEN SAVEPOINT a; END IF; END'", "SAVEPOINT"),
         ("() RETURNS void LANGUAGE sql AS 'SAVEPOINT a'", "SAVEPOINT"),
         ("() RETURNS void LANGUAGE plpgsql AS 'DECLARE t xml; BEGIN END'", "xml"),
     ],

@@ -1,0 +1,102 @@
+"""What a DO or CALL has committed stays, and is never done twice. Scripts compare the rest with PostgreSQL."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, nullcontext
+
+import psycopg
+import pytest
+
+import phantomdb
+from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidTransactionTermination, UniqueViolation
+from tests.support.postgresql import wire
+from tests.support.waiting import PATIENCE_S, until
+
+SETUP = """
+    CREATE TABLE t (a int PRIMARY KEY); CREATE TABLE counter (id int PRIMARY KEY, n int);
+    INSERT INTO counter VALUES (1, 0);
+    CREATE PROCEDURE two(a int, b int) LANGUAGE plpgsql AS
+        'BEGIN INSERT INTO t VALUES (a); COMMIT; INSERT INTO t VALUES (b); END'
+"""
+
+
+@pytest.fixture
+def db() -> Iterator[phantomdb.Database]:
+    with phantomdb.open(":memory:") as database:
+        database.sql(SETUP)
+        yield database
+
+
+def kept(db: phantomdb.Database) -> list[int]:
+    return [a for (a,) in db.sql("SELECT a FROM t ORDER BY a")]
+
+
+@pytest.mark.parametrize("level", ["read committed", "repeatable read", "serializable"])
+@pytest.mark.parametrize("first", ["COMMIT", "ROLLBACK", "NULL"])
+def test_a_conflict_repeats_a_block_only_before_its_first_commit(
+    db: phantomdb.Database, level: str, first: str
+) -> None:
+    block = f"""DO $$ BEGIN
+        INSERT INTO t VALUES (1); {first};
+        PERFORM n FROM counter; PERFORM pg_advisory_xact_lock(1); UPDATE counter SET n = n + 1; COMMIT;
+    END $$"""
+    fails = first == "COMMIT" and level != "read committed"
+    with db.session() as session, ThreadPoolExecutor() as pool, db.session() as other:
+        session.sql(f"SET default_transaction_isolation = '{level}'")
+        other.sql("SELECT pg_advisory_lock(1)")
+        running = pool.submit(session.sql, block)
+        until(lambda: other.sql("SELECT 1 FROM pg_locks WHERE NOT granted").fetchall())
+        assert kept(db) == [1] * (first == "COMMIT")
+        other.sql("UPDATE counter SET n = n + 10")
+        other.sql("SELECT pg_advisory_unlock(1)")
+        with pytest.raises(RetryableConflict) if fails else nullcontext():
+            running.result(PATIENCE_S)
+        assert not session.in_transaction
+        assert session.sql("SELECT n FROM counter").fetchall() == [(10 if fails else 11,)]
+    assert kept(db) == [1] * (first != "ROLLBACK")
+
+
+def test_a_procedure_does_not_commit_the_transaction_of_a_program(db: phantomdb.Database) -> None:
+    with pytest.raises(InvalidTransactionTermination), db.transaction() as transaction:
+        transaction.sql("CALL two(1, 2)")
+    assert kept(db) == []
+
+
+@pytest.mark.parametrize("end", ["COMMIT", "ROLLBACK"])
+def test_a_roles_procedure_has_no_more_rights_in_its_next_transaction(db: phantomdb.Database, end: str) -> None:
+    db.sql("CREATE ROLE app; GRANT CREATE ON SCHEMA public TO app")
+    with db.session(role="app") as app, db.session() as admin:
+        app.sql(f"CREATE PROCEDURE p() LANGUAGE plpgsql AS 'BEGIN SET LOCAL my.a = 1; {end}; DELETE FROM t; END'")
+        for session in (app, admin):
+            with pytest.raises(InsufficientPrivilege):
+                session.sql("CALL p()")
+        with pytest.raises(InsufficientPrivilege):
+            admin.sql("DO 'BEGIN SET LOCAL ROLE app; CALL p(); END'")
+        admin.sql("CALL two(1, 2)")
+
+
+def test_a_procedure_commits_for_each_kind_of_client(db: phantomdb.Database) -> None:
+    with (
+        wire.served(db) as port,
+        phantomdb.connect(f"phantomdb://127.0.0.1:{port}") as remote,
+        psycopg.connect(f"postgresql://any@127.0.0.1:{port}/main", autocommit=True) as client,
+        closing(wire.Wire(port)) as raw,
+    ):
+        remote.sql("CALL two(?, ?)", [1, 2])
+        with pytest.raises(UniqueViolation):
+            remote.sql("CALL two(3, 3)")
+        client.execute("CALL two(4, 5)")
+        for number in (6, 7, 8):
+            with pytest.raises(psycopg.errors.UniqueViolation):
+                client.execute("CALL two(%s, %s)", [number, number], prepare=True)
+        with pytest.raises(psycopg.errors.InvalidTransactionTermination):
+            client.execute("CALL two(20, 21); SELECT 1")
+        with pytest.raises(psycopg.errors.InvalidTransactionTermination), client.transaction():
+            client.execute("CALL two(%s, %s)", [20, 21])
+        raw.start()
+        texts = "INSERT INTO t VALUES (9)", "CALL two(10, 20)", "SELECT 1 / 0"
+        raw.ask(*[wire.parse(text) + wire.bind() + wire.execute() for text in texts], wire.message(b"S"))
+    assert kept(db) == list(range(1, 11))
