@@ -8,6 +8,7 @@ not know: each object that differs, and each piece of work on rows, needs a reas
     a dropped one       the role owns it, or its schema
     one of another      it only follows an object that it depends on, as with CASCADE
     work on rows        the role owns each table that the work reads or writes
+    a role              see role_changes.py
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from msgspec.structs import replace
 from phantomdb.core.access.calls import Call, calls_in, function_of
 from phantomdb.core.access.owners import leader_of
 from phantomdb.core.access.rights import Rights, denied, kind_of, memberships, not_owner, rights_of
+from phantomdb.core.access.role_changes import RoleCheck
 from phantomdb.core.catalog import objects
 from phantomdb.core.catalog.catalog import Catalog, container_of, scope_of
 from phantomdb.core.catalog.kinds.dependencies import dependencies
@@ -53,12 +55,16 @@ class DefinitionCheck:
         change: Change,
         search_path: Sequence[str],
         may_call_python: Callable[[plan.AnyCall], bool],
+        key_names: Callable[[], Collection[str]],
     ) -> None:
+        self._roles = RoleCheck(rights, before, key_names)
         self._rights, self._before, self._after, self._work = rights, before, change.catalog, change.work
         self._search_path, self._may_call_python = search_path, may_call_python
 
     def require(self) -> None:
         """Raises InsufficientPrivilege unless the role may make the whole change."""
+        if self._roles.allows_whole(self._after) and not self._work:
+            return
         allowed, foreign = set[int](), list[Owned]()
         for number in sorted(self._after.objects.differences(self._before.objects)):
             old, new = self._before.get(number), self._after.get(number)
@@ -82,13 +88,11 @@ class DefinitionCheck:
     # ---------------------------------------------------------------- roles and databases
 
     def _require_role(self, old: CatalogObject | None, new: CatalogObject | None) -> None:
-        """Checks a change of a role. A role may change only its own password and settings."""
-        if not (isinstance(old, RoleDefinition) and isinstance(new, RoleDefinition)):
-            raise InsufficientPrivilege(f"permission denied to {'create' if old is None else 'drop'} role")
-        rest = replace(new, password=old.password, had_password=old.had_password, settings=old.settings)
-        if old.name != self._rights.role or rest != old:
-            raise InsufficientPrivilege(f'permission denied to alter role "{old.name}"')
-        _require_settings([(one.name, one.value) for one in new.settings if one not in old.settings])
+        if not isinstance(new, RoleDefinition):
+            raise InsufficientPrivilege("permission denied to drop role")
+        self._roles.require(new)
+        had = old.settings if isinstance(old, RoleDefinition) else ()
+        _require_settings([(one.name, one.value) for one in new.settings if one not in had])
 
     def _require_within(self, old: Database, new: Database) -> None:
         """Checks a change of a database that the role does not own. The role may change only its own default privileges

@@ -129,6 +129,7 @@ class Rights:
         self._bypasses = role is Role.ADMIN or (own is not None and own.bypasses_policies)
         self.may_read_past = role is Role.ADMIN or (own is not None and own.reads_past)
         self.creates_databases = own is not None and own.creates_databases
+        self.creates_roles = own is not None and own.creates_roles
         self._has_password = own is not None and bool(own.password)
         self.is_limited = isinstance(role, str) or (
             not self._bypasses
@@ -152,6 +153,27 @@ class Rights:
         """Whether the role has a password or owns something. The role of an application does, and the role of its users
         does not."""
         return self._has_password or any(isinstance(item, Owned) and self.owns(item) for item in self._objects.values())
+
+    # ---------------------------------------------------------------- other roles
+
+    @cached_property
+    def administered(self) -> frozenset[str]:
+        """The roles that this one may grant and revoke: by ADMIN OPTION or as their creator, also if inherited."""
+        roles = [item for item in self._objects.values() if isinstance(item, RoleDefinition)]
+        granted = [name for role in roles if role.id in self.role_ids for name in role.admin_of]
+        return frozenset([*granted, *(role.name for role in roles if role.creator in self.role_ids)]) - {self.role}
+
+    def require_admin_option(self, name: str) -> None:
+        if name not in self.administered:
+            raise InsufficientPrivilege(f'must have admin option on role "{name}"')
+
+    def require_managing(self, name: str, verb: str) -> None:
+        """Raises InsufficientPrivilege unless the role may alter, rename and drop the role `name`."""
+        if not self.creates_roles or name not in self.administered or name in BUILT_IN:
+            raise InsufficientPrivilege(
+                f'permission denied to {verb} role "{name}"',
+                detail="That takes CREATEROLE, and ADMIN OPTION on the role.",
+            )
 
     # ---------------------------------------------------------------- grants
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from phantomdb.core.access.grants import default_grants_of
-from phantomdb.core.access.rights import kind_of, memberships
+from phantomdb.core.access.rights import Rights, kind_of, memberships
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import NAMED_COUNT
@@ -61,13 +61,13 @@ def _require_free(catalog: Catalog, name: str) -> None:
         raise DuplicateObject(f'role "{name}" already exists')
 
 
-def create_role(catalog: Catalog, name: str) -> Catalog:
+def create_role(catalog: Catalog, name: str, creator: int = 0) -> Catalog:
     """Raises ReservedName or DuplicateObject if the name is not free."""
     _require_free(catalog, name)
-    return catalog.with_object(RoleDefinition(catalog.new_id(), name))
+    return catalog.with_object(RoleDefinition(catalog.new_id(), name, creator=creator))
 
 
-def add_member(catalog: Catalog, role: str, member: str) -> Catalog:
+def add_member(catalog: Catalog, role: str, member: str, *, is_admin: bool = False) -> Catalog:
     """Raises UndefinedObject if either role is missing, and InvalidGrantOperation or FeatureNotSupported if the
     membership is not possible."""
     require_grantable(catalog, role)
@@ -78,15 +78,24 @@ def add_member(catalog: Catalog, role: str, member: str) -> Catalog:
     definition = definition_of(catalog, member)
     if member in memberships(catalog, role, only_inherited=False):
         raise InvalidGrantOperation(f'role "{role}" is a member of role "{member}"')
+    if is_admin:
+        definition = replace(definition, admin_of=tuple(sorted({*definition.admin_of, role})))
     return catalog.with_object(replace(definition, member_of=tuple(sorted({*definition.member_of, role}))))
 
 
-def remove_member(catalog: Catalog, role: str, member: str) -> Catalog:
-    """Raises UndefinedObject if a role is missing."""
+def remove_member(
+    catalog: Catalog, role: str, member: str, *, only_option: bool = False, by_admin: bool = False
+) -> Catalog:
+    """Revokes a membership, or only its ADMIN OPTION. The option of the role's creator is the admin's to revoke. Raises
+    UndefinedObject if a role is missing."""
     require_grantable(catalog, role)
     require_role(catalog, member)
-    definition = catalog.role(member)
-    return catalog if definition is None else _leaving(catalog, definition, role)
+    if (definition := catalog.role(member)) is None:
+        return catalog
+    if by_admin and (created := catalog.role(role)) is not None and created.creator == definition.id:
+        catalog = catalog.with_object(replace(created, creator=0))
+    catalog = _leaving(catalog, definition, role)
+    return add_member(catalog, role, member) if only_option and role in definition.member_of else catalog
 
 
 def _own(catalog: Catalog, name: str) -> RoleDefinition:
@@ -106,12 +115,14 @@ def rename_role(catalog: Catalog, name: str, new_name: str) -> Catalog:
             catalog = catalog.with_object(replace(item, owned_by=new_name))
     for other in catalog.roles():
         if name in other.member_of:
-            catalog = add_member(_leaving(catalog, other, name), new_name, other.name)
+            catalog = add_member(_leaving(catalog, other, name), new_name, other.name, is_admin=name in other.admin_of)
     return catalog
 
 
 def _leaving(catalog: Catalog, member: RoleDefinition, role: str) -> Catalog:
-    return catalog.with_object(replace(member, member_of=tuple([name for name in member.member_of if name != role])))
+    member_of = tuple([name for name in member.member_of if name != role])
+    admin_of = tuple([name for name in member.admin_of if name != role])
+    return catalog.with_object(replace(member, member_of=member_of, admin_of=admin_of))
 
 
 def drop_role(catalog: Catalog, name: str) -> Catalog:
@@ -127,18 +138,21 @@ def drop_role(catalog: Catalog, name: str) -> Catalog:
     for other in catalog.roles():
         if name in other.member_of:
             catalog = _leaving(catalog, other, name)
+    for other in catalog.roles():
+        if other.creator == definition.id:
+            catalog = catalog.with_object(replace(other, creator=0))
     return catalog.without(definition.id)
 
 
-def drop_owned(catalog: Catalog, name: str) -> Catalog:
+def drop_owned(catalog: Catalog, name: str, rights: Rights | None = None) -> Catalog:
     """The part of DROP OWNED that drops no object: revokes the role's grants on what others own, and takes it out of
-    policies. UndefinedObject, DependentObjects."""
+    policies. With `rights`, it changes only what that role owns. May raise UndefinedObject or DependentObjects."""
     require_role(catalog, name)
     if name in ADMINS:
         raise DependentObjects(
             f"cannot drop objects owned by role {name} because they are required by the database system"
         )
-    return _with_rights(catalog, name, None)
+    return _with_rights(catalog, name, None, rights)
 
 
 def _users(catalog: Catalog, name: str) -> Iterator[str]:
@@ -155,31 +169,28 @@ def _users(catalog: Catalog, name: str) -> Iterator[str]:
                 yield f"target of policy {policy.name} on table {item.name}"
 
 
-def _with_rights(catalog: Catalog, name: str, successor: str | None) -> Catalog:
+def _with_rights(catalog: Catalog, name: str, successor: str | None, rights: Rights | None = None) -> Catalog:
     """Passes the grants and policies of a role to a new name, or removes them."""
 
     def renamed(role: str) -> str | None:
         return successor if role == name else role
 
     for item in [item for item in catalog.objects.values() if isinstance(item, Securable)]:
-        after = item
-        if item.grants and (successor is not None or item.owned_by != name):
+        after, is_own = item, rights is None or rights.owns(item)
+        if is_own and item.grants and (successor is not None or item.owned_by != name):
             after = replace(
                 after,
                 grants=tuple([replace(grant, role=role) for grant in item.grants if (role := renamed(grant.role))]),
             )
         if isinstance(after, Database):
-            after = replace(
-                after,
-                default_grants=tuple(
-                    [
-                        replace(default, grant=replace(default.grant, role=role), creator=creator)
-                        for default in after.default_grants
-                        if (role := renamed(default.grant.role)) and (creator := renamed(default.creator)) is not None
-                    ]
-                ),
-            )
-        if isinstance(after, Table) and after.policies:
+            defaults = []
+            for default in after.default_grants:
+                if rights is not None and default.creator not in rights.names:
+                    defaults.append(default)
+                elif (role := renamed(default.grant.role)) and (creator := renamed(default.creator)) is not None:
+                    defaults.append(replace(default, grant=replace(default.grant, role=role), creator=creator))
+            after = replace(after, default_grants=tuple(defaults))
+        if is_own and isinstance(after, Table) and after.policies:
             after = replace(
                 after,
                 policies=tuple(

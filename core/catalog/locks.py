@@ -137,6 +137,8 @@ def _locks_of(before: Catalog, old: CatalogObject | None, new: CatalogObject | N
         yield ("catalog", f"{old.schema} {old.name}".encode()), Mode.EXCLUSIVE
     elif old is not None and (new is None or not isinstance(old, Function | RoleDefinition)):
         yield _ALL_USED, Mode.EXCLUSIVE
+    elif isinstance(old, RoleDefinition) and new is not None and new.name != old.name:
+        yield _ALL_USED, Mode.EXCLUSIVE  # a grant to the old name would go to the next role that takes it
     if isinstance(new, Function):
         yield from ((("relation", number), Mode.ACCESS_SHARE) for number in _row_types(before, new))
 

@@ -75,7 +75,9 @@ _FIELDS_5 = {
     **dict.fromkeys(("Schema", "Sequence", "Domain"), frozenset({"owned_by"})),
     "Database": frozenset({"owned_by", "settings"}),
     "Composite": frozenset({"owned_by", "domains"}),
-    "RoleDefinition": frozenset("password had_password valid_until creates_databases settings comment".split()),
+    "RoleDefinition": frozenset(
+        "password had_password valid_until creates_databases settings comment creates_roles admin_of creator".split()
+    ),
     "DefaultGrant": frozenset({"creator"}),
     "Type": frozenset({"collation", "user_ranges"}),
     "Column": frozenset({"element_domain"}),

@@ -75,6 +75,9 @@ class RoleDefinition(PublicStruct, frozen=True):
     settings: tuple[RoleSetting, ...] = ()
     had_password: bool = False  # it was removed, which must not make the role's clients the admin
     comment: str = ""
+    creates_roles: bool = False  # CREATEROLE
+    admin_of: tuple[str, ...] = ()  # those of `member_of` that it has WITH ADMIN OPTION
+    creator: int = 0  # the id of the role that has created it, and so administers it without being a member
 
 
 class Grant(PublicStruct, frozen=True):

@@ -47,6 +47,7 @@ class LocalStore(StoreFiles):
     shared_threads: SharedThreads | None = None  # None: it has background threads of its own
 
     is_in_memory = False  # opened as :memory:, so the paths that a program names lie on another file system
+    key_names: Callable[[], list[str]] = list  # a server sets it: the users that it knows beside the roles
 
     is_attached = False  # this process is a worker of the one that has the files (phantomdb/attached/)
     worker_number = 0  # of such a process: from 1, and never given twice while the owner has the folder

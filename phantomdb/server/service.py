@@ -86,6 +86,7 @@ class Service:
 
     def __init__(self, database: Database, admission: Admission, host: DatabaseHost | None = None) -> None:
         self.database, self.admission = database, admission
+        database.store.key_names = admission.keys.names
         self.options, self.limits = admission.options, admission.http
         database.queries.shared(Backends).history.slow_s = self.options.slow_statement_s
         self._traces = None

@@ -57,7 +57,7 @@ def _roles(context: VirtualContext) -> Iterator[Row]:
             "oid": number,
             "rolname": name,
             "rolsuper": is_admin,
-            "rolcreaterole": is_admin,
+            "rolcreaterole": is_admin or definition.creates_roles,
             "rolcreatedb": is_admin or definition.creates_databases,
             "rolvaliduntil": definition.valid_until,
             "rolconfig": _configuration(definition, 0) or None,
@@ -111,8 +111,16 @@ def _role_settings(context: VirtualContext) -> Iterator[Row]:
 @table("pg_catalog.pg_auth_members", f"roleid oid, member oid, grantor oid={OWNER}, admin_option bool=f")
 def _members(context: VirtualContext) -> Iterator[Row]:
     numbers = role_oids(context.catalog)
-    members = PREDEFINED | {role.name: role.member_of for role in context.catalog.roles()}
-    return ({"roleid": numbers[name], "member": numbers[member]} for member in members for name in members[member])
+    predefined = {(member, name): False for member, names in PREDEFINED.items() for name in names}
+    for (member, name), is_admin in (predefined | _memberships(context)).items():
+        yield {"roleid": numbers[name], "member": numbers[member], "admin_option": is_admin}
+
+
+def _memberships(context: VirtualContext) -> dict[tuple[str, str], bool]:
+    """By member and role, whether it has ADMIN OPTION. As in PostgreSQL 16, the creator of a role is listed, too."""
+    catalog, roles = context.catalog, context.catalog.roles()
+    granted = {(member.name, name): name in member.admin_of for member in roles for name in member.member_of}
+    return granted | {(creator.name, role.name): True for role in roles if (creator := catalog.get(role.creator))}
 
 
 @table("pg_catalog.pg_group", "groname name, grosysid oid, grolist oid[]")
@@ -162,10 +170,9 @@ def _applicable_roles(context: VirtualContext) -> Iterator[Row]:
     role = current().role
     own = memberships(context.catalog, str(role), only_inherited=True)
     return (
-        {"grantee": member.name, "role_name": name}
-        for member in context.catalog.roles()
-        if role is Role.ADMIN or member.name in own
-        for name in member.member_of
+        {"grantee": member, "role_name": name, "is_grantable": yes(is_admin)}
+        for (member, name), is_admin in _memberships(context).items()
+        if role is Role.ADMIN or member in own
     )
 
 

@@ -80,10 +80,12 @@ def _has_role(rights: Rights, role: int | str, text: str) -> bool:
     if name == context.current().user and name not in role_oids(lookup.catalog()):
         name = str(context.current().role)
     require_grantable(lookup.catalog(), name)
-    return any(
+    privileges = _asked(rights, text, ("member", "usage"))
+    asks_option = len(privileges) <= text.count(",")  # _asked() has left those out
+    return (asks_option and name in rights.administered) or any(
         rights.role is Role.ADMIN
         or name in memberships(lookup.catalog(), str(rights.role), only_inherited=asked == "usage")
-        for asked in _asked(rights, text, ("member", "usage"))
+        for asked in privileges
     )
 
 

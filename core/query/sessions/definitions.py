@@ -116,7 +116,10 @@ class DefiningSession(SessionState, SessionRuns):
 
         rights = identity.limited_rights(before)
         assert rights is not None
-        DefinitionCheck(rights, before, change, self.search_path, partial(self._may_call_python, before)).require()
+        may_call_python = partial(self._may_call_python, before)
+        DefinitionCheck(
+            rights, before, change, self.search_path, may_call_python, self.engine.store.key_names
+        ).require()
         return change, None
 
     def _is_writers(self, before: Catalog, change: Change, least: Role) -> bool:

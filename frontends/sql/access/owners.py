@@ -99,12 +99,12 @@ def bind_reassign_owned(ddl: DdlContext, node: pg.ReassignOwnedStmt) -> None:
 
 
 def bind_drop_owned(ddl: DdlContext, node: pg.DropOwnedStmt) -> None:
-    """Binds DROP OWNED. As in PostgreSQL, it drops no database. Only the admin takes a role out of the grants and
-    policies of others."""
+    """Binds DROP OWNED. As in PostgreSQL, it drops no database. It takes the roles out of the grants and policies of
+    what the session owns."""
     roles, catalog, cascade = _roles(ddl, node, "drop"), ddl.names.catalog, node["behavior"] == "DROP_CASCADE"
     items = [item for item in owned_by(catalog, roles, ddl.names.database.id) if not isinstance(item, Database)]
-    for name in roles if ddl.rights is None else ():
-        add(ddl, partial(drop_owned, name=name))
+    for name in roles:
+        add(ddl, partial(drop_owned, name=name, rights=ddl.rights))
     if items:
         ids = [item.id for item in items]
         ddl.add(partial(drop_objects, ids=ids, cascade=cascade, search_path=ddl.names.search_path))

@@ -24,7 +24,7 @@ from phantomdb.core.access.roles import definition_of as role_definition
 from phantomdb.core.access.roles import exists as role_exists
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import FeatureNotSupported, InsufficientPrivilege, UndefinedObject
+from phantomdb.core.errors.statements import FeatureNotSupported, ObjectInUse, UndefinedObject
 from phantomdb.core.query.notices import warning
 from phantomdb.core.roles import BUILT_IN, OWNER, PREDEFINED, PUBLIC
 from phantomdb.core.values import TEXT, TIMESTAMPTZ
@@ -41,8 +41,8 @@ _ATTRIBUTES = {
     "isreplication": "reads_past",
     "canlogin": "can_log_in",
     "createdb": "creates_databases",
+    "createrole": "creates_roles",
 }
-_OF_THE_ADMIN = {"superuser": "SUPERUSER", "createrole": "CREATEROLE"}
 
 
 def add(ddl: DdlContext, change: Callable[[Catalog], Catalog]) -> None:
@@ -114,7 +114,7 @@ def require_grantor(ddl: DdlContext, node: pg.GrantStmt | pg.GrantRoleStmt) -> N
 
 def bind_create_role(ddl: DdlContext, node: pg.CreateRoleStmt) -> None:
     ddl.definition.tag = "CREATE ROLE"
-    add(ddl, partial(create_role, name=node["role"]))
+    add(ddl, partial(create_role, name=node["role"], creator=0 if ddl.rights is None else ddl.rights.role_id))
     chosen = options(node.get("options", ()))
     if node["stmt_type"] == "ROLESTMT_USER":
         chosen.setdefault("canlogin", {"defname": "canlogin"})
@@ -125,8 +125,12 @@ def bind_alter_role(ddl: DdlContext, node: pg.AlterRoleStmt) -> None:
     ddl.definition.tag = "ALTER ROLE"
     name = role_in(ddl, node["role"])
     require_role(ddl.names.catalog, name)
-    require_own(ddl, name)
-    _bind_options(ddl, name, options(node.get("options", ())), adds=node.get("action") != -1)
+    chosen = options(node.get("options", ()))
+    if "rolemembers" not in chosen:
+        require_alterable(ddl, name)
+    elif ddl.rights is not None:  # ALTER GROUP
+        ddl.rights.require_admin_option(name)
+    _bind_options(ddl, name, chosen, adds=node.get("action") != -1)
 
 
 def _bind_options(ddl: DdlContext, name: str, chosen: dict[str, pg.DefElem], *, adds: bool) -> None:
@@ -140,28 +144,28 @@ def _bind_options(ddl: DdlContext, name: str, chosen: dict[str, pg.DefElem], *, 
         attributes["password"] = stored_password(text) if text else ""
     if "validUntil" in chosen:
         attributes["valid_until"] = caster(TEXT, TIMESTAMPTZ, True)(option_text(chosen["validUntil"]))
-    if name in BUILT_IN and any(attributes.get(one) for one in ("password", "creates_databases")):
-        raise FeatureNotSupported(f'role "{name}" is built in, and has no password or CREATEDB; choose another name')
+    if name in BUILT_IN and any(attributes.get(one) for one in ("password", "creates_databases", "creates_roles")):
+        raise FeatureNotSupported(
+            f'role "{name}" is built in, and has no password, CREATEDB or CREATEROLE; choose another name'
+        )
     if attributes:
         add(ddl, partial(_with_attributes, name=name, attributes=attributes))
     for option, value in chosen.items():
         position = value.get("location")
-        if option in _OF_THE_ADMIN and option_flag(value):
+        if option == "superuser" and option_flag(value):
             raise FeatureNotSupported(
-                f"{_OF_THE_ADMIN[option]} is not supported: that is for keys with the role admin. An application's "
-                "user needs to own its database, and CREATEDB if it makes others",
+                "SUPERUSER is not supported: that is for keys with the role admin. An application's "
+                "user needs to own its database, and CREATEDB or CREATEROLE if it makes databases or roles",
                 position=position,
             )
         if option == "connectionlimit" and option_text(value) != "-1":
             raise FeatureNotSupported(
                 "CONNECTION LIMIT is not supported: the options of the server limit each key", position=position
             )
-        if option == "adminmembers":
-            raise _admin_option(position)
-        for named in value["arg"]["List"]["items"] if option in ("addroleto", "rolemembers") else ():
+        for named in value["arg"]["List"]["items"] if option in ("addroleto", "rolemembers", "adminmembers") else ():
             other = role_in(ddl, named["RoleSpec"])
             role, member = (other, name) if option == "addroleto" else (name, other)
-            add(ddl, partial(add_member if adds else remove_member, role=role, member=member))
+            _change_member(ddl, role, member, adds=adds, is_of_option=option == "adminmembers")
 
 
 def _with_attributes(catalog: Catalog, name: str, attributes: dict[str, Any]) -> Catalog:
@@ -170,41 +174,43 @@ def _with_attributes(catalog: Catalog, name: str, attributes: dict[str, Any]) ->
     return catalog.with_object(replace(new, had_password=not new.password and (old.had_password or bool(old.password))))
 
 
-def _admin_option(position: int | None) -> FeatureNotSupported:
-    return FeatureNotSupported("ADMIN OPTION is not supported: only the role admin grants roles", position=position)
+def _change_member(ddl: DdlContext, role: str, member: str, *, adds: bool, is_of_option: bool) -> None:
+    """Grants or revokes a role. `is_of_option`: the statement says WITH ADMIN OPTION, or ADMIN OPTION FOR."""
+    if adds:
+        add(ddl, partial(add_member, role=role, member=member, is_admin=is_of_option))
+    else:
+        add(
+            ddl, partial(remove_member, role=role, member=member, only_option=is_of_option, by_admin=ddl.rights is None)
+        )
 
 
 def bind_grant_role(ddl: DdlContext, node: pg.GrantRoleStmt) -> None:
     is_grant = "is_grant" in node
     ddl.definition.tag = "GRANT ROLE" if is_grant else "REVOKE ROLE"
     require_grantor(ddl, node)
-    if ddl.rights is not None:
-        first = node["granted_roles"][0]["AccessPriv"]["priv_name"]
-        raise InsufficientPrivilege(f'must have admin option on role "{first}"')
-    for option, value in options(node.get("opt", ())).items():
-        if option == "admin" and not is_grant:  # REVOKE ADMIN OPTION FOR: nobody has it
-            return
-        if option == "admin" and option_flag(value):
-            raise _admin_option(value.get("location"))
+    chosen = options(node.get("opt", ()))
+    for option, value in chosen.items():
         if option != "admin" and not (is_grant and option_flag(value)):
             raise FeatureNotSupported(
                 f"{option.upper()} FALSE of one membership is not supported; a role can have NOINHERIT",
                 position=value.get("location"),
             )
-    for granted in node["granted_roles"]:
+    for role in (granted["AccessPriv"]["priv_name"] for granted in node["granted_roles"]):
+        require_grantable(ddl.names.catalog, role)
+        if ddl.rights is not None:
+            ddl.rights.require_admin_option(role)
         for member in map(partial(role_in, ddl), specifications_in(node["grantee_roles"])):
-            add(
-                ddl,
-                partial(
-                    add_member if is_grant else remove_member, role=granted["AccessPriv"]["priv_name"], member=member
-                ),
-            )
+            _change_member(ddl, role, member, adds=is_grant, is_of_option="admin" in chosen)
+            if is_grant and "admin" in chosen and not option_flag(chosen["admin"]):
+                _change_member(ddl, role, member, adds=False, is_of_option=True)
 
 
 def bind_drop_role(ddl: DdlContext, node: pg.DropRoleStmt) -> None:
     ddl.definition.tag = "DROP ROLE"
     for name in dict.fromkeys(map(name_of, specifications_in(node["roles"]))):
         if role_exists(ddl.names.catalog, name):
+            if ddl.rights is not None and ddl.rights.creates_roles and name == ddl.rights.role:
+                raise ObjectInUse("current user cannot be dropped")
             add(ddl, partial(drop_role, name=name))
         elif "missing_ok" in node:
             ddl.notice(f'role "{name}" does not exist, skipping')
@@ -217,7 +223,7 @@ def bind_rename_role(ddl: DdlContext, node: pg.RenameStmt) -> None:
     add(ddl, partial(rename_role, name=node["subname"], new_name=node["newname"]))
 
 
-def require_own(ddl: DdlContext, name: str) -> None:
-    """Raises InsufficientPrivilege if a role alters another one."""
+def require_alterable(ddl: DdlContext, name: str) -> None:
+    """Raises InsufficientPrivilege if a role alters another one that it does not manage."""
     if ddl.rights is not None and name != ddl.rights.role:
-        raise InsufficientPrivilege(f'permission denied to alter role "{name}"')
+        ddl.rights.require_managing(name, "alter")

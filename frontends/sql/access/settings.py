@@ -11,7 +11,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Database, RoleSetting
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.frontends.sql.access.roles import add, require_own, role_in
+from phantomdb.frontends.sql.access.roles import add, require_alterable, role_in
 from phantomdb.frontends.sql.definitions.databases import database_named
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.settings import stored_setting
@@ -30,7 +30,7 @@ def bind_role_setting(ddl: DdlContext, node: pg.AlterRoleSetStmt) -> None:
         return
     name, body = role_in(ddl, node["role"]), node["setstmt"]
     where = database_named(ddl, node["database"]).id if "database" in node else 0
-    require_own(ddl, name)
+    require_alterable(ddl, name)
     setting, value = stored_setting(body, ddl.queries.configuration)
 
     def change(catalog: Catalog) -> Catalog:

@@ -115,6 +115,9 @@ class Authenticator:
         with self._mutex:
             return [] if self._keys is None else self._keys.all()
 
+    def names(self) -> list[str]:
+        return [key.name for key in self.all()]
+
     def offers_scram(self, user: str) -> bool:
         """Whether whoever gives this name can log in by SCRAM: it names a key with a verifier, or all keys have one."""
         keys = self.all()

@@ -52,6 +52,7 @@ class ServerState:
         self.host = host  # set if the server may join a cluster
         self.secret = secret  # for encrypted connections; without it there are none
         self.database, self.admission, self.sessions = database, admission, Sessions(database)
+        database.store.key_names = admission.keys.names
         self.pool = Workers("phantomdb-call")
         self.submit = self.pool.submit
         self.changes = Changes(database.store.engine, database.store.replica if has_fast_path else None)

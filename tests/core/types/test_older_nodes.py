@@ -32,6 +32,8 @@ def db(tmp_path: Path) -> Iterator[phantomdb.Database]:
         "CREATE VIEW v AS SELECT ip FROM day ORDER BY ip",
         "CREATE VIEW v AS SELECT max(m) FROM day",
         "CREATE VIEW v AS SELECT least(m, 'sad') FROM day",
+        "CREATE ROLE boss CREATEROLE",
+        "CREATE ROLE boss; CREATE ROLE team ADMIN boss",
         KIND.format("jsonb"),
         f"{KIND.format('text')}; {KIND.format('name')}",
     ],

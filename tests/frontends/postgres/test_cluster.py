@@ -235,3 +235,21 @@ def test_a_lasting_snapshot_at_a_follower_defines_only_what_others_have_left_alo
         other.execute("CREATE VIEW over_all AS SELECT 1 FROM t, ours, theirs")
         with pytest.raises(psycopg.errors.SerializationFailure):
             client.execute("DROP TABLE t")
+
+
+@pytest.mark.parametrize("is_sharded", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_a_procedure_that_commits_runs_once_through_each_node(nodes: list[Nearby], is_sharded: bool) -> None:
+    if is_sharded:
+        spread(nodes[0])
+    with ExitStack() as stack:
+        clients = [stack.enter_context(connect(node)) for node in nodes]
+        db = stack.enter_context(phantomdb.connect("phantomdb://" + ",".join(node.address for node in nodes)))
+        db.sql("CREATE TABLE t (id integer PRIMARY KEY, n integer) PARTITION BY HASH (id)")
+        db.sql("INSERT INTO t SELECT generate_series(1, 8), 0")
+        db.sql("""CREATE PROCEDURE bump(first integer) LANGUAGE plpgsql AS 'BEGIN
+            UPDATE t SET n = 100 WHERE id = first; ROLLBACK;
+            FOR i IN 1..8 LOOP UPDATE t SET n = n + 1 WHERE id = i; COMMIT; END LOOP; END'""")
+        for number in range(6):
+            clients[number % 3].execute("CALL bump(%s)", [number])
+            db.sql("CALL bump(?)", [number])
+        assert db.sql("SELECT DISTINCT n FROM t").fetchall() == [(12,)]

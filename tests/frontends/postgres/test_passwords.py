@@ -202,3 +202,18 @@ def test_predefined_roles_watch_and_end_sessions(db: phantomdb.Database, connect
     with pytest.raises(psycopg.errors.InsufficientPrivilege):
         ops.execute(end, [admin.info.backend_pid])
     assert ops.execute(end, [app.info.backend_pid]).fetchall() == [(True,)]
+
+
+def test_a_user_creates_users_but_none_with_the_name_of_a_key(db: phantomdb.Database, tmp_path: Path) -> None:
+    db.sql("CREATE USER boss PASSWORD 'secret' CREATEROLE")
+    keys.add(tmp_path, "ada", Role.ADMIN)
+    with (
+        served(db, keys=keys.KeyRing(tmp_path / keys.FILE_NAME)) as port,
+        psycopg.connect(f"postgresql://boss:secret@127.0.0.1:{port}/main", autocommit=True) as boss,
+    ):
+        boss.execute("CREATE USER app PASSWORD 'other'", prepare=True)
+        boss.execute("ALTER USER app SET role = phantomdb")
+        assert user_of(port, user="app", password="other") == "app"
+        for text in (b"CREATE USER ada", b"ALTER USER app RENAME TO ada", b"CREATE USER postgres"):
+            with pytest.raises(psycopg.errors.ReservedName):
+                boss.execute(text)
