@@ -34,6 +34,7 @@ from phantomdb.core.catalog.objects import (
     ForeignKey,
     Function,
     Index,
+    Operator,
     PipelineView,
     Policy,
     RoleDefinition,
@@ -83,6 +84,7 @@ class Catalog:
         "_has_roles",
         "_listed",
         "_names",
+        "_operators",
         "_scopes",
         "_users",
         "mentions",
@@ -103,6 +105,7 @@ class Catalog:
         self.rights: dict[object, Any] = {}  # by role: core/access/rights.py
         self.mentions: PersistentMap[int, frozenset[int]] = PersistentMap()  # by object: kinds/dependencies.py
         items = list(objects)
+        self._operators = [item for item in items if isinstance(item, Operator)]  # few, and mostly none
         self._has_roles = any(isinstance(item, RoleDefinition) for item in items)
         self.objects = PersistentMap((item.id, item) for item in items)
         names: dict[_Name, int] = {}
@@ -311,6 +314,13 @@ class Catalog:
             self._functions = functions
         return self._functions
 
+    def operators(self, schema: int, name: str) -> list[Operator]:
+        return [item for item in self._operators if item.name == name and item.schema == schema]
+
+    @property
+    def has_operators(self) -> bool:
+        return bool(self._operators)
+
     def extensions(self, database: int) -> Mapping[str, Extension]:
         """By name."""
         if self._extensions is None:  # each statement asks
@@ -417,6 +427,10 @@ class Catalog:
         mentions = self.mentions
         after.mentions = mentions.changed((number,), ()) if number in mentions else mentions
         after._has_roles = self._has_roles or isinstance(item, RoleDefinition)
+        after._operators = self._operators
+        if isinstance(item or old, Operator):
+            after._operators = [one for one in self._operators if one.id != number]
+            after._operators += [item] if isinstance(item, Operator) else []
         after._functions = None if isinstance(item or old, Function) else self._functions
         after._extensions = None if isinstance(item or old, Extension) else self._extensions
         after._listed = {} if isinstance(item or old, Database | RoleDefinition | Schema) else self._listed
@@ -485,6 +499,8 @@ def names_of(item: CatalogObject | None) -> tuple[_Name, ...]:
     where = scope_of(item)
     if isinstance(item, Function):
         return ((where, item.signature),)
+    if isinstance(item, Operator):
+        return ((where, _in_name_space(f"operator of {item.support.function}", item.name)),)
     if not isinstance(item, Table):
         return ((where, _in_name_space(KINDS[type(item)].name_space, item.name)),)
     key = ((where, item.primary_key_name),) if item.primary_key_name else ()

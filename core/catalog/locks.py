@@ -21,6 +21,7 @@ from phantomdb.core.catalog.objects import (
     CatalogObject,
     Database,
     Function,
+    Operator,
     PipelineView,
     RoleDefinition,
     Schema,
@@ -139,6 +140,8 @@ def _locks_of(before: Catalog, old: CatalogObject | None, new: CatalogObject | N
         yield _ALL_USED, Mode.EXCLUSIVE
     elif isinstance(old, RoleDefinition) and new is not None and new.name != old.name:
         yield _ALL_USED, Mode.EXCLUSIVE  # a grant to the old name would go to the next role that takes it
+    if isinstance(new, Operator):  # another one for the same types may have another function
+        yield ("catalog", f"{new.schema} {new.name}".encode()), Mode.EXCLUSIVE
     if isinstance(new, Function):
         yield from ((("relation", number), Mode.ACCESS_SHARE) for number in _row_types(before, new))
 

@@ -69,7 +69,8 @@ _FIELDS = {
 }
 
 _CLASSES_5 = frozenset(
-    "Collation Extension UserRange Aggregate Support Transition Cap PipelineView RoleSetting ShardPrefix".split()
+    "Collation Extension UserRange Aggregate Support Transition Cap PipelineView RoleSetting ShardPrefix "
+    "Operator".split()
 )
 _FIELDS_5 = {
     **dict.fromkeys(("Schema", "Sequence", "Domain"), frozenset({"owned_by"})),

@@ -665,8 +665,19 @@ class Function(PublicStruct, frozen=True):
         return "v" in self.modes
 
 
+class Operator(PublicStruct, frozen=True):
+    """CREATE OPERATOR. Its operands are the one or two parameters of its function."""
+
+    id: int
+    schema: int
+    name: str
+    support: Support
+    comment: str = ""
+    owned_by: str = ""
+
+
 Securable = Database | Schema | Table | View | Sequence | Function
-SchemaObject = Table | View | Sequence | Function | Enumeration | Composite | UserRange | Domain | Collation
+SchemaObject = Table | View | Sequence | Function | Enumeration | Composite | UserRange | Domain | Collation | Operator
 Owned = SchemaObject | PipelineView | Database | Schema | Extension
 CatalogObject = Owned | RoleDefinition
 

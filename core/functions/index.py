@@ -344,6 +344,7 @@ NAMES: dict[str, set[str]] = {
         "power sums",
     },
     "functions.routines": {
+        "by operator",
         "call aggregate",
         "call routine",
         "pg_trigger_depth",

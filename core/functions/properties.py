@@ -93,6 +93,7 @@ class Operation(StrEnum):
     ROUTINE = auto()  # a user's function; the first argument is its id
     SEQUENCE_STATE = auto()  # likewise
     WITHIN_DOMAINS = auto()  # likewise
+    BY_OPERATOR = auto()  # likewise
     DYNAMIC_QUERY = auto()  # it runs a query that it gets as a text, and so may read any table
     NEXT_VALUE = auto()
     DISTANCE = auto()  # of two vectors

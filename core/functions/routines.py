@@ -102,6 +102,18 @@ register(
         is_internal=True,
     )
 )
+register(
+    Overload(
+        "by operator",
+        FunctionKind.SCALAR,
+        (BIGINT, Like.ANY),
+        lambda types: types[1],
+        lambda _operator, value: value,
+        summary="the call that a user's operator stands for, so that a definition depends on the operator",
+        operation=Operation.BY_OPERATOR,
+        is_internal=True,
+    )
+)
 # not VOLATILE: it is evaluated in place, once for each outer row
 register(
     Overload(

@@ -688,10 +688,11 @@ def called_routine(part: object) -> int | None:
 
 
 def called_object(part: object) -> int | None:
-    """Like called_routine(), but also the id of a sequence that is read as a table, or of a domain that is tested."""
+    """Like called_routine(), but also the id of an operator, a sequence that is read as a table, or a tested domain."""
     if isinstance(part, TableFunction | Call) and part.operation in (
         Operation.SEQUENCE_STATE,
         Operation.WITHIN_DOMAINS,
+        Operation.BY_OPERATOR,
     ):
         number = part.arguments[0]
         return number.value if isinstance(number, Literal) and isinstance(number.value, int) else None

@@ -27,10 +27,10 @@ from phantomdb.core.catalog.extensions import (
     extensions_with_function,
 )
 from phantomdb.core.catalog.kinds import TYPE_CLASSES
-from phantomdb.core.catalog.objects import CatalogObject, SchemaObject, StoredExpression, Table, View
+from phantomdb.core.catalog.objects import CatalogObject, Operator, SchemaObject, StoredExpression, Table, View
 from phantomdb.core.catalog.system.expressions import string_text
 from phantomdb.core.catalog.system.lookup import catalog as current_catalog
-from phantomdb.core.catalog.system.lookup import name_of, schema_prefix, with_schema
+from phantomdb.core.catalog.system.lookup import name_of, operator_text, schema_prefix, with_schema
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.functions.registry import overloads
 from phantomdb.core.functions.text.quoting import parse_ident, quote_ident
@@ -132,6 +132,15 @@ class _Text:
                 yield self.span(node["location"], len(path)), called[0]
             elif item := catalog.find_object((UserRange,), self._schemas(path), path[-1]):  # its constructor
                 yield self.span(node["location"], len(path)), item
+
+    def operators(self) -> Iterator[tuple[tuple[int, int], Operator]]:
+        """Yields an operator of a user for each OPERATOR(schema.name) that may mean one."""
+        uses = [(use["name"], use["location"]) for node in self.nodes if (use := node.get("A_Expr"))]
+        uses += [(link.get("operName", []), link["location"]) for node in self.nodes if (link := node.get("SubLink"))]
+        for name, start in uses:
+            for schema in self._schemas(path) if len(path := names_of(name)) > 1 else ():
+                stop = next(stop for word, _, stop in self.statement.tokens if stop > start and word == ")")
+                yield from (((start, stop), item) for item in self.catalog.operators(schema, path[-1])[:1])
 
     def quoted(self) -> Iterator[tuple[tuple[int, int], SchemaObject]]:
         """Relations in constants: 'item'::regclass, nextval('item_id_seq')."""
@@ -236,7 +245,7 @@ def _extension_edits(text: _Text) -> Iterator[_Edit]:
         start, prefix = operation["location"], schema_prefix(catalog, used[operator])
         last = bisect_left(text.starts, start) + (5 if schema else 0)  # the tokens of OPERATOR(schema.%)
         stop = text.statement.tokens[last][2]
-        if prefix or schema:
+        if (prefix or schema) and (start, stop) not in dict(text.operators()):
             yield start, stop, f" OPERATOR({prefix}{operator}) " if prefix else operator
 
 
@@ -336,6 +345,7 @@ def with_new_names(before: Catalog, after: Catalog) -> Catalog:
             return written
         text = _Text(before, owner, written)
         edits = [(*span, whole_name(after, item)) for span, item in text.others() if item.name in changed]
+        edits += [(*span, operator_text(after, item)) for span, item in text.operators()]
         relations = list(text.relations())
         edits += [
             edit

@@ -21,6 +21,7 @@ from phantomdb.core.catalog.objects import (
     Domain,
     Extension,
     Function,
+    Operator,
     PipelineView,
     RoleDefinition,
     Schema,
@@ -81,6 +82,9 @@ KINDS: Mapping[type, ObjectKind] = {
         "pg_proc",
         missing=UndefinedFunction,
         duplicate=DuplicateFunction,
+    ),
+    Operator: ObjectKind(
+        "operator", ("OPERATOR",), "pg_operator", missing=UndefinedFunction, duplicate=DuplicateFunction
     ),
     Enumeration: ObjectKind("type", ("TYPE",), "pg_type", is_embedded=True),
     Composite: ObjectKind("type", ("TYPE",), "pg_type", is_embedded=True),

@@ -15,7 +15,7 @@ from collections.abc import Mapping, Sequence
 from phantomdb.core import context
 from phantomdb.core.catalog.catalog import Catalog, relation_named
 from phantomdb.core.catalog.extensions import extension_used_by
-from phantomdb.core.catalog.objects import OLD, VALUE_ID, Domain, Function, StoredExpression, Table
+from phantomdb.core.catalog.objects import OLD, VALUE_ID, Domain, Function, Operator, StoredExpression, Table
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.system import lookup
 from phantomdb.core.catalog.system.types import type_oid
@@ -223,6 +223,11 @@ class _Writer:
         name, arguments = call.name, call.arguments
         if plan.calls_python(call):
             return f"{quote_ident(plan.shown_name(call))}({self.listed(arguments)})", _ATOM
+        if isinstance(own := self.catalog.get(plan.called_object(call) or 0), Operator):
+            assert isinstance(arguments[1], plan.Call)
+            is_on_path = own.schema in lookup.path(self.catalog)
+            written = own.name if is_on_path else lookup.operator_text(self.catalog, own)
+            return self.operation(written, arguments[1].arguments[3:])
         if name in ("and", "or"):
             bare = (_OPERATOR, *_PRIORITIES, "not", "and", name)
             return self.enclosed(

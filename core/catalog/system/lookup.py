@@ -15,6 +15,7 @@ from phantomdb.core.catalog.objects import (
     CatalogObject,
     Database,
     Function,
+    Operator,
     RoleDefinition,
     Schema,
     Sequence,
@@ -73,6 +74,11 @@ def is_visible(of: Catalog, schema: int, name: str) -> bool:
 
 def with_schema(of: Catalog, schema: int, name: str) -> str:
     return f"{quote_ident(of.schema_by_id(schema).name)}.{quote_ident(name)}"
+
+
+def operator_text(of: Catalog, operator: Operator) -> str:
+    """A user's operator as an expression has it under any search path."""
+    return f"OPERATOR({quote_ident(of.schema_by_id(operator.schema).name)}.{operator.name})"
 
 
 def shortest(of: Catalog, schema: int, name: str) -> str:

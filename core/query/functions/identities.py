@@ -7,10 +7,11 @@ from typing import NamedTuple
 
 from phantomdb.core.catalog.extensions import EXTENSION_OF_TYPE, schemas_of_extensions
 from phantomdb.core.catalog.kinds import KINDS, describe
-from phantomdb.core.catalog.objects import SchemaObject, Table
+from phantomdb.core.catalog.objects import Operator, SchemaObject, Table
 from phantomdb.core.catalog.system import built_ins, lookup, oids, routines
 from phantomdb.core.catalog.system.pg.database import installed
 from phantomdb.core.catalog.system.pg.dependencies import object_at
+from phantomdb.core.catalog.system.pg.operators import with_oids
 from phantomdb.core.catalog.system.types import LISTED_TYPES, format_type
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.functions.registry import FunctionKind, Overload, Volatility, register
@@ -164,6 +165,9 @@ def _identify(system_table: int, number: int, column: int) -> list[Identity]:
     if (item := object_at(lookup.catalog(), system_table, number)) is None:
         raise FeatureNotSupported(f"pg_identify_object() of object {number} in {table} is not supported")
     schema = _schema(item) if isinstance(item, SchemaObject) else None
+    if isinstance(item, Operator):
+        types = ["NONE", *[_type(type_).identity or "-" for type_ in with_oids(lookup.catalog(), item).arguments]]
+        return [Identity("operator", schema, None, f"{schema}.{item.name}({','.join(types[-2:])})")]
     return [_named(KINDS[type(item)].word, schema, item.name)]
 
 

@@ -12,7 +12,7 @@ from typing import Any
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.collations import built_in_collation, collation_oid
 from phantomdb.core.catalog.extensions import ALWAYS_THERE
-from phantomdb.core.catalog.objects import Function
+from phantomdb.core.catalog.objects import Function, Operator
 from phantomdb.core.catalog.system import built_ins, lookup, oids, routines
 from phantomdb.core.catalog.system.types import LISTED_TYPES
 from phantomdb.core.errors.statements import AmbiguousFunction, UndefinedFunction, UndefinedObject
@@ -98,6 +98,24 @@ def _all_operators() -> dict[int, built_ins.BuiltIn]:
     return {number: item for number, (item, _) in operators().items()}
 
 
+def _with_oids(operator: Operator) -> built_ins.BuiltIn:
+    from phantomdb.core.catalog.system.pg.operators import with_oids
+
+    return with_oids(lookup.catalog(), operator)
+
+
+def _reached_operators(name: str, schemas: list[str]) -> dict[tuple[int, ...], int]:
+    """The oids of users' operators, by those of their operands' types. An earlier schema hides a later one."""
+    catalog = lookup.catalog()
+    operators = [item for schema in lookup.path(catalog, schemas) for item in catalog.operators(schema, name)]
+    return {tuple(_with_oids(item).arguments): oids.oid(item.id) for item in reversed(operators)}
+
+
+def _is_visible_operator(number: int) -> bool:
+    item = lookup.catalog().get(oids.id_of(number))
+    return not isinstance(item, Operator) or number in _reached_operators(item.name, []).values()
+
+
 def _operators(text: str) -> list[int]:
     """As _functions(). NONE stands for the left operand that a prefix operator lacks."""
     written, has_types, rest = text.partition("(")
@@ -105,7 +123,8 @@ def _operators(text: str) -> list[int]:
     schemas = parse_ident(schema) if schema else []
     operands = [part for part in rest.strip().removesuffix(")").split(",") if part.strip().upper() not in ("", "NONE")]
     types, catalog = list(map(lookup.oid_of_type, operands)), lookup.catalog()
-    return [
+    own = _reached_operators(name, schemas)
+    return [number for taken, number in own.items() if not has_types or list(taken) == types] + [
         number
         for number, item in _all_operators().items()
         if item.name == name and (not has_types or item.arguments == types) and _is_reached(catalog, item, schemas)
@@ -128,11 +147,18 @@ def _operator_oid(text: str) -> int:
 
 def _operator_name(number: int, *, has_types: bool) -> str:
     catalog, by_oid = lookup.catalog(), _all_operators()
-    if (item := by_oid.get(number)) is None:
+    if isinstance(own := catalog.get(oids.id_of(number)), Operator):
+        item = _with_oids(own)
+        is_found = _is_visible_operator(number) if has_types else _find_operator(own.name) == number
+        name = own.name if is_found else f"{quote_ident(catalog.schema_by_id(own.schema).name)}.{own.name}"
+    elif number in by_oid:
+        item = by_oid[number]
+        name = lookup.schema_prefix(catalog, item.extension) + item.name
+        name = name if has_types or item.extension or _find_operator(name) is not None else f"pg_catalog.{name}"
+    else:
         return str(number)
-    name = lookup.schema_prefix(catalog, item.extension) + item.name
     if not has_types:
-        return name if item.extension or _find_operator(name) is not None else f"pg_catalog.{name}"
+        return name
     types = ["NONE", *[lookup.type_name(catalog, type_) for type_ in item.arguments]]
     return f"{name}({','.join(types[-2:])})"
 
@@ -243,13 +269,13 @@ def _is_visible_function(number: int) -> bool:
 
 
 define("pg_table_is_visible", (OID,), BOOL, _is_visible_relation, "whether its name alone finds a relation")
+define("pg_operator_is_visible", (OID,), BOOL, _is_visible_operator, "whether its name alone finds an operator")
 define("pg_type_is_visible", (OID,), BOOL, _is_visible_type, "whether its name alone finds a type")
 define("pg_function_is_visible", (OID,), BOOL, _is_visible_function, "whether its name alone finds a function")
 for _name in (
     "collation",
     "conversion",
     "opclass",
-    "operator",
     "opfamily",
     "statistics_obj",
     "ts_config",

@@ -128,6 +128,11 @@ class ExpressionBinder(BaseExpressionBinder):
     # ---------------------------------------------------------------- operators
 
     def _operation(self, body: pg.A_Expr) -> plan.Expression:
+        if body["kind"] != "AEXPR_OP" and self.queries.names.catalog.has_operators:
+            from phantomdb.frontends.sql.routines.operators.uses import implied
+
+            if (own := implied(self, body)) is not None:
+                return own
         operation = _OPERATIONS[body["kind"]](self, body)
         if self.queries.asks_system_columns:
             from phantomdb.frontends.sql.binding.row_addresses import refusing_addresses
@@ -152,9 +157,10 @@ class ExpressionBinder(BaseExpressionBinder):
         """Binds one operator; `left`: its first operand, if that is bound already."""
         operator, right, position = names_of(body["name"])[-1], body["rexpr"], body.get("location")
         if "lexpr" not in body:
-            if operator == "+":
-                return self.bind(right)
-            return self.builder.call(_PREFIXES.get(operator, operator), [self.bind(right)], position)
+            value = self.bind(right)
+            if (own := self._of_user(body, [value])) is not None:
+                return own
+            return value if operator == "+" else self.builder.call(_PREFIXES.get(operator, operator), [value], position)
         if left is None and _is_escaped_match(operator, right):
             return self._match(body | {"kind": _ESCAPED[operator][0]})
         if left is None:
@@ -166,6 +172,8 @@ class ExpressionBinder(BaseExpressionBinder):
                 return self.rows.comparison(operator, body["lexpr"], right)
             left = self.bind(body["lexpr"])
         other = self.bind(right)
+        if (own := self._of_user(body, [left, other])) is not None:
+            return own
         if operator in BY_BYTES:
             sides = [self.by_bytes(operator, side, position) for side in (left, other)]
             return self.builder.call(BY_BYTES[operator], sides, position)
@@ -173,6 +181,14 @@ class ExpressionBinder(BaseExpressionBinder):
             return self.rows.compared_whole(operator, left, other, position)
         operands = json_calls.joined(self.builder, [left, other]) if operator == "||" else [left, other]
         return json_calls.labelled(operator, operands, self.builder.call(operator, operands, position))
+
+    def _of_user(self, body: pg.A_Expr, operands: list[plan.Expression]) -> plan.Expression | None:
+        """Binds an operator of CREATE OPERATOR, if one is meant."""
+        if not self.queries.names.catalog.has_operators:
+            return None
+        from phantomdb.frontends.sql.routines.operators.uses import applied
+
+        return applied(self, body, operands)
 
     def _any(self, body: pg.A_Expr) -> plan.Expression:
         """Binds a = ANY (array); with a subquery it is a SubLink."""
@@ -533,6 +549,11 @@ class ExpressionBinder(BaseExpressionBinder):
     def _subquery(self, body: pg.SubLink) -> plan.Expression:
         kind, query = body["subLinkType"], body["subselect"]
         if kind in ("ANY_SUBLINK", "ALL_SUBLINK"):
+            if self.queries.names.catalog.has_operators:
+                from phantomdb.frontends.sql.routines.operators.uses import over_subquery
+
+                if (own := over_subquery(self, body)) is not None:
+                    return own
             operator = names_of(body["operName"])[-1] if "operName" in body else "="
             return self.rows.subquery_comparison(
                 _LIKES.get(operator, operator), kind[:3].lower(), body["testexpr"], query

@@ -14,7 +14,7 @@ from phantomdb.core.errors.statements import (
     SyntaxFailure,
 )
 from phantomdb.core.types import Collation
-from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_flag, option_text, options
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, name_in, only, option_flag, option_text, options
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.syntax.parse import names_of
 
@@ -25,11 +25,16 @@ _OPTIONS = {"provider", "locale", "lc_collate", "lc_ctype", "deterministic", "ve
 
 
 def bind_define(ddl: DdlContext, node: pg.DefineStmt) -> None:
-    """Binds CREATE COLLATION and CREATE AGGREGATE. CREATE OPERATOR and others have the same node, and are refused."""
+    """Binds CREATE COLLATION, AGGREGATE and OPERATOR. Others have the same node, and are refused."""
     if node["kind"] == "OBJECT_AGGREGATE":
         from phantomdb.frontends.sql.routines.aggregates.definitions import bind_create_aggregate
 
         bind_create_aggregate(ddl, node)
+        return
+    if node["kind"] == "OBJECT_OPERATOR":
+        from phantomdb.frontends.sql.routines.operators.definitions import bind_create_operator
+
+        bind_create_operator(ddl, node)
         return
     if node["kind"] != "OBJECT_COLLATION":
         raise FeatureNotSupported(f"{ddl.definition.tag} is not supported")
@@ -41,18 +46,10 @@ def bind_define(ddl: DdlContext, node: pg.DefineStmt) -> None:
         return
     settings = options(node.get("definition", []))
     if list(settings) == ["from"]:
-        like = ddl.names.collation(_name_in(settings["from"]))
+        like = ddl.names.collation(name_in(settings["from"]))
     else:
         like = _described(settings)
     ddl.add(lambda catalog: create_collation(catalog, replace(like, schema=schema, name=name.name, comment="")))
-
-
-def _name_in(option: pg.DefElem) -> list[pg.Node]:
-    """Returns the parts of the name behind FROM, or behind `from =`, where it may be a word or a text."""
-    value = option.get("arg", {})
-    if "List" in value:
-        return value["List"]["items"]
-    return value["TypeName"]["names"] if "TypeName" in value else [{"String": {"sval": option_text(option)}}]
 
 
 def _described(settings: dict[str, pg.DefElem]) -> Collation:

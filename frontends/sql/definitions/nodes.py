@@ -180,6 +180,14 @@ def option_integer(option: pg.DefElem) -> int:
         raise SyntaxFailure(f"{option['defname']} requires an integer value", position=option.get("location")) from None
 
 
+def name_in(option: pg.DefElem) -> list[pg.Node]:
+    """Returns the parts of the name that is the value of an option, where it may be a word or a text."""
+    value = option.get("arg", {})
+    if "List" in value:
+        return value["List"]["items"]
+    return value["TypeName"]["names"] if "TypeName" in value else [{"String": {"sval": option_text(option)}}]
+
+
 def option_flag(option: pg.DefElem) -> bool:
     """Returns the value of an option. Raises InvalidParameterValue if it is neither true nor false."""
     text = option_text(option).lower()

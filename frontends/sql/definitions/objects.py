@@ -16,6 +16,7 @@ from phantomdb.core.catalog.objects import (
     Database,
     Extension,
     Function,
+    Operator,
     Owned,
     Schema,
     Table,
@@ -51,7 +52,6 @@ _NEVER_CREATED = {
     "OBJECT_FOREIGN_SERVER": "SERVER",
     "OBJECT_FOREIGN_TABLE": "FOREIGN TABLE",
     "OBJECT_OPCLASS": "OPERATOR CLASS",
-    "OBJECT_OPERATOR": "OPERATOR",
     "OBJECT_OPFAMILY": "OPERATOR FAMILY",
     "OBJECT_PUBLICATION": "PUBLICATION",
     "OBJECT_RULE": "RULE",
@@ -84,6 +84,10 @@ def find_object(
     try:
         if classes[0] is Function:
             return existing_function(ddl, node["ObjectWithArgs"], object_type)
+        if classes[0] is Operator:
+            from phantomdb.frontends.sql.routines.operators.definitions import existing_operator
+
+            return existing_operator(ddl, node["ObjectWithArgs"])
         path, kind = _path(node), KINDS[classes[0]]
         if classes[0] in (Database, Schema, Extension):
             scopes = [0 if classes[0] is Database else names.database.id]
@@ -206,7 +210,7 @@ def bind_set_schema(ddl: DdlContext, node: pg.AlterObjectSchemaStmt) -> None:
         move_extension(ddl, text_of(node["object"]), node["newschema"])
         return
     schema = names.schema(node["newschema"])
-    if not classes_of(object_type):
+    if classes_of(object_type) in ((), (Operator,)):  # a stored text does not tell which operator of a name it means
         raise FeatureNotSupported(f"{ddl.definition.tag} ... SET SCHEMA is not supported")
     if (item := _named(ddl, object_type, node)) is not None:
         present = names.catalog.schema_by_id(getattr(item, "schema", 0))

@@ -52,6 +52,7 @@ from phantomdb.frontends.sql.binding.names import Names, require_populated
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.binding.scope import Variables
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
+from phantomdb.frontends.sql.definitions.rewording import Reworded, stored_statement
 from phantomdb.frontends.sql.definitions.sequences import sequence_options, with_calls_renamed
 from phantomdb.frontends.sql.definitions.steps import (
     ChangeCatalog,
@@ -136,7 +137,9 @@ def run(
         query, parameters = prepared_call(sql, statement, creation["query"]["ExecuteStmt"], parameters)
         statement = query.inner({"CreateTableAsStmt": creation | {"query": query.node}})
     mismatches: Counter[tuple[str, ...]] = Counter()
-    work = partial(_perform, sql, statement, parameters, variables, mismatches, sql.session.search_path)
+    reworded: dict[str, Statement] = {}
+    before = stored_statement.set(None)
+    work = partial(_perform, sql, statement, parameters, variables, mismatches, reworded, sql.session.search_path)
     sql.session.defines_concurrently = _is_concurrent(statement)
     try:
         while True:
@@ -144,7 +147,10 @@ def run(
                 return sql.session.run(work)
             except FieldMismatch as error:  # in CREATE TABLE AS
                 mismatches[error.label] += 1
+            except Reworded as error:
+                reworded[error.old.text] = error.new
     finally:
+        stored_statement.reset(before)
         sql.session.defines_concurrently = False
 
 
@@ -154,11 +160,14 @@ def _perform(
     parameters: Parameters,
     variables: Callable[[Builder], Variables] | None,
     mismatches: Counter[tuple[str, ...]],
+    reworded: Mapping[str, Statement],
     search_path: tuple[str, ...],
     rows: RowTransaction,
 ) -> Result:
     """Makes one attempt of run(). `mismatches`: the fields of collections whose types earlier attempts guessed
-    wrong."""
+    wrong. `reworded`: what they have put in the place of a statement, by its text."""
+    while statement.text in reworded:
+        statement = reworded[statement.text]
     if statement.kind != "TruncateStmt":
         sql.session.require_defining()
     rights = sql.session.identity.limited_rights(rows.catalog) if isinstance(sql.session.identity.role, str) else None
@@ -180,6 +189,7 @@ def _perform(
     is_table_as = statement.node.get("CreateTableAsStmt", {}).get("objtype") == "OBJECT_TABLE"
     if (is_table_as or statement.is_select_into) and not variables:
         queries.running = Running(sql.session, parameter_values(statement.parameters, parameters))
+    stored_statement.set(None if is_table_as or statement.is_select_into else statement)
     definition = DefinitionBinder(queries).bind(statement)
     queries.require_as_of_used()
     for used in map(rows.catalog.get, names.used if rights is not None else ()):
@@ -219,7 +229,16 @@ def _perform(
                     with (
                         sql.session.identity.as_definer(step.owner, is_restricted=True) if step.owner else nullcontext()
                     ):
-                        _perform(sql, step.statement, (), None, mismatches, step.search_path, sql.session.guard(rows))
+                        _perform(
+                            sql,
+                            step.statement,
+                            (),
+                            None,
+                            mismatches,
+                            reworded,
+                            step.search_path,
+                            sql.session.guard(rows),
+                        )
                 except QueryError as error:
                     raise step.statement.placed(error) from None
     if sql.session.settings.values.get("client_min_messages", "").startswith("debug"):
@@ -304,6 +323,11 @@ class DefinitionBinder:
         word = next(filterfalse(_BETWEEN.__contains__, map(str.upper, islice(statement.words(), 1, None))), "")
         if word == "TEXT":  # TEXT SEARCH DICTIONARY and its kin
             word = " ".join(islice(statement.words(), 1, 4)).upper()
+        elif word == "OPERATOR" and (next_word := "".join(islice(statement.words(), 2, 3)).upper()) in (
+            "CLASS",
+            "FAMILY",
+        ):
+            word = f"OPERATOR {next_word}"
         tag = f"{statement.word} {'COLLECTION' if statement.is_collection else word}"
         bind = _binder(statement.node)
         if bind is None:

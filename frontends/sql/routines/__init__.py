@@ -5,6 +5,7 @@ calls.py, overloads.py          a call in a statement; bodies.py: the stored tex
 inlining.py                     calls that a plan does better without
 cursors.py                      the cursors of PL/pgSQL; transactions.py: its COMMIT and ROLLBACK
 aggregates/                     CREATE AGGREGATE, and the folding of rows
+operators/                      CREATE OPERATOR, and such operators in expressions
 run.py                          runs a routine: parse.py reads its body, statements.py makes closures of it
 attempted_calls.py              the many calls of a function in one statement, without the session
 embedded.py                     the SQL in a body, planned once; frame.py: its variables

@@ -97,7 +97,7 @@ def bind_procedure(binder: BaseExpressionBinder, call: pg.FuncCall) -> tuple[Inv
         raise UndefinedFunction(f"procedure {'.'.join(names_of(call['funcname']))} does not exist", position=position)
     if not invocation.function.is_procedure:
         raise WrongObjectType(f"{invocation.function.name} is not a procedure; call it by SELECT", position=position)
-    _require_execute(binder, invocation.function)
+    require_execute(binder, invocation.function)
     items = tuple(
         [plan.Item(binder.builder.column(value.type), value) for value in invocation.arguments or [plan.TRUE]]
     )
@@ -120,7 +120,7 @@ def function_of(binder: BaseExpressionBinder, call: pg.FuncCall) -> Invocation |
         require_plain(call)
     else:
         _require_aggregate_call(invocation.function, call)
-    _require_execute(binder, invocation.function)
+    require_execute(binder, invocation.function)
     binder.queries.calls_routines = True
     return invocation
 
@@ -140,7 +140,7 @@ def _require_aggregate_call(function: Function, call: pg.FuncCall) -> None:
         raise FeatureNotSupported(f"aggregate function {name} does not support use as a window function")
 
 
-def _require_execute(binder: BaseExpressionBinder, function: Function) -> None:
+def require_execute(binder: BaseExpressionBinder, function: Function) -> None:
     """Raises InsufficientPrivilege unless the function may be called. A function of the admin may call another without
     a grant, and one of a role with that role's. The caller needs one itself if the called function has more rights."""
     names = binder.queries.names

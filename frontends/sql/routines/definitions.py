@@ -287,7 +287,7 @@ def _with_options(ddl: DdlContext, function: Function, options: Sequence[pg.DefE
 
 def create_function(catalog: Catalog, ddl: DdlContext, function: Function, may_replace: bool) -> Change:
     signature = signature_of(function, catalog)
-    old = _with_types(catalog, catalog.functions(function.schema, function.name), signature.arguments)
+    old = with_types(catalog, catalog.functions(function.schema, function.name), signature.arguments)
     if old is None:
         function = replace(function, id=catalog.new_id(), owned_by="" if ddl.rights is None else str(ddl.rights.role))
         change = Change(catalog.with_object(function), created=function.id)
@@ -310,7 +310,7 @@ def create_function(catalog: Catalog, ddl: DdlContext, function: Function, may_r
     return change
 
 
-def _with_types(catalog: Catalog, functions: Sequence[Function], types: Sequence[Type]) -> Function | None:
+def with_types(catalog: Catalog, functions: Sequence[Function], types: Sequence[Type]) -> Function | None:
     """Returns the function with these types of parameters. Release 799e944 did not store their own_names()."""
     for function in functions:
         if function.language and own_names([item.type for item in function.parameters]) != own_names(types):
@@ -436,7 +436,7 @@ def existing_function(ddl: DdlContext, body: pg.ObjectWithArgs, kind: str) -> Fu
         swapped = [
             (JSON if type_.data_type.name == "json" else JSON_TEXT) if type_.is_json else type_ for type_ in types
         ]
-        function = _with_types(catalog, functions, types) or _with_types(catalog, functions, swapped)
+        function = with_types(catalog, functions, types) or with_types(catalog, functions, swapped)
         shown = f"{shown}({', '.join(map(str, types))})"
     if function is None:
         raise UndefinedFunction(f"{word or 'function'} {shown} does not exist")

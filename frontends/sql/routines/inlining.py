@@ -21,6 +21,7 @@ from msgspec.structs import replace
 from phantomdb.core.catalog.objects import Function
 from phantomdb.core.catalog.signatures import Signature, instance_of, leading_arguments, signature_of
 from phantomdb.core.errors.statements import InvalidFunctionDefinition, QueryError, UndefinedParameter
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import CONTEXT, ELSEWHERE, ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import transform, walk
@@ -139,6 +140,8 @@ def inlined(queries: BaseQueryBinder, tree: T, around: tuple[int, ...] = (), *, 
     }
 
     def change(part: object) -> object:
+        if isinstance(part, plan.Call) and part.operation is Operation.BY_OPERATOR:
+            return part.arguments[1]
         function = queries.names.catalog.get(plan.called_routine(part) or 0)
         if not (isinstance(function, Function) and isinstance(part, plan.AnyCall)):
             return part

@@ -46,7 +46,7 @@ class Invocation(NamedTuple):
     places: list[int]
 
 
-class _Candidate(NamedTuple):
+class Candidate(NamedTuple):
     """`types`: what each written argument has to become. `is_expanded`: the last ones are the items of VARIADIC."""
 
     function: Function
@@ -100,7 +100,7 @@ def invocation_of(binder: BaseExpressionBinder, call: pg.FuncCall) -> Invocation
         value if (type_ := written_type(node, value, binder)) is None else plan.Cast(type_, value)
         for node, value in zip(nodes, values, strict=True)
     ]
-    best = _fitting(binder, functions, as_written, labels, "func_variadic" in call)
+    best = fitting(binder, functions, as_written, labels, "func_variadic" in call)
     is_plain = len(path) == 1 and not any(labels) and "func_variadic" not in call
     if is_built_in and (not best or (is_plain and _built_in_wins(path[0], values, best[0]))):
         return None
@@ -112,7 +112,7 @@ def invocation_of(binder: BaseExpressionBinder, call: pg.FuncCall) -> Invocation
             if best
             else UndefinedFunction(f"{name} does not exist", position=position)
         )
-    return _with_arguments(binder, best[0], values, position)
+    return with_arguments(binder, best[0], values, position)
 
 
 def invocation_among(
@@ -120,17 +120,17 @@ def invocation_among(
 ) -> Invocation | None:
     """Returns the one function that takes exactly these arguments, a VARIADIC one as an array."""
     whole = [function for function in functions if len(function.parameters) == len(values)]
-    best = _fitting(binder, whole, values, [""] * len(values), True)
-    return _with_arguments(binder, best[0], values, None) if len(best) == 1 else None
+    best = fitting(binder, whole, values, [""] * len(values), True)
+    return with_arguments(binder, best[0], values, None) if len(best) == 1 else None
 
 
-def _fitting(
+def fitting(
     binder: BaseExpressionBinder,
     functions: Sequence[Function],
     values: list[plan.Expression],
     labels: list[str],
     has_array: bool,
-) -> list[_Candidate]:
+) -> list[Candidate]:
     """Returns the functions that fit the arguments best."""
     candidates = []
     for function in functions:
@@ -161,7 +161,7 @@ def labels_of(nodes: Sequence[pg.Node]) -> list[str]:
     return labels
 
 
-def _candidate(function: Function, signature: Signature, labels: list[str], has_array: bool) -> _Candidate | None:
+def _candidate(function: Function, signature: Signature, labels: list[str], has_array: bool) -> Candidate | None:
     """Returns the function as a candidate, or None if it does not take so many arguments, or those names. `has_array`:
     the call says VARIADIC."""
     types, known = signature.arguments, [parameter.name for parameter in function.parameters]
@@ -171,7 +171,7 @@ def _candidate(function: Function, signature: Signature, labels: list[str], has_
         if any(labels) or element is None:
             return None
         places = [min(index, last) for index in range(len(labels))]
-        return _Candidate(function, signature, places, [element if at == last else types[at] for at in places], True)
+        return Candidate(function, signature, places, [element if at == last else types[at] for at in places], True)
     if len(labels) > len(types) or not set(labels) <= {"", *known}:
         return None
     places = [known.index(label) if label else index for index, label in enumerate(labels)]
@@ -179,7 +179,7 @@ def _candidate(function: Function, signature: Signature, labels: list[str], has_
         parameter.default is None and index not in places for index, parameter in enumerate(function.parameters)
     ):
         return None
-    return _Candidate(function, signature, places, [types[at] for at in places], False)
+    return Candidate(function, signature, places, [types[at] for at in places], False)
 
 
 def fits(binder: BaseExpressionBinder, value: plan.Expression, type_: Type) -> bool:
@@ -199,10 +199,10 @@ def is_list(value: plan.Expression) -> bool:
     return isinstance(value, plan.Parameter) and value.type.kind is Kind.ARRAY
 
 
-def _visible(candidates: list[_Candidate]) -> list[_Candidate]:
+def _visible(candidates: list[Candidate]) -> list[Candidate]:
     """Returns the candidates that are not hidden. Of those that take the same types, an earlier schema hides a later
     one, and a plain function a VARIADIC one."""
-    visible: list[_Candidate] = []
+    visible: list[Candidate] = []
     for candidate in candidates:
         same = next((other for other in visible if _take_the_same(other, candidate)), None)
         if same is None or (
@@ -214,7 +214,7 @@ def _visible(candidates: list[_Candidate]) -> list[_Candidate]:
     return visible
 
 
-def _take_the_same(one: _Candidate, other: _Candidate) -> bool:
+def _take_the_same(one: Candidate, other: Candidate) -> bool:
     return one.types == other.types and own_names(one.types) == own_names(other.types)
 
 
@@ -234,13 +234,13 @@ def _exact(values: Sequence[plan.Expression], types: Sequence[Type]) -> int:
     )
 
 
-def _texts_named(names: Sequence[str], candidate: _Candidate) -> int:
+def _texts_named(names: Sequence[str], candidate: Candidate) -> int:
     types = [type_.innermost for type_ in candidate.types]
     return sum(type_.is_text and type_.name == name for name, type_ in zip(names, types, strict=True))
 
 
-def _best(candidates: list[_Candidate], values: list[plan.Expression]) -> list[_Candidate]:
-    def most(score: Callable[[_Candidate], int]) -> list[_Candidate]:
+def _best(candidates: list[Candidate], values: list[plan.Expression]) -> list[Candidate]:
+    def most(score: Callable[[Candidate], int]) -> list[Candidate]:
         top = max(map(score, candidates), default=0)
         return [candidate for candidate in candidates if score(candidate) == top]
 
@@ -271,16 +271,16 @@ def _best(candidates: list[_Candidate], values: list[plan.Expression]) -> list[_
         ]
     known = {value.type for value in values if not is_untyped(value)}
     if len(candidates) > 1 and unknown and len(known) == 1:  # the others are taken to have that type, too
-        fitting = [
+        taking = [
             item
             for item in candidates
             if all(can_cast(next(iter(known)), item.types[index], CastContext.IMPLICIT) for index in unknown)
         ]
-        return fitting if len(fitting) == 1 else candidates
+        return taking if len(taking) == 1 else candidates
     return candidates
 
 
-def _built_in_wins(name: str, values: list[plan.Expression], candidate: _Candidate) -> bool:
+def _built_in_wins(name: str, values: list[plan.Expression], candidate: Candidate) -> bool:
     try:
         resolved = resolve(name, [value.type for value in values], untyped=list(map(is_untyped, values)))
     except (UndefinedFunction, DatatypeMismatch):
@@ -299,9 +299,10 @@ def _built_in_wins(name: str, values: list[plan.Expression], candidate: _Candida
     return exact >= _exact(values, candidate.types) + takes_text
 
 
-def _with_arguments(
-    binder: BaseExpressionBinder, candidate: _Candidate, values: list[plan.Expression], position: int | None
+def with_arguments(
+    binder: BaseExpressionBinder, candidate: Candidate, values: list[plan.Expression], position: int | None
 ) -> Invocation:
+    """Returns the call of a function that fits, with its arguments converted and its defaults added."""
     function, signature, places, types, is_expanded = candidate
     if function.is_generic:
         return _instantiated(binder, candidate, values, position)
@@ -323,7 +324,7 @@ def _with_arguments(
 
 
 def _instantiated(
-    binder: BaseExpressionBinder, candidate: _Candidate, values: list[plan.Expression], position: int | None
+    binder: BaseExpressionBinder, candidate: Candidate, values: list[plan.Expression], position: int | None
 ) -> Invocation:
     """Returns the call of a generic function, whose defaults take part in deciding its types. Raises DatatypeMismatch
     if the arguments do not decide them."""

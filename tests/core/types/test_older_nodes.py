@@ -34,6 +34,7 @@ def db(tmp_path: Path) -> Iterator[phantomdb.Database]:
         "CREATE VIEW v AS SELECT least(m, 'sad') FROM day",
         "CREATE ROLE boss CREATEROLE",
         "CREATE ROLE boss; CREATE ROLE team ADMIN boss",
+        "CREATE FUNCTION f(int) RETURNS int RETURN 1; CREATE OPERATOR ## (FUNCTION = f, RIGHTARG = int)",
         KIND.format("jsonb"),
         f"{KIND.format('text')}; {KIND.format('name')}",
     ],

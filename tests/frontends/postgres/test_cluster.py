@@ -253,3 +253,19 @@ def test_a_procedure_that_commits_runs_once_through_each_node(nodes: list[Nearby
             clients[number % 3].execute("CALL bump(%s)", [number])
             db.sql("CALL bump(?)", [number])
         assert db.sql("SELECT DISTINCT n FROM t").fetchall() == [(12,)]
+
+
+@pytest.mark.parametrize("is_sharded", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_each_node_knows_an_operator_and_the_creator_of_a_role(nodes: list[Nearby], is_sharded: bool) -> None:
+    if is_sharded:
+        spread(nodes[0])
+    with connect(nodes[1]) as client:
+        client.execute("CREATE TABLE t (id integer PRIMARY KEY) PARTITION BY HASH (id)")
+        client.execute("""INSERT INTO t SELECT generate_series(1, 8);
+            CREATE FUNCTION odd(integer) RETURNS bool LANGUAGE plpgsql STABLE AS 'BEGIN RETURN $1 % 2; END';
+            CREATE OPERATOR ## (FUNCTION = odd, RIGHTARG = integer); CREATE VIEW v AS SELECT id FROM t WHERE ## id;
+            CREATE ROLE boss CREATEROLE; SET ROLE boss; CREATE ROLE team""")
+    for node in nodes:
+        with connect(node) as client:
+            assert client.execute("SELECT sum(id), ## 2 FROM v").fetchall() == [(16, False)]
+            client.execute("SET ROLE boss; ALTER ROLE team LOGIN")

@@ -1,15 +1,17 @@
-"""pg_catalog: operators, their classes, and casts. All are built in, since nobody can create one."""
+"""pg_catalog: operators, their classes, and casts. Users create only operators."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from phantomdb.core.catalog.objects import Index, IndexColumn, Table
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Function, Index, IndexColumn, Operator, Table
 from phantomdb.core.catalog.ranges import type_of_range
-from phantomdb.core.catalog.system import built_ins, oids
+from phantomdb.core.catalog.system import built_ins, oids, routines
 from phantomdb.core.catalog.system.built_ins import BuiltIn, type_named
 from phantomdb.core.catalog.system.members import Member
 from phantomdb.core.catalog.system.objects import Directory
+from phantomdb.core.catalog.system.ownership import owner_oid
 from phantomdb.core.catalog.system.pg.database import Homes, in_homes, per_extensions
 from phantomdb.core.catalog.system.table import CommonRows, Row, VirtualContext, own, table
 from phantomdb.core.catalog.system.types import BOOL_OID, TYPES, per_registered_types, type_row
@@ -67,14 +69,41 @@ def _operators(homes: Homes) -> Iterator[Row]:
         yield from in_homes(homes, item.extension, row, "oprnamespace")
 
 
-table(
+def with_oids(catalog: Catalog, operator: Operator) -> BuiltIn:
+    """A user's operator with the oids of its types, as the built-in ones are described."""
+    function = catalog.objects[operator.support.function]
+    assert isinstance(function, Function)
+    return BuiltIn(operator.name, routines.argument_oids(function), routines.result_oid(function))
+
+
+@table(
     "pg_catalog.pg_operator",
     """oid oid, oprname name, oprnamespace oid=11, oprowner oid=10, oprkind char, oprcanmerge bool, oprcanhash bool,
     oprleft oid, oprright oid, oprresult oid, oprcom oid, oprnegate oid, oprcode regproc, oprrest regproc=0, oprjoin
     regproc=0""",
     keys=own("oid oprname"),
     common=per_extensions(_operators),
-)(lambda _context: ())
+)
+def _operators_of_users(context: VirtualContext) -> Iterator[Row]:
+    for _, item in context.selected.objects if context.catalog.has_operators else ():
+        if isinstance(item, Operator):
+            described = with_oids(context.catalog, item)
+            *left, right = described.arguments
+            yield {
+                "oid": oids.oid(item.id),
+                "oprname": item.name,
+                "oprnamespace": oids.oid(item.schema),
+                "oprowner": owner_oid(context.catalog, item),
+                "oprkind": "b" if left else "l",
+                "oprcanmerge": False,
+                "oprcanhash": False,
+                "oprleft": left[0] if left else 0,
+                "oprright": right,
+                "oprresult": described.result,
+                "oprcom": 0,
+                "oprnegate": 0,
+                "oprcode": oids.oid(item.support.function),
+            }
 
 
 def _casts(homes: Homes) -> Iterator[Row]:
