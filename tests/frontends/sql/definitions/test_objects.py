@@ -78,7 +78,8 @@ def column(db: phantomdb.Database, text: str) -> list[object]:
 
 def test_every_class_has_a_kind_and_a_sample() -> None:
     assert set(KINDS) == set(get_args(CatalogObject))
-    assert set(SAMPLES) == {class_.__name__ for class_ in get_args(SchemaObject)}
+    # An operator cannot be renamed or moved, and so has tests of its own.
+    assert {*SAMPLES, "Operator"} == {class_.__name__ for class_ in get_args(SchemaObject)}
 
 
 def test_drop_names_what_depends_on_the_object_and_cascade_drops_it(db: phantomdb.Database, sample: Sample) -> None:
