@@ -339,6 +339,11 @@ class _Writer:
 
     def routine(self, function: Function, arguments: Sequence[plan.Expression]) -> str:
         texts = list(map(self.plain, arguments))
+        if len(self.catalog.functions(function.schema, function.name)) > 1:
+            # a cast between text and varchar leaves no trace in a plan, but may have chosen the function
+            for index, (argument, parameter) in enumerate(zip(arguments, function.parameters, strict=True)):
+                if parameter.type.innermost.family == "text" and self.shown_type(argument) != type_oid(parameter.type):
+                    texts[index] = self.cast(self.text(argument), parameter.type)
         if function.is_variadic:
             texts[-1] = f"VARIADIC {texts[-1]}"
         while (
@@ -348,6 +353,12 @@ class _Writer:
         ):
             texts.pop()
         return f"{lookup.name_of(self.catalog, function)}({', '.join(texts)})"
+
+    def shown_type(self, expression: plan.Expression) -> int | None:
+        """The oid of the type that the text of an expression has, if that is certain."""
+        if isinstance(expression, plan.Column) and isinstance(self.owner, Table):
+            return next((type_oid(column.type) for column in self.owner.columns if column.id == expression.id), None)
+        return type_oid(expression.type) if isinstance(expression, plan.Literal | plan.Cast) else None
 
     def object_name(self, call: plan.Call) -> str:
         """'item'::regclass"""

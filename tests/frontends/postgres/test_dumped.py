@@ -64,3 +64,12 @@ def test_a_database_gets_an_owner_and_is_dropped_by_force(connect: Connect) -> N
     client.execute("DROP DATABASE shop WITH (FORCE)")
     with pytest.raises(psycopg.Error, match='database "shop" does not exist'):
         client.execute("ALTER DATABASE shop OWNER TO somebody")
+
+
+def test_a_dumped_call_means_the_function_for_its_type_of_text(connect: Connect) -> None:
+    client = connect()
+    for type_ in ("text", "varchar"):
+        client.execute(f"CREATE FUNCTION f({type_}) RETURNS text IMMUTABLE RETURN '{type_[0]}'")
+    client.execute("CREATE TABLE t (t text, v varchar(5), CHECK (f(v) || f(v::text) || f(t::varchar) = 'vtv'))")
+    [(check,)] = client.execute("SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 't'::regclass")
+    client.execute(f"ALTER TABLE t ADD {check}; INSERT INTO t VALUES ('a', 'a')")
