@@ -20,7 +20,7 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
-from phantomdb.core.plans.facts import EFFECTS, MODIFIES, ROUTINE, SCORES, SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.facts import EFFECTS, MODIFIES, ROUTINE, SCORES, facts
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.planning.equalities import (
     Carrier,
@@ -116,7 +116,7 @@ class _KeyCarrier(Carrier):
             column.id: value
             for column, value in equal_pairs(conditions)
             if isinstance(column, plan.Column)
-            if not (facts(value).columns or facts(value).traits & (SUBQUERY | VOLATILE))
+            if not facts(value).columns and self.is_fixed(value)
         }
         hashed = hashed_columns(scan, self.catalog)
         tenant = [given[column.id] for column in hashed if column is not None and column.id in given]

@@ -19,8 +19,8 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjunction, conjuncts, filtered
-from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts
-from phantomdb.core.plans.rewrite import walk, with_parts
+from phantomdb.core.plans.facts import CONTEXT, EFFECTS, ROUTINE, SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.rewrite import transform, walk, with_parts
 from phantomdb.core.query.planning.links import is_hashed
 from phantomdb.core.tables.sharding_rules import shard_columns
 from phantomdb.core.values import BIGINT, BOOL, Kind
@@ -77,6 +77,7 @@ class Carrier:
 
     def __init__(self, catalog: Catalog) -> None:
         self.catalog = catalog
+        self._root: plan.Node = plan.Values((), ())
         self._tables: dict[int, plan.CommonTable] = {}
         self._has: dict[int, Values] = {}  # by table; a chain of them, each read twice, would take exponential time
 
@@ -86,9 +87,20 @@ class Carrier:
             if not any(hashed_columns(part, self.catalog) for part in parts if isinstance(part, plan.Scan)):
                 return query
             self._tables = {table.id: table for part in parts if isinstance(part, plan.With) for table in part.tables}
+            self._root = query.plan
             return replace(query, plan=_Block(self, query.plan, {}).node(query.plan, {}))
         except RecursionError:
             return query
+
+    def is_fixed(self, value: plan.Expression) -> bool:
+        """Whether a copy of the expression gives the same value elsewhere in the query. One that reads settings does
+        not if another part may change them, as even a STABLE function can."""
+        if facts(value).traits & (SUBQUERY | VOLATILE):
+            return False
+        if not (facts(value).traits & CONTEXT and facts(self._root).traits & (EFFECTS | ROUTINE)):
+            return True
+        rest = transform(self._root, lambda part: plan.Literal(value.type, None) if part == value else part)
+        return not facts(rest).traits & (EFFECTS | ROUTINE)
 
     def of_scan(self, scan: plan.Scan, conditions: Sequence[plan.Expression]) -> Values:
         """Returns what the rows that meet the conditions have, beside what their equalities say."""
@@ -156,8 +168,8 @@ class _Block:
             return value
         if not self._carrier.carries_constants:
             return None
-        about = facts(expression)
-        return expression if self._own.isdisjoint(about.columns) and not about.traits & (SUBQUERY | VOLATILE) else None
+        is_outer = self._own.isdisjoint(facts(expression).columns)
+        return expression if is_outer and self._carrier.is_fixed(expression) else None
 
     def _below(self, node: plan.Filter) -> Values:
         if isinstance(node.input, plan.Scan):

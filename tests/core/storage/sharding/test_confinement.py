@@ -114,6 +114,38 @@ def test_nested_lists_policies_and_writers_stay_in_the_group(db: phantomdb.Datab
         assert (0,) in joined().fetchall()
 
 
+OF_SETTING = """CREATE FUNCTION own() RETURNS int STABLE LANGUAGE plpgsql
+        AS $$BEGIN RETURN current_setting('app.tenant'); END$$;
+    CREATE FUNCTION switch(id bigint) RETURNS text STABLE LANGUAGE plpgsql
+        AS $$BEGIN RETURN set_config('app.tenant', '2', false); END$$;
+    SET app.tenant = 1"""
+
+
+@pytest.mark.parametrize("tenant", ["current_setting('app.tenant')::int", "own()"])
+@pytest.mark.parametrize("switch", ["switch(id)", "set_config('app.tenant', '2', false)"])
+@pytest.mark.parametrize("link", ["task = t.id", "task = t.id AND tenant = t.tenant"])
+def test_children_are_found_after_the_query_has_changed_its_tenant(
+    db: phantomdb.Database, tenant: str, switch: str, link: str
+) -> None:
+    create(db)
+    fill(db, 1)
+    with db.session() as session:
+        session.sql(OF_SETTING)
+        text = f"SELECT {switch}, (SELECT count(*) FROM remark WHERE {link}) FROM task t WHERE tenant = {tenant}"
+        assert session.sql(text).fetchall() == [("2", 2)]
+
+
+@pytest.mark.parametrize("tenant", ["own()", "1 AND switch(t.id) = '2'"])
+def test_a_function_that_cannot_change_the_tenant_stays_in_the_group(
+    db: phantomdb.Database, groups: LocalGroups, tenant: str
+) -> None:
+    create(db)
+    fill(db)
+    with db.session() as session:
+        session.sql(OF_SETTING)
+        assert count_groups(db, groups, partial(session.sql, JOIN.format(tenant))) == 1
+
+
 PARENT, CHILD = "INSERT INTO task VALUES (1, 1)", "INSERT INTO remark VALUES (1, 2, 1)"
 BOTH, TOGETHER = f"{PARENT}; {CHILD}", f"INSERT INTO task VALUES (1, 2); {CHILD}"
 AS_REPLICA = "SET session_replication_role = replica; {}; RESET session_replication_role"
