@@ -20,11 +20,13 @@ import phantomdb
 from phantomdb.core.errors import GroupUnavailable, PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import ForeignKeyViolation, QueryError, UniqueViolation
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.query.planning.confinement import present
 from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES
 from phantomdb.core.storage.sharding.router import ROOT
 from phantomdb.core.tables.agreement import check_tables
 from phantomdb.core.tables.changes import watch_rows
+from phantomdb.core.tables.tenants.shared import SharedTenants
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, DuplicateKey, ShardKeyNotFound
 from phantomdb.frontends.sql.frontend import SqlSession
@@ -477,15 +479,31 @@ def test_a_table_that_an_older_release_has_sharded_by_row_number_stays_so_until_
         db.sql("ALTER TABLE log" + BY_TENANT)
 
 
-def test_the_stored_sample_opens(tmp_path: Path) -> None:
-    with tarfile.open(TESTS / "samples" / "tenants-format-5.tar.xz") as archive:
-        archive.extractall(tmp_path, **({"filter": "data"} if hasattr(tarfile, "data_filter") else {}))
-    with phantomdb.open(tmp_path / "db") as db:
+def open_sample(name: str, folder: Path) -> phantomdb.Database:
+    with tarfile.open(TESTS / "samples" / f"{name}.tar.xz") as archive:
+        archive.extractall(folder, **({"filter": "data"} if hasattr(tarfile, "data_filter") else {}))
+    return phantomdb.open(folder / "db")
+
+
+@pytest.mark.parametrize("name", ["tenants-format-5", "shared-tenants-format-5"])
+def test_the_stored_sample_opens(name: str, tmp_path: Path) -> None:
+    with open_sample(name, tmp_path) as db:
         verify(db)
         assert db.collection("events").find_one({"of.tenant": "a"}) == db.collection("events").find_one(1) is not None
         db.sql("DELETE FROM task WHERE id = 1")
         assert db.sql("SELECT * FROM remark JOIN task ON id = task").fetchall() == [(None, 2, 2, None)]
         assert db.sql("SELECT count(*) FROM remark").fetchall() == [(1,)]
+
+
+def test_the_stored_sample_has_its_shared_tenants_and_its_json_null(tmp_path: Path) -> None:
+    with open_sample("shared-tenants-format-5", tmp_path) as db:
+        verify(db)
+        core, layouts = present(db.store.engine, None), db.queries.tables.layouts
+        assert core is not None
+        tasks, folders = (SharedTenants(layouts.of(table_of(db, name))) for name in ("task", "folder"))
+        assert [tasks.has(core, [tenant]) for tenant in "ab"] == [True, False]
+        assert folders.has_any(core) and folders.has_all(core)
+        assert db.sql("INSERT INTO folder (id) VALUES (2) RETURNING jsonb_typeof(note)").fetchall() == [("null",)]
 
 
 def test_a_backup_keeps_the_clause_and_the_marks(db: phantomdb.Database) -> None:
