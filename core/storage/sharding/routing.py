@@ -116,14 +116,15 @@ class Routing:
 
         def ask() -> bool:
             groups = groups_of(self.fetching.hash_slots_of(start, stop, newest) & ALL_HASH_SLOTS, self.router.owners())
-            return bool(groups) and any(
-                self.router.read(
-                    [
-                        (group, encode_request(Read.CHANGED, hash_slots, newest, timestamp, encode_range(start, stop)))
-                        for group, hash_slots in groups.items()
-                    ]
-                )
-            )
+            requests = {
+                group: encode_request(Read.CHANGED, hash_slots, newest, timestamp, encode_range(start, stop))
+                for group, hash_slots in groups.items()
+            }
+            # A busy table has changed in all groups, and one that is led here says so without a message.
+            near = next(filter(self.router.led, groups), None)
+            if near is not None and any(self.router.read([(near, requests.pop(near))])):
+                return True
+            return bool(requests) and any(self.router.read(list(requests.items())))
 
         newest = self.rules.newest()
         return self.rules.changed_since(timestamp, start, stop) or again(ask)

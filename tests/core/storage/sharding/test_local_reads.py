@@ -9,12 +9,14 @@ from contextlib import closing
 import pytest
 
 import phantomdb
+from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core.catalog.keys import ROWS_PREFIX, id_range
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT, ROOT
 from phantomdb.core.tables.sharding import shard_tables
 from phantomdb.testing.local_groups import LocalGroups
-from tests.support.tables.placement import requests_of
+from tests.support.tables.placement import groups_asked, requests_of, table_of
 
 TABLES = """CREATE TABLE member (org int, id int, name text, PRIMARY KEY (org, id)) PARTITION BY HASH (org);
     CREATE TABLE task (org int, id int, member int, PRIMARY KEY (org, id),
@@ -99,3 +101,21 @@ def test_a_read_sees_the_commit_that_it_has_waited_for(kind: str) -> None:
                 assert READS[kind](participant, snapshot) == READS[kind](participant, snapshot)
             writing.result()
         assert participant.row(b"m0", 0, participant.last) == b"29"
+
+
+def test_a_change_in_a_group_of_this_node_is_found_without_asking_the_others(
+    plain: phantomdb.Database, groups: LocalGroups, led: set[int]
+) -> None:
+    rows, bounds = KeySpace(plain.store.engine, ROWS_PREFIX), id_range(table_of(plain, "member").id)
+    led.clear()
+    before = plain.timestamp
+    plain.sql("UPDATE member SET name = '' WHERE org = 3")
+    counts = []
+    for group in set(groups.owners()):
+        led.add(group)
+        with groups_asked(groups) as asked:
+            assert rows.changed_since(before, *bounds)
+        assert not rows.changed_since(plain.timestamp, *bounds)
+        counts.append(len(asked))
+        led.clear()
+    assert sorted(counts) == [1, 4, 4, 4]
