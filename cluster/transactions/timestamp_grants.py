@@ -27,7 +27,7 @@ class TimestampGrants:
         self.newest = TimestampGrant()  # the newest grant that is adopted
         self.now = 0  # the root is complete up to here: a snapshot may begin
         self.is_behind = False  # `now` lacks something that a caller here knows of
-        self._lease = 0, 0.0  # the root's term, and the end
+        self._lease = -1, 0.0  # the root's term, and the end
         self._next: Future[TimestampGrant] | None = None  # for the calls that came after the last request was sent
         self._is_asking = self._needs_range = False
         self._arriving: list[
@@ -66,13 +66,13 @@ class TimestampGrants:
         this node leads. Any thread may call this.
 
         An entry that is not known to be committed may have been acknowledged already, so the lease does not count
-        while there is one. That does not concern a caller who `has_grant`, which was requested after its call began."""
+        while there is one. A caller who `has_grant`, which was requested after its call began, has those commits by
+        that grant. For it the lease may also have run out, and only shows that this leader gives leases."""
         root, (term, until) = self._root, self._lease
         return (
-            self._host.now() < until
-            and term == root.raft.term
+            term == root.raft.term
             and not (self.is_behind or root.is_installing)
-            and (has_grant or root.raft.log.last <= root.visible)
+            and (has_grant or (self._host.now() < until and root.raft.log.last <= root.visible))
         )
 
     async def adopt(self, grant: TimestampGrant) -> None:

@@ -46,7 +46,7 @@ class MovingConversation(Protocol):
         before that, unless the transaction `stays_here`. None: they need receive()."""
 
     def is_brief(self, data: bytes) -> bool:
-        """Whether these bytes are a query or change that answer_at_once() would try."""
+        """Whether these bytes are one statement that answer_at_once() would try."""
 
     def take_unhandled(self) -> bytes:
         """Returns and forgets the bytes that receive() has left after an offer was taken."""

@@ -81,7 +81,7 @@ class FastQueries:
         refusals: tuple[type[Exception], ...],
     ) -> None: ...
     def is_brief(self, data: bytes) -> bool:
-        """Whether these bytes are a query or change that answer_at_once() would try."""
+        """Whether these bytes are one statement that answer_at_once() would try."""
     def request(self, data: bytes) -> Request | None:
         """None: these bytes are not exactly one cached request."""
     def run_waiting(self, request: Request) -> bool:

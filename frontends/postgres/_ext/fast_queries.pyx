@@ -224,7 +224,7 @@ cdef class FastQueries:
 
     def is_brief(self, bytes data not None):
         cdef Request request = self.request(data) if PyBytes_GET_SIZE(data) <= AT_ONCE_BYTES_MAX else None
-        return request is not None and request.known.run_at_once is not None and not request.known.is_control
+        return request is not None and request.known.run_at_once is not None
 
     def run_waiting(self, Request request not None):
         return self.run(request, True)

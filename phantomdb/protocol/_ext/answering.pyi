@@ -30,8 +30,8 @@ class Answering(Sender):
     def read(self) -> bool:
         """Passes what has arrived to take(). At the end of the input it returns `_awaits_answer()`."""
     def take(self, data: bytes) -> None:
-        """Answers bytes of the client at once. Else a hosted peer in a transaction may keep them by
-        `_wait_in_loop(data)`, under the mutex. Else receive() gets them."""
+        """Answers bytes of the client at once. Else a hosted peer may keep them by `_wait_in_loop(data)`, under the
+        mutex. Else receive() gets them."""
     def _answer_at_once(self, data: bytes, has_grant: bool) -> bytes | None:
         """Returns the conversation's answer, if the host allows that and it has one."""
     def receive(self, data: bytes) -> None:

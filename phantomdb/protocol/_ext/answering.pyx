@@ -45,7 +45,7 @@ cdef class Answering(Sender):
 
     cdef bint take_at_once(self, bytes data) except -1:
         if (answer := self.answer(data, False)) is None:
-            return self._host is not None and self._host.rows() is not None and self._wait_in_loop(data)
+            return self._host is not None and self._wait_in_loop(data)
         if self._end_commit is None:
             self.put_answer(answer)
         else:

@@ -36,6 +36,7 @@ class HostedPeer(WirePeer):
         self._hosted = plugin
         self._moving: MovingConversation | None = None  # the conversation, if it can do more in a cluster
         self._blocked: bytes | None = None  # the request that waits for a row or a grant
+        self.has_grant = False  # the loop runs a request with a grant that was asked for after it came
 
     def _begin(self) -> Conversation:
         from phantomdb.server.node.hosting import NodeHost
@@ -57,8 +58,8 @@ class HostedPeer(WirePeer):
 
     @property
     def has_waited(self) -> bool:
-        """Whether the request that the loop runs has waited for a row or a grant."""
-        return self._blocked is not None
+        """Whether the request that the loop runs has waited for a row."""
+        return self._blocked is not None and not self.has_grant
 
     def announce_stop(self) -> None:
         """Tells an idle client why its connection ends. A busy one gets no error, which would deny a commit that may
@@ -87,7 +88,7 @@ class HostedPeer(WirePeer):
     # ---------------------------------------------------------------- commits
 
     def await_commit(self, position: tuple[int, int], end: Callable[[Exception | None], None]) -> None:
-        """Called inside answer_at_once(), and so under the mutex."""
+        """Called inside answer_at_once(): under the mutex, or while the connection is busy already."""
         self._end_commit, self._is_busy = end, True
         self._server.changes.begun.append((position, self._note_outcome))
 
@@ -147,7 +148,7 @@ class HostedPeer(WirePeer):
     def run_again(self, has_grant: bool = False) -> Obstacle | None:
         if self._blocked is None:
             return None
-        answer = None
+        answer, self.has_grant = None, has_grant
         try:
             answer = self._answer_at_once(self._blocked, has_grant)
         except WouldBlock:  # it needs another node, and so a thread
@@ -155,10 +156,14 @@ class HostedPeer(WirePeer):
         except Exception:  # noqa: BLE001 - as in NodeServer: keep serving the others
             self._blocked = b""
             self.hang_up()
+        self.has_grant = False
         if answer is not None:
-            self._blocked = None
+            data, self._blocked = self._blocked, None
             self._host.note_request(False)
-            self._end_request(answer)
+            if self._end_commit is None:
+                self._end_request(answer)
+            else:
+                self._held, self._committing = answer, data
         elif (obstacle := self._host.take_obstacle()) is not None:
             return obstacle
         else:

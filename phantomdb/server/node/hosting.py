@@ -35,6 +35,8 @@ log = logging.getLogger("phantomdb.server")
 class Line(Protocol):
     """The connection (hosted_peer.py)."""
 
+    has_grant: bool
+
     @property
     def has_waited(self) -> bool: ...
     def send_when_read(self, data: bytes, running: Cancellation | None) -> None: ...
@@ -156,12 +158,11 @@ class NodeHost(HostFields):
     # ---------------------------------------------------------------- in the loop's thread
 
     def lacks_only_grant(self) -> bool:
-        """Whether the next statement of a transaction needs a timestamp grant, and may wait for it without a thread.
-        It needs one for a snapshot that lasts, and after each new entry of the root."""
+        """Whether the next statement needs a timestamp grant, and may wait for it without a thread. It needs one for a
+        snapshot that lasts, after each new entry of the root, and when the lease on the root has run out."""
         session = self._session
         return (
             session is not None
-            and session.transaction_state.rows is not None
             and not _has_short_timeout(session)
             and (session.transaction_state.takes_lasting_snapshot or not self.may_answer_at_once())
             and self.may_answer_at_once(True)
@@ -218,6 +219,7 @@ class NodeHost(HostFields):
         across = self._server.across_nodes
         if across is None or (commit := across.prepare_local(core)) is None:
             return False
+        needs_grant = needs_grant and not self._line.has_grant
         across.commit_local(commit, self._line.await_outcome(partial(self._end_commit, ending, done)), needs_grant)
         return True
 

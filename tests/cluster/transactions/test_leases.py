@@ -80,14 +80,14 @@ def test_a_lease_does_not_count_while_an_entry_may_be_committed() -> None:
         assert read_leased(scene, 2, R1) in ([], [record.number])
 
 
-def test_a_caller_with_a_grant_need_not_wait_for_an_entry_that_may_be_committed() -> None:
+def test_a_caller_with_a_grant_needs_neither_a_settled_log_nor_a_running_lease() -> None:
     with script() as scene:
         lease(scene, 2)
         scene.change([], [R1], node=1)
         grants = scene.machines[2].agent.grants
         assert grants.has_lease(has_grant=True) and not grants.has_lease()
         scene.wait(FOLLOWER_LEASE_S)
-        assert not grants.has_lease(has_grant=True)
+        assert grants.has_lease(has_grant=True) and not grants.has_lease()
 
 
 @pytest.mark.parametrize("is_planned", [True, False])

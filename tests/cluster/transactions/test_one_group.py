@@ -249,6 +249,57 @@ def test_a_statement_after_a_new_entry_of_the_root_gets_its_grant_without_a_thre
         eventually(needs_no_thread, PATIENCE_S)
 
 
+@pytest.fixture
+def lapsed(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Each lease on the root has run out when it arrives, as on a node that is short of processor time."""
+    monkeypatch.setattr("phantomdb.cluster.leader.FOLLOWER_LEASE_S", 1e-6)
+
+
+@pytest.mark.usefixtures("lapsed")
+@pytest.mark.parametrize(("level", "node"), [*((level, HOME) for level in LEVELS), (LEVELS[0], 3)])
+def test_without_a_lease_statements_and_commits_are_current_and_need_no_thread(
+    shop: Shop, monkeypatch: pytest.MonkeyPatch, level: str, node: int
+) -> None:
+    link, in_threads, run = shop.regular(level, node=node), [], NodeHost.run
+    monkeypatch.setattr(NodeHost, "run", lambda *given: (in_threads.append(given[1]), run(*given))[1])
+    rounds = itertools.count(1)
+
+    def needs_no_thread() -> bool:
+        shop.other.execute("UPDATE item SET price = %s WHERE i = 0", [n := next(rounds)])
+        in_threads.clear()
+        assert link.execute(PRICE, [0]).fetchall() == [(n,)]
+        link.execute(TAKE, [shop.w, 0])
+        link.execute("BEGIN")
+        link.execute(TAKE, [shop.w, 0])
+        link.execute("COMMIT")
+        count = len(in_threads)
+        assert shop.rows(AMOUNT, shop.w, 0) == [(100 - 2 * n,)]
+        return not count
+
+    for _ in range(3):
+        eventually(needs_no_thread, PATIENCE_S)
+
+
+@pytest.mark.usefixtures("lapsed")
+def test_a_commit_that_has_waited_for_a_grant_takes_no_other_and_waits_for_its_outcome(
+    shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    link, asked, rounds = shop.regular(), [], itertools.count(1)
+
+    def refuse(_commits: object, _commit: object, _done: object, needs_grant: bool) -> bool:
+        asked.append(needs_grant)
+        return False
+
+    def is_committed_again() -> bool:
+        for text, values in (("BEGIN", None), (TAKE, [shop.w, 0]), ("COMMIT", None)):
+            link.execute(text, values)
+        assert shop.rows(AMOUNT, shop.w, 0) == [(100 - next(rounds),)]
+        return False in asked
+
+    monkeypatch.setattr(LocalCommits, "add", refuse)
+    eventually(is_committed_again, PATIENCE_S)
+
+
 def test_each_replica_knows_the_preferred_followers_of_its_group(cluster: Cluster) -> None:
     groups = cluster.groups(HOME)
     expected = even_followers(groups.refresh().groups)
