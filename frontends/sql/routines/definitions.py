@@ -55,7 +55,7 @@ from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.tables import is_in_temporary_schema, temporary_schema
 from phantomdb.frontends.sql.routines.embedded import unplaced
 from phantomdb.frontends.sql.routines.inlining import inside, result_types
-from phantomdb.frontends.sql.routines.overloads import functions_named, own_names
+from phantomdb.frontends.sql.routines.overloads import functions_named, json_names, own_names
 from phantomdb.frontends.sql.routines.replacing import with_replaced
 from phantomdb.frontends.sql.routines.run import compiled
 from phantomdb.frontends.sql.settings import stored_setting
@@ -310,10 +310,14 @@ def create_function(catalog: Catalog, ddl: DdlContext, function: Function, may_r
     return change
 
 
-def with_types(catalog: Catalog, functions: Sequence[Function], types: Sequence[Type]) -> Function | None:
-    """Returns the function with these types of parameters. Release 799e944 did not store their own_names()."""
+def with_types(
+    catalog: Catalog, functions: Sequence[Function], types: Sequence[Type], *, any_text: bool = False
+) -> Function | None:
+    """Returns the function with these types of parameters. Release 799e944 did not store their own_names(). With
+    `any_text`, text, varchar and name count as one type."""
+    names = json_names if any_text else own_names
     for function in functions:
-        if function.language and own_names([item.type for item in function.parameters]) != own_names(types):
+        if function.language and names([item.type for item in function.parameters]) != names(types):
             continue
         # release 799e944 stored a regclass as a bigint
         wanted = [BIGINT if type_ == REGCLASS and not function.language else type_ for type_ in types]
@@ -420,7 +424,7 @@ def bind_alter_function(ddl: DdlContext, node: pg.AlterFunctionStmt) -> None:
     ddl.add(lambda catalog: with_replaced(ddl, catalog, function))
 
 
-def existing_function(ddl: DdlContext, body: pg.ObjectWithArgs, kind: str) -> Function:
+def existing_function(ddl: DdlContext, body: pg.ObjectWithArgs, kind: str, *, if_exists: bool = False) -> Function:
     """Returns the routine that an ObjectWithArgs names; `kind`: one of KINDS. Raises UndefinedFunction,
     WrongObjectType, or AmbiguousFunction if several have the name."""
     path, catalog, word = names_of(body["objname"]), ddl.names.catalog, KINDS[kind]
@@ -437,6 +441,8 @@ def existing_function(ddl: DdlContext, body: pg.ObjectWithArgs, kind: str) -> Fu
             (JSON if type_.data_type.name == "json" else JSON_TEXT) if type_.is_json else type_ for type_ in types
         ]
         function = with_types(catalog, functions, types) or with_types(catalog, functions, swapped)
+        if function is None and not if_exists:  # programs for earlier releases may name any type of text
+            function = with_types(catalog, functions, types, any_text=True)
         shown = f"{shown}({', '.join(map(str, types))})"
     if function is None:
         raise UndefinedFunction(f"{word or 'function'} {shown} does not exist")
