@@ -71,6 +71,7 @@ from phantomdb.core.query.planning.averages import with_late_divisions
 from phantomdb.core.query.planning.digits import column_definitions, is_free
 from phantomdb.core.query.vector.lowering.expressions import Environment, ExpressionPrinter, conjuncts_of, has_sort_key
 from phantomdb.core.query.vector.lowering.operands import with_operands_first
+from phantomdb.core.query.vector.lowering.outer_order import with_outer_order
 from phantomdb.core.query.vector.lowering.scales import rescaled, scale_of
 from phantomdb.core.values import NUMERIC, Kind, Type, Value, array
 
@@ -106,7 +107,8 @@ def lower(query: Query, environment: Environment) -> Lowered:
     try:
         query = replace(query, plan=with_late_divisions(query.plan, environment.parameters))
         printer = _Printer(environment)
-        tree = with_operands_first(query.plan, itertools.count(FIRST_ITEMS - 1, -1))
+        ids = itertools.count(FIRST_ITEMS - 1, -1)
+        tree = with_operands_first(with_outer_order(query.plan, ids), ids)
         printer.expressions.definitions = definitions = column_definitions(tree)
         outputs = [(column.id, f"r{position}") for position, column in enumerate(query.columns)]
         sql, values = _numbered(printer.select(tree, outputs), printer.expressions.values)

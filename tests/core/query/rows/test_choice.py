@@ -155,6 +155,7 @@ BELOW = "(SELECT max(n) FROM job WHERE n < x.id - 19900)"
     ],
 )
 def test_subqueries_leave_a_page_in_its_order(db, query):
+    assert "Executor: vector" in explained(db, query)
     assert [row[0] for row in db.sql(query)] == list(range(20000, 19800, -5))
 
 
