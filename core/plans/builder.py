@@ -681,6 +681,9 @@ def _by_oid(expression: plan.Expression, target: Type) -> plan.Expression | None
         if isinstance(expression, plan.Call) and expression.name == source.name:
             return expression.arguments[0]
         return plan.Call(OID, source.name, (plan.Cast(TEXT, expression),))
+    if source.names_object and target.names_object and source.name != target.name:  # overloads share their name
+        number = _by_oid(expression, OID)
+        return None if number is None else _by_oid(number, target)
     if not (target.names_object and source.is_primitive) or source.kind not in (Kind.INT, Kind.TEXT):
         return None
     if is_untyped(expression):

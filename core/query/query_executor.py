@@ -4,7 +4,7 @@
     the vector executor    all others, and those of which the row executor has read far more than was expected
 
 The row executor also takes queries of any size that depend on the digits of numerics (planning/digits.py) or on the
-order of a function's rows (planning/orders.py), those that the vector executor hands back because it cannot hold a
+order of a subquery's rows (planning/orders.py), those that the vector executor hands back because it cannot hold a
 value, and those for which DuckDB might need more than a request's budget of memory (vector/bounds.py).
 
 Of a large query of sharded tables, the fragments run first, in the groups (fragments/). The rest is then a query like

@@ -23,6 +23,10 @@ from phantomdb.frontends.sql.syntax.parse import Statement
 
 _BEGINNINGS = ("TRANS_STMT_BEGIN", "TRANS_STMT_START")
 _ENDINGS = ("TRANS_STMT_COMMIT", "TRANS_STMT_ROLLBACK")
+_PARTLY_COMMITTED = (
+    "a conflict or a wait for a lock has ended the block after a COMMIT; what it has committed stays, so run it again "
+    "only if it can continue from there"
+)
 _ONE_BY_ONE = "the text writes more than a transaction may: its statements are committed one by one"
 
 
@@ -119,6 +123,7 @@ def _run_until_done(
         except RetryableConflict as conflict:
             session.rollback()
             if session.call_stack.has_committed:
+                conflict.args = (_PARTLY_COMMITTED,)
                 raise
             drop_attempt()
             tries.wait(conflict, transaction)

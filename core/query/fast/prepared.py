@@ -253,7 +253,7 @@ class PreparedQuery(PreparedRun):
 
     def exact_plan(self, *, is_stored: bool = False, is_own: bool = False, may_delegate: bool = True) -> RowPlan | None:
         """The plan for a query that the estimates leave to the vector executor, although its numerics would get other
-        digits there, the rows of a function another order, or its run quadratic time. None: they would not, or the row
+        digits there, the rows of a subquery another order, or its run quadratic time. None: they would not, or the row
         executor cannot run it. `is_stored`: the rows are written to a table. `may_delegate`: large aggregations may be
         queries of their own. Those count as stored, so they keep their digits, and delegate no further."""
         if not self.is_exact(is_stored=is_stored):
@@ -274,12 +274,12 @@ class PreparedQuery(PreparedRun):
         """Whether the query needs exact_plan()."""
         if is_stored not in self._needs_rows:
             from phantomdb.core.query.planning.digits import needs_own_digits
-            from phantomdb.core.query.planning.orders import needs_order_of_function
+            from phantomdb.core.query.planning.orders import needs_own_order
             from phantomdb.core.query.planning.quadratic import is_quadratic_for_vectors
 
             needs_digits = needs_own_digits(self.query, is_stored=is_stored)
             self._needs_rows[is_stored] = (
-                needs_digits or needs_order_of_function(self.query) or is_quadratic_for_vectors(self.query)
+                needs_digits or needs_own_order(self.query) or is_quadratic_for_vectors(self.query)
             )
         return self._needs_rows[is_stored]
 

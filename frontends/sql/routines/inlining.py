@@ -33,7 +33,8 @@ from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Scope, Variables
 from phantomdb.frontends.sql.routines.bodies import body_of
-from phantomdb.frontends.sql.syntax.parse import Statement, split
+from phantomdb.frontends.sql.routines.overloads import functions_named, own_names
+from phantomdb.frontends.sql.syntax.parse import Statement, names_of, nodes_in, split
 
 T = TypeVar("T")
 MAX_NESTING = 16  # of inlined functions in each other
@@ -200,12 +201,21 @@ def _body(
     body, *others = statements_of(text)
     if others or body.kind != "SelectStmt":
         return None
+    is_relabelled = own_names([argument.type for argument in arguments]) != own_names(signature.arguments)
+    if is_relabelled and _may_choose_by_type(queries, body):  # a cast between text and varchar leaves no trace
+        return None
     with inside(queries, function, arguments, body):
         if isinstance(call, plan.Call):
             return _value(queries, function, body, call, around)
         if function.is_set and not function.is_strict and function.volatility != "volatile" and not call.ordinality:
             return _rows(queries, function, signature, body, call, around)
     return None
+
+
+def _may_choose_by_type(queries: BaseQueryBinder, body: Statement) -> bool:
+    """Returns whether the body may name several functions or operators of users."""
+    paths = [names_of(node["FuncCall"]["funcname"]) for node in nodes_in(body.node) if "FuncCall" in node]
+    return queries.names.catalog.has_operators or any(len(functions_named(queries.names, path)) > 1 for path in paths)
 
 
 def _value(

@@ -22,6 +22,13 @@ create function w(varchar) returns text as $$ select h($1) || h($1::text) $$ lan
 create function w(name) returns text as $$ declare x varchar := $1; begin return h($1) || h(x) || h(x::text); end $$ language plpgsql;
 select w(u), w(n), w(t::varchar), w(t::name) from t;
 select w(t) from t;
+create function of_varchar(x varchar) returns text return h(x);
+create function of_text(x text) returns text return h(x);
+select of_varchar(t), of_text(u), of_text(v), of_text(n) from t;
+create operator @! (function = h, rightarg = text);
+create operator @! (function = h, rightarg = name);
+select oprcode::regprocedure::text from pg_operator where oprname = '@!';
+drop function of_varchar, of_text;
 select oid::regprocedure::text from pg_proc where proname = 'h';
 select prosrc from pg_proc where oid = 'h(varchar)'::regprocedure;
 drop function h(varchar);

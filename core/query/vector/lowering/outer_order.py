@@ -7,7 +7,8 @@
                                             Sort
 
 DuckDB computes such a subquery for all rows at once, by a join that shuffles them. SQL does not promise the order, but
-PostgreSQL keeps it, and programs that build nested JSON from a page rely on that.
+PostgreSQL keeps it, and programs that build nested JSON from a page rely on that. Inside another correlated subquery
+rows cannot be numbered so: see planning/orders.py.
 """
 
 from __future__ import annotations
@@ -16,14 +17,13 @@ from collections.abc import Iterator, Mapping
 
 from msgspec.structs import replace
 
-from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import COMMON, JOINS, SUBQUERY, facts
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.planning.optimizer.walks import transform_where
+from phantomdb.core.query.planning.orders import has_correlated, shows_order
 from phantomdb.core.values import BIGINT
 
-_ORDERLESS = (Operation.COUNT, Operation.SUM, Operation.AVERAGE, Operation.MINIMUM, Operation.MAXIMUM)
 _ROW_NUMBER = plan.WindowCall(BIGINT, plan.AggregateCall(BIGINT, "row_number", ()))
 
 
@@ -55,19 +55,15 @@ def with_outer_order(tree: plan.Node, ids: Iterator[int]) -> plan.Node:
 def _shuffled_input(part: plan.Part) -> plan.Node | None:
     """The node for each of whose rows `part` runs a subquery."""
     match part:
-        case plan.Project() if _has_correlated(part.items):
+        case plan.Project() if has_correlated(part.items):
             return part.input
-        case plan.Filter() if _has_correlated(part.condition):
+        case plan.Filter() if has_correlated(part.condition):
             return part.input
-        case plan.Aggregate() if _has_correlated(part.aggregates):
+        case plan.Aggregate() if has_correlated(part.aggregates):
             return part.input
         case plan.Join(is_lateral=True) if _is_one_row(part.right):  # a sort by position would mix several partners
             return part.left
     return None
-
-
-def _has_correlated(tree: object) -> bool:
-    return any(isinstance(part, plan.Subquery) and facts(part).columns for part in walk(tree))
 
 
 def _is_one_row(node: plan.Node) -> bool:
@@ -76,6 +72,8 @@ def _is_one_row(node: plan.Node) -> bool:
             return True
         case plan.Project() | plan.Filter() | plan.Limit():
             return _is_one_row(node.input)
+        case plan.Values():
+            return len(node.rows) == 1
     return isinstance(node, plan.Aggregate) and not node.keys
 
 
@@ -83,13 +81,17 @@ def _is_sorted(node: plan.Node, tables: Mapping[int, plan.Node]) -> bool:
     match node:
         case plan.Project() | plan.Filter() | plan.Limit() | plan.With():
             return _is_sorted(node.input, tables)
+        case plan.Window() if not any(map(_sorts, node.items)):
+            return _is_sorted(node.input, tables)
         case plan.CommonScan() if node.table in tables:
             return _is_sorted(tables[node.table], tables)
     return isinstance(node, plan.Sort)
 
 
+def _sorts(item: plan.Item) -> bool:
+    window = item.expression
+    return isinstance(window, plan.WindowCall) and bool(window.partition_by or window.order_by)
+
+
 def _in_order(item: plan.Item, order: tuple[plan.SortKey, ...]) -> plan.Item:
-    call = item.expression
-    if not isinstance(call, plan.AggregateCall) or call.order_by or call.is_distinct or call.operation in _ORDERLESS:
-        return item
-    return replace(item, expression=replace(call, order_by=order))
+    return replace(item, expression=replace(item.expression, order_by=order)) if shows_order(item) else item

@@ -150,6 +150,8 @@ BELOW = "(SELECT max(n) FROM job WHERE n < x.id - 19900)"
     [
         f"WITH x AS {SORTED} SELECT id, {BELOW} FROM x",
         f"SELECT * FROM {SORTED} x LEFT JOIN LATERAL {BELOW} y ON true",
+        f"SELECT * FROM {SORTED} x, LATERAL (SELECT {BELOW}) y",
+        f"SELECT id, row_number() OVER (), {BELOW} FROM {SORTED} x",
         f"SELECT id FROM {SORTED} x WHERE coalesce({BELOW}, 0) <= id",
         f"SELECT unnest(array_agg(greatest(id, {BELOW}))) FROM {SORTED} x",
     ],
@@ -157,6 +159,12 @@ BELOW = "(SELECT max(n) FROM job WHERE n < x.id - 19900)"
 def test_subqueries_leave_a_page_in_its_order(db, query):
     assert "Executor: vector" in explained(db, query)
     assert [row[0] for row in db.sql(query)] == list(range(20000, 19800, -5))
+
+
+def test_a_nested_page_keeps_its_order_too(db):
+    page = "(SELECT id FROM job WHERE n % 5 = part AND n > 19900 ORDER BY -n)"
+    query = f"SELECT (SELECT array_agg(greatest(id, {BELOW})) FROM {page} x) FROM generate_series(0, 1) part"
+    assert sorted(ids for (ids,) in db.sql(query)) == [list(range(top, 19900, -5)) for top in (19996, 20000)]
 
 
 @pytest.mark.parametrize("executor", ["row", "vector"])

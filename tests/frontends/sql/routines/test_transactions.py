@@ -52,7 +52,7 @@ def test_a_conflict_repeats_a_block_only_before_its_first_commit(
         assert kept(db) == [1] * (first == "COMMIT")
         other.sql("UPDATE counter SET n = n + 10")
         other.sql("SELECT pg_advisory_unlock(1)")
-        with pytest.raises(RetryableConflict) if fails else nullcontext():
+        with pytest.raises(RetryableConflict, match="has committed stays") if fails else nullcontext():
             running.result(PATIENCE_S)
         assert not session.in_transaction
         assert session.sql("SELECT n FROM counter").fetchall() == [(10 if fails else 11,)]
