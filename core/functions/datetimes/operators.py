@@ -185,7 +185,7 @@ for _left, _right, _result, _python, _duckdb_sql, _volatility in (
         _duckdb_sql,
         _volatility,
         summary="the timestamp that much earlier; the time between two timestamps",
-        operation=None if _left == _right else Operation.EARLIER,
+        operation=Operation.OTHER if _left == _right else Operation.EARLIER,
     )
 _scalar(
     "-",
