@@ -183,7 +183,8 @@ def test_sdist_holds_sources_once(sdist: Path) -> None:
         members = archive.getmembers()
     names = [member.name.partition("/")[2] for member in members]
     assert not [member.name for member in members if member.issym() or member.islnk()]
-    assert not [name for name in names if name.endswith((".c", ".cpp", ".so", ".pyc"))]
+    unusual = [Path(name).name for name in names if name.endswith((".c", ".cpp", ".so", ".pyc"))]
+    assert unusual == ["mutexes.c"]  # a test compiles it; all other such files are generated
     assert not [name for name in names if name.startswith(("core/", "frontends/", "cluster/", "build/"))]
     for needed in (
         "LICENSE",
