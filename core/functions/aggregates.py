@@ -2,7 +2,8 @@
 
     state = overload.python()
     state.add(*values)           for each row; None stands for NULL
-    state.remove(*values)        optional: undoes the oldest add(), for windows that move
+    state.remove(*values)        optional: undoes the oldest add(), for windows that move; False: it cannot, and the
+                                 state is of no further use
     state.result()
 
 The caller chooses the rows (DISTINCT, FILTER) and their order (ORDER BY, WITHIN GROUP). Ordered-set aggregates get the
@@ -91,83 +92,112 @@ class Count:
         if not values or values[0] is not None:
             self.count += 1
 
-    def remove(self, *values: object) -> None:
+    def remove(self, *values: object) -> bool:
         if not values or values[0] is not None:
             self.count -= 1
+        return True
 
     def result(self) -> int:
         return self.count
 
 
-class _Sum:
-    """An exact sum of integers or numerics. Only windows call remove(), and their values are finite."""
+class ExactSum:
+    """An exact sum of integers or numerics. It has as many digits after the point as its value with the most, so it
+    cannot give up the last of those."""
 
     def __init__(self) -> None:
         self.count, self.total = 0, Decimal(0)
+        self._widest = 0  # that value's number, counted from the oldest
 
     def add(self, value: int | Decimal | None) -> None:
         if value is not None:
             self.count += 1
             self.total = WITH_NAN.add(self.total, value)
+            if isinstance(value, Decimal) and value.same_quantum(self.total):
+                self._widest = self.count
 
-    def remove(self, value: int | Decimal | None) -> None:
+    def remove(self, value: int | Decimal | None) -> bool:
         if value is not None:
+            if self._widest == 1 or not EXACT.is_finite(value):
+                return False
             self.count -= 1
-            self.total = EXACT.subtract(self.total, value)
+            self._widest -= 1
+            self.total = WITH_NAN.subtract(self.total, value)
+        return True
 
 
-class NumericSum(_Sum):
+class NumericSum(ExactSum):
     def result(self) -> Decimal | None:
         return numeric_in_range(self.total) if self.count else None
 
 
-class IntSum(_Sum):
+class IntSum(ExactSum):
     """A sum of smallint or integer, which is a bigint."""
 
     def result(self) -> int | None:
         return int_in_range(int(self.total), 64) if self.count else None
 
 
-class NumericAverage(_Sum):
+class NumericAverage(ExactSum):
     def result(self) -> Decimal | None:
         return numeric_quotient(self.total, Decimal(self.count)) if self.count else None
 
 
 class _FloatSum:
+    """A sum of floats that is rounded once, so that neither their order nor removed values show in it."""
+
     def __init__(self) -> None:
-        self.values: list[float] = []
+        self.count = 0
+        self.terms: list[float] = []
+        self._was_asked = False
 
     def add(self, value: float | None) -> None:
         if value is not None:
-            self.values.append(value)
+            self.count += 1
+            self.terms.append(value)
+
+    def remove(self, value: float | None) -> bool:
+        if value is None:
+            return True
+        self.count -= 1
+        self.terms.append(-value)
+        return math.isfinite(value)
 
     def total(self) -> float:
+        """A window asks after each row. So from the second time on, a few terms with the same sum replace all."""
         try:
-            return math.fsum(self.values)
+            parts = [math.fsum(self.terms)]
+            while self._was_asked and parts[-1] and math.isfinite(parts[-1]):
+                self.terms.append(-parts[-1])
+                parts.append(math.fsum(self.terms))
         except OverflowError:
             raise NumericValueOutOfRange("value out of range: overflow") from None
         except ValueError:  # both infinities
-            return math.nan
+            parts = [math.nan]
+        if self._was_asked:
+            self.terms = parts
+        self._was_asked = True
+        return parts[0]
 
 
 class DoubleSum(_FloatSum):
     def result(self) -> float | None:
-        return self.total() if self.values else None
+        return self.total() if self.count else None
 
 
 class RealSum(_FloatSum):
     def result(self) -> float | None:
-        if not self.values:
+        if not self.count:
             return None
-        total = to_real(self.total())
-        if math.isinf(total) and not any(map(math.isinf, self.values)):
+        total = to_real(exact := self.total())
+        if math.isinf(total) and not math.isinf(exact):
             raise NumericValueOutOfRange("value out of range: overflow")
         return total
 
 
 class FloatAverage(_FloatSum):
     def result(self) -> float | None:
-        return self.total() / len(self.values) if self.values else None
+        return self.total() / self.count if self.count else None
 
 
 class _IntervalSum:
@@ -181,8 +211,9 @@ class _IntervalSum:
             self.days += sign * value.days
             self.microseconds += sign * value.microseconds
 
-    def remove(self, value: Interval | None) -> None:
+    def remove(self, value: Interval | None) -> bool:
         self.add(value, -1)
+        return True
 
 
 class IntervalSum(_IntervalSum):
@@ -399,12 +430,19 @@ class Extreme:
         self.key, self.is_better = sort_key(types[0]), is_better
         self.best: object = None
         self.best_key: object = None
+        self._added = self._removed = self._best_number = 0
 
     def add(self, value: object) -> None:
         if value is not None:
+            self._added += 1
             key = self.key(value)
             if self.best is None or self.is_better(key, self.best_key):
-                self.best, self.best_key = value, key
+                self.best, self.best_key, self._best_number = value, key, self._added
+
+    def remove(self, value: object) -> bool:
+        """Gives up any value but the best."""
+        self._removed += value is not None
+        return value is None or self._removed < self._best_number
 
     def result(self) -> object:
         return self.best
@@ -535,12 +573,32 @@ def _folding(combine: Callable[[int, int], int]) -> Callable[[], Fold[int]]:
     return lambda: Fold(combine)
 
 
+class Truth:
+    """bool_or() if `decisive` is true, else bool_and()."""
+
+    def __init__(self, *, decisive: bool) -> None:
+        self._decisive = decisive
+        self._counts = {False: 0, True: 0, None: 0}
+
+    def add(self, value: bool | None) -> None:
+        self._counts[value] += 1
+
+    def remove(self, value: bool | None) -> bool:
+        self._counts[value] -= 1
+        return True
+
+    def result(self) -> bool | None:
+        if self._counts[self._decisive]:
+            return self._decisive
+        return not self._decisive if self._counts[not self._decisive] else None
+
+
 for _name in ("bool_and", "every"):
     aggregate(
         _name,
         (BOOL,),
         BOOL,
-        _folding(lambda a, b: a and b),
+        lambda: Truth(decisive=False),
         "bool_and({0}){tail}",
         "all are true",
         can_continue=True,
@@ -550,7 +608,7 @@ aggregate(
     "bool_or",
     (BOOL,),
     BOOL,
-    _folding(lambda a, b: a or b),
+    lambda: Truth(decisive=True),
     "bool_or({0}){tail}",
     "one is true",
     can_continue=True,

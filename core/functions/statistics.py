@@ -15,7 +15,7 @@ from typing import Any
 from phantomdb.core._ext.values.moments import MomentSums
 from phantomdb.core._ext.values.numerics import scale_of
 from phantomdb.core.errors.statements import InvalidParameterValue, NumericValueOutOfRange
-from phantomdb.core.functions.aggregates import Count, aggregate
+from phantomdb.core.functions.aggregates import Count, ExactSum, aggregate
 from phantomdb.core.functions.duckdb_sql import EACH, ORDER, TAIL, VARIANCE, once
 from phantomdb.core.functions.numbers.arithmetic import INTEGERS, numeric_quotient, numeric_root
 from phantomdb.core.functions.properties import Digits, Operation
@@ -32,22 +32,20 @@ OF_MOMENTS: dict[str, Callable[[Moments], float | None]] = {}  # the result of e
 # -------------------------------------------------------------------- variance
 
 
-class NumericVariance:
+class NumericVariance(ExactSum):
     def __init__(self, is_sample: bool, is_deviation: bool) -> None:
-        self.is_sample, self.is_deviation = is_sample, is_deviation
-        self.count, self.total, self.squares = 0, Decimal(0), Decimal(0)
+        super().__init__()
+        self.is_sample, self.is_deviation, self.squares = is_sample, is_deviation, Decimal(0)
 
     def add(self, value: Decimal | int | None) -> None:
         if value is not None:
-            self.count += 1
-            self.total = WITH_NAN.add(self.total, value)
+            super().add(value)
             self.squares = WITH_NAN.add(self.squares, WITH_NAN.multiply(value, value))
 
-    def remove(self, value: Decimal | int | None) -> None:
+    def remove(self, value: Decimal | int | None) -> bool:
         if value is not None:
-            self.count -= 1
-            self.total = EXACT.subtract(self.total, value)
-            self.squares = EXACT.subtract(self.squares, EXACT.multiply(value, value))
+            self.squares = WITH_NAN.subtract(self.squares, WITH_NAN.multiply(value, value))
+        return super().remove(value)
 
     def result(self) -> Decimal | None:
         divisor = self.count * (self.count - 1 if self.is_sample else self.count)
@@ -113,8 +111,9 @@ class PairCount(Count):
     def add(self, *values: object) -> None:
         self.count += None not in values
 
-    def remove(self, *values: object) -> None:
+    def remove(self, *values: object) -> bool:
         self.count -= None not in values
+        return True
 
 
 def _variance(is_sample: bool, is_deviation: bool) -> Callable[[Moments], float | None]:

@@ -15,6 +15,36 @@ from phantomdb.core.values.ordering import row_key
 
 Row = Sequence[Value]
 Keys = tuple[object, ...]  # of the values of a row; None for NULL
+Positions = tuple[int, ...]
+PROJECTIONS_MAX = 16  # that are kept of a group; enough for all patterns of NULLs in four columns
+
+
+def _known(row: Keys) -> Positions:
+    return tuple([position for position, key in enumerate(row) if key is not None])
+
+
+def _projected(row: Keys, positions: Positions) -> Keys:
+    return tuple([row[position] for position in positions])
+
+
+class _Group:
+    """Rows that have values at the same positions, and NULL at the others."""
+
+    def __init__(self, known: Positions, rows: Iterable[Keys]) -> None:
+        self._known, self._rows = known, rows
+        self._projections: dict[Positions, set[Keys]] = {}
+
+    def may_equal(self, wanted: Keys) -> bool:
+        """Whether some row equals `wanted` wherever both have values."""
+        compared = tuple([position for position in self._known if wanted[position] is not None])
+        if not compared:
+            return True
+        if compared not in self._projections:
+            projection = (_projected(row, compared) for row in self._rows)
+            if len(self._projections) == PROJECTIONS_MAX:
+                return _projected(wanted, compared) in projection
+            self._projections[compared] = set(projection)
+        return _projected(wanted, compared) in self._projections[compared]
 
 
 class _HashedRows:
@@ -22,15 +52,21 @@ class _HashedRows:
 
     def __init__(self, source: object, rows: Iterable[Keys]) -> None:
         self.source = source
-        self._all = set(rows)
-        self._with_nulls = [row for row in self._all if None in row]
+        self._complete = set(rows)
+        by_known: dict[Positions, list[Keys]] = {}
+        for row in [row for row in self._complete if None in row]:
+            self._complete.remove(row)
+            by_known.setdefault(_known(row), []).append(row)
+        self._with_nulls = [_Group(known, group) for known, group in by_known.items()]
+        self._groups = list(self._with_nulls)
+        if self._complete:
+            self._groups.append(_Group(_known(next(iter(self._complete))), self._complete))
 
     def contains(self, wanted: Keys) -> bool | None:
-        has_nulls = None in wanted
-        if not has_nulls and wanted in self._all:
+        if wanted in self._complete:
             return True
-        for row in self._all if has_nulls else self._with_nulls:
-            if all(one is None or other is None or one == other for one, other in zip(wanted, row, strict=True)):
+        for group in self._groups if None in wanted else self._with_nulls:
+            if group.may_equal(wanted):
                 return None
         return False
 

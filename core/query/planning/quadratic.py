@@ -25,6 +25,8 @@ def is_quadratic_for_vectors(query: plan.Query) -> bool:
             case plan.WindowCall(frame=None | plan.Frame(start=plan.BoundKind.UNBOUNDED_PRECEDING)):
                 if _is_in_python(part.call):
                     return True
+            case plan.WindowCall() if _is_in_python(part.call) and _can_remove(part.call):
+                return True
             case plan.Aggregate(keys=()):
                 collects |= any(item.column.type.kind is Kind.JSON for item in part.aggregates)
             case plan.Call(arguments=(document, key)) if part.operation in _LOOKUPS and facts(key).columns:
@@ -32,6 +34,12 @@ def is_quadratic_for_vectors(query: plan.Query) -> bool:
                     return True
                 looks_up = True
     return collects and looks_up
+
+
+def _can_remove(call: plan.AggregateCall) -> bool:
+    """Whether it is a built-in aggregate that can give up the rows that leave a frame."""
+    overload = call.overload
+    return plan.called_routine(call) is None and overload.can_continue and hasattr(overload.python(), "remove")
 
 
 def _is_in_python(call: plan.AggregateCall) -> bool:

@@ -172,7 +172,7 @@ def _finish_sum(make: Callable[[], Any]) -> Callable[[int, int], object]:
 def _finish_floats(make: Callable[[], Any]) -> Callable[[list[float]], object]:
     def finish(values: list[float]) -> object:
         state = make()
-        state.values = values
+        state.count, state.terms = len(values), values
         return state.result()
 
     return finish

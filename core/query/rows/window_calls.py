@@ -43,8 +43,7 @@ class WindowFunction:
         except QueryError:
             raise NotForRows from None
         self.removes = (
-            plan.called_routine(call) is not None
-            and frame is not None
+            frame is not None
             and frame.start is not BoundKind.UNBOUNDED_PRECEDING
             and not any(
                 facts(part).traits & (VOLATILE | SUBQUERY) for part in (*call.arguments, call.condition) if part
@@ -281,6 +280,7 @@ def _folded(
     be able to give up the rows that leave the frame."""
     results: list[object] = []
     state, done, value = make(), range(0), None
+    removes = removes and hasattr(state, "remove")
     for number, frame in enumerate(_checked(frames)):
         if number and frame == done:
             results.append(value)

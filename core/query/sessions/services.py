@@ -7,7 +7,7 @@ from math import inf
 
 from msgspec import Struct
 
-from phantomdb.core.catalog.catalog import relation_named
+from phantomdb.core.catalog.catalog import Catalog, relation_named
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.errors import OwnSessionNeeded, RetryableConflict
@@ -29,8 +29,21 @@ class SessionSequences(Struct, eq=False):
 
     session: SessionState
     rows: RowTransaction
+    _found: dict[str, tuple[Catalog, object, SequenceObject]] | None = None  # by name, with catalog and scope
 
     def _find(self, name: str) -> SequenceObject:
+        """The sequence of this name. It is kept for the statement's next rows, unless a function changes what names
+        mean."""
+        identity = self.session.identity
+        catalog, scope = self.rows.catalog, (self.session.search_path, identity.role, identity.definer)
+        if self._found is None:
+            self._found = {}
+        found = self._found.get(name)
+        if found is None or found[0] is not catalog or found[1] != scope:
+            found = self._found[name] = catalog, scope, self._look_up(name)
+        return found[2]
+
+    def _look_up(self, name: str) -> SequenceObject:
         catalog = self.rows.catalog
         database = catalog.database(self.session.name)
         searched = *self.session.usable_path(catalog), *self.session.search_path  # a sequence needs no USAGE

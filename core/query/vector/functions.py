@@ -358,10 +358,9 @@ class StatementFunctions:
             raise FeatureNotSupported(f"{resolved.overload.name}() of these types")
         if text is None and is_distinct and order_by:  # DuckDB would have to sort by the whole of each packed row
             raise FeatureNotSupported(f"{resolved.overload.name}(DISTINCT ... ORDER BY ...) of these types")
-        if text is None and writes_in_zone(resolved.result, resolved.arguments):  # groups get no context
-            self.asks_context = True
-            if self._functions.contexts[self._number].timezone != "UTC":
-                raise FeatureNotSupported(f"{resolved.overload.name}() of these types in a time zone other than UTC")
+        if text is None and writes_in_zone(resolved.result, resolved.arguments) and not self.is_in_utc():
+            # Groups get no context.
+            raise FeatureNotSupported(f"{resolved.overload.name}() of these types in a time zone other than UTC")
         if text is None:
             packed = (
                 ", ".join(
@@ -441,6 +440,11 @@ class StatementFunctions:
             is_volatile=False,
         )
         return _quoted(name)
+
+    def is_in_utc(self) -> bool:
+        """Whether the session's time zone is UTC. Asking makes the printed text valid for this statement only."""
+        self.asks_context = True
+        return self._functions.contexts[self._number].timezone == "UTC"
 
     def _with_zone(self, text: str) -> str:
         """Fills in the marks of the clock and of time zones."""

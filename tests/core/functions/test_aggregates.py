@@ -128,8 +128,7 @@ def test_an_aggregate_gives_the_expected_value(
     if hasattr(state, "remove"):
         before = state.result()
         state.add(*rows[0])
-        state.remove(*rows[0])
-        assert is_same(state.result(), before)
+        assert not state.remove(*rows[0]) or is_same(state.result(), before)
 
 
 @pytest.mark.parametrize(("name", "types", "rows", "expected"), CASES, ids=IDS)

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Iterator
+from operator import itemgetter
 from typing import Any
 
 import pytest
 
 import phantomdb
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core.plans.hashed_rows import membership
 from phantomdb.core.types.json import Json
+from phantomdb.core.values import INT
 from tests.support.query.edges import DEFINITIONS, EDGES
 
 pytestmark = pytest.mark.slow
@@ -68,3 +72,34 @@ def test_keys_grow_with_the_rows(db: phantomdb.Database, monkeypatch: pytest.Mon
     monkeypatch.setattr(Json, "key", counted)
     assert db.sql("SELECT count(*) FROM t WHERE a NOT IN (SELECT a FROM t)").scalar() == 0
     assert 600 <= next(calls) < 3000
+
+
+def test_wide_rows_with_any_pattern_of_nulls(db: phantomdb.Database) -> None:
+    db.sql("CREATE TABLE t (n serial, a int, b int, c int, d int, e int)")
+    for row in itertools.product([1, 2, None], repeat=5):
+        db.sql("INSERT INTO t (a, b, c, d, e) VALUES (?, ?, ?, ?, ?)", row)
+    for chosen in ("n < 3", "n % 70 = 1"):
+        assert_as_row_by_row(db, "a, b, c, d, e", chosen)
+
+
+@pytest.mark.parametrize("condition", ["{} OR n < 0", "NOT ({})", "({}) IS NULL", "NOT ({} AND n > 0) OR n < 0"])
+def test_only_a_plain_condition_takes_unknown_for_false(db: phantomdb.Database, condition: str) -> None:
+    db.sql("CREATE TABLE t AS SELECT generate_series(1, 3) n")
+    among = "(n, n) IN (SELECT n, nullif(n, 2) FROM t WHERE n < 3)"
+    assert db.sql(f"SELECT count(*) FROM t WHERE {condition.format(among)}").scalar() == 1
+
+
+def test_nulls_do_not_compare_all_pairs() -> None:
+    comparisons = itertools.count()
+
+    class Counted(int):
+        __hash__ = int.__hash__
+
+        def __eq__(self, other: object) -> bool:
+            next(comparisons)
+            return super().__eq__(other)
+
+    rows = [(Counted(n), n if n % 2 else None) for n in range(300)]
+    is_among = membership([INT, INT], [itemgetter(0), itemgetter(1)], lambda _: rows, EvaluationContext(()))
+    assert [is_among((n, None)) for n in range(600)] == [None] * 300 + [False] * 300
+    assert next(comparisons) < 3000

@@ -34,12 +34,14 @@ from phantomdb.core.plans.plan import (
     Expression,
     Field,
     Frame,
+    Limit,
     Literal,
     Node,
     Parameter,
     SortKey,
     Subquery,
     SubqueryKind,
+    VirtualTable,
     WindowCall,
 )
 from phantomdb.core.plans.rewrite import along, chain, walk
@@ -91,6 +93,7 @@ class Functions(Protocol):
     def sort_key(self, sql: str, type_: Type) -> str: ...
     def call(self, resolved: Resolved, arguments: Sequence[str], lists: Mapping[int, list[object]] = ...) -> str: ...
     def float_arithmetic(self, steps: str, operands: Sequence[str]) -> str: ...
+    def is_in_utc(self) -> bool: ...
     def aggregate(
         self,
         resolved: Resolved,
@@ -214,6 +217,14 @@ class ExpressionPrinter(Struct):
             case Subquery():
                 return self.subquery(expression)
         raise FeatureNotSupported(f"{type(expression).__name__} cannot stand here")
+
+    def condition(self, expression: Expression) -> str:
+        """print() for WHERE and ON, where FALSE may stand for NULL."""
+        if isinstance(expression, Subquery) and expression.kind is SubqueryKind.ANY:
+            return self.quantified(expression, is_condition=True)
+        if isinstance(expression, Call) and expression.name in _CHAINED and facts(expression).traits & SUBQUERY:
+            return "(" + f" {expression.name.upper()} ".join(map(self.condition, chain(expression))) + ")"
+        return self.print(expression)
 
     def list(self, expressions: Iterable[Expression]) -> str:
         return ", ".join(self.print(expression) for expression in expressions)
@@ -495,7 +506,7 @@ class ExpressionPrinter(Struct):
                 return f"ARRAY({self.select_row(subquery.plan, ids)})"
         return self.quantified(subquery)
 
-    def quantified(self, subquery: Subquery) -> str:
+    def quantified(self, subquery: Subquery, *, is_condition: bool = False) -> str:
         """ANY and ALL: DuckDB's own where it compares as the plan does; else an aggregate over the comparisons."""
         outputs = [(column.id, f"c{column.id}") for column in subquery.outputs]
         name, is_any = subquery.operator, subquery.kind is SubqueryKind.ANY
@@ -507,9 +518,10 @@ class ExpressionPrinter(Struct):
         operands = [self._plain_operands(name, *pair) for pair in pairs]
         if None not in operands and (len(pairs) == 1 or equality == "="):
             left, right = map(", ".join, zip(*operands, strict=True))
-            plan = f"SELECT {right} FROM ({self.select(subquery.plan, outputs)})"
             if len(pairs) > 1:
-                left = f"({left})"
+                test = self._row_among(subquery, left, right, is_condition=is_condition)
+                return test if is_any else f"(NOT {test})"
+            plan = f"SELECT {right} FROM ({self.select(subquery.plan, outputs)})"
             if equality == "=":
                 return f"({left} {'IN' if is_any else 'NOT IN'} ({plan}))"
             return f"({left} {name} {'ANY' if is_any else 'ALL'} ({plan}))"
@@ -520,6 +532,21 @@ class ExpressionPrinter(Struct):
             f"(SELECT CASE WHEN {decided} THEN {decisive} WHEN count(*) > count(x) THEN NULL ELSE {other} END "
             f"FROM (SELECT {test} AS x FROM ({self.select(subquery.plan, outputs)})))"
         )
+
+    def _row_among(self, subquery: Subquery, left: str, right: str, *, is_condition: bool) -> str:
+        """The text of (a, b) IN (subquery). One NULL in the subquery makes DuckDB compare all pairs of rows. So rows
+        with NULLs, which can only make the answer unknown, are left out or tested apart."""
+        outputs = {column.id: f"c{column.id}" for column in subquery.outputs}
+        has_null = " OR ".join(f"{name} IS NULL" for name in outputs.values())
+
+        def among(select: str, where: str) -> str:
+            rows = self.select(subquery.plan, [*outputs.items()])
+            return f"(({left}) IN ({select} {right} FROM ({rows}) WHERE {where}))"
+
+        if not is_condition and not _may_run_twice(subquery):
+            return among("SELECT", "TRUE")
+        found = among("SELECT", f"NOT ({has_null})")
+        return found if is_condition else f"({found} OR {among('SELECT DISTINCT', has_null)})"
 
     def _plain_operands(self, name: str, left: Expression, right: Expression) -> tuple[str, str] | None:
         """The values or their keys, if DuckDB's operator of that name compares them rightly."""
@@ -632,20 +659,51 @@ class ExpressionPrinter(Struct):
         if call.order_by:
             parts.append(f"ORDER BY {self.order(call.order_by)}")
         if call.frame is not None:
-            parts.append(self.frame(call.frame))
+            parts.append(self.frame(call.frame, call.order_by))
         return self.aggregate(call.call, volatile, f"OVER ({' '.join(parts)})", call.ignore_nulls)
 
-    def frame(self, frame: Frame) -> str:
-        start, stop = self._bound(frame.start, frame.start_offset), self._bound(frame.stop, frame.stop_offset)
+    def frame(self, frame: Frame, keys: Sequence[SortKey]) -> str:
+        start = self._bound(frame.start, frame.start_offset, keys)
+        stop = self._bound(frame.stop, frame.stop_offset, keys)
         exclude = f" EXCLUDE {frame.exclude.upper()}" if frame.exclude else ""
         return f"{frame.unit.upper()} BETWEEN {start} AND {stop}{exclude}"
 
-    def _bound(self, kind: BoundKind, offset: Expression | None) -> str:
-        if offset is not None and self.is_constant(offset):
+    def _bound(self, kind: BoundKind, offset: Expression | None, keys: Sequence[SortKey]) -> str:
+        if offset is None:
+            return kind.upper()
+        if self.is_constant(offset):
             value = require_offset(self.environment.evaluate(offset))
             if value == float("inf"):
                 raise FeatureNotSupported("an infinite offset of a frame is for the row executor")
-        return kind.upper() if offset is None else f"{self.print(offset)} {kind.upper()}"
+        if (
+            offset.type.kind is Kind.INTERVAL
+            and keys[0].expression.type.kind is Kind.TIMESTAMPTZ
+            and not self.environment.functions.is_in_utc()
+        ):
+            offset = _elapsed(
+                keys[0].expression, offset, is_back=(kind is BoundKind.PRECEDING) != keys[0].is_descending
+            )
+        return f"{self.print(offset)} {kind.upper()}"
+
+
+def _elapsed(moment: Expression, offset: Expression, *, is_back: bool) -> Expression:
+    """The time that an interval spans from this moment in the session's zone, where a day may have 23 or 25 hours.
+    DuckDB itself counts days and months in UTC."""
+    other = Call(moment.type, "-" if is_back else "+", (moment, offset))
+    return Call(offset.type, "-", (moment, other) if is_back else (other, moment))
+
+
+def _may_run_twice(subquery: Subquery) -> bool:
+    """Whether a second run gives the same rows, at no more than the cost of the first. A data frame may be a stream,
+    and nested tests of rows would double at each level."""
+    if facts(subquery).traits & VOLATILE or facts(subquery.plan).columns:
+        return False
+    return not any(
+        isinstance(part, VirtualTable)
+        or (isinstance(part, Limit) and not part.is_barrier)
+        or (isinstance(part, Subquery) and len(part.left) > 1)
+        for part in walk(subquery.plan)
+    )
 
 
 def has_sort_key(type_: Type) -> bool:

@@ -195,7 +195,7 @@ class _Printer(Struct, dict=True):
         terms: list[str] = []
         conditions: list[Expression] = []
         while isinstance(node, Filter):
-            terms.append(self.print(node.condition))
+            terms.append(self.expressions.condition(node.condition))
             conditions += conjuncts_of(node.condition)
             node = node.input
         where = f" WHERE {' AND '.join(reversed(terms))}" if terms else ""
@@ -298,7 +298,7 @@ class _Printer(Struct, dict=True):
         )
         if node.kind is JoinKind.CROSS or (node.condition is None and node.kind is JoinKind.INNER):
             return f"({left} CROSS JOIN {right})"
-        condition = "TRUE" if node.condition is None else self.print(node.condition)
+        condition = "TRUE" if node.condition is None else self.expressions.condition(node.condition)
         return f"({left} {node.kind.upper()} JOIN {right} ON {condition})"
 
     def whole(self, node: Node) -> str:

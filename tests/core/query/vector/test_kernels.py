@@ -337,6 +337,7 @@ def test_a_sum_of_hours_that_arrow_cannot_hold_is_right(db, value):
         ("avg(n * interval '1 s') OVER (ORDER BY n)", "vector"),
         ("corr(n, n) OVER (PARTITION BY n % 2)", "rows"),
         ("corr(n, n) OVER (ORDER BY n ROWS 2 PRECEDING)", "vector"),
+        ("stddev(n::numeric) OVER (ORDER BY n ROWS 200 PRECEDING)", "rows"),
         ("sum(n) OVER (ORDER BY n)", "vector"),
         ("(SELECT jsonb_build_object(1, 2)) ->> n::text", "rows"),
         ("(SELECT doc ->> t.n FROM (SELECT jsonb_agg(n) AS doc FROM t) a)", "rows"),
