@@ -6,7 +6,7 @@ not know: each object that differs, and each piece of work on rows, needs a reas
     a new object        CREATE on its schema or database; CREATEDB for a database
     a changed one       the role owns it
     a dropped one       the role owns it, or its schema
-    one of another      it only follows an object that it depends on, as with CASCADE
+    one of another      it only follows an object that it depends on, as with CASCADE; or the role uses a grant option
     work on rows        the role owns each table that the work reads or writes
     a role              see role_changes.py
 """
@@ -18,8 +18,9 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from msgspec.structs import replace
 
 from phantomdb.core.access.calls import Call, calls_in, function_of
+from phantomdb.core.access.grant_options import is_change_by
 from phantomdb.core.access.owners import leader_of
-from phantomdb.core.access.rights import Rights, denied, kind_of, memberships, not_owner, rights_of
+from phantomdb.core.access.rights import Rights, denied, grants_of, kind_of, memberships, not_owner, rights_of
 from phantomdb.core.access.role_changes import RoleCheck
 from phantomdb.core.catalog import objects
 from phantomdb.core.catalog.catalog import Catalog, container_of, scope_of
@@ -32,6 +33,7 @@ from phantomdb.core.catalog.objects import (
     Owned,
     RoleDefinition,
     Schema,
+    Securable,
     StoredExpression,
     Support,
     Table,
@@ -77,6 +79,8 @@ class DefinitionCheck:
                 allowed.add(number)
                 if new is not None:
                     self._require_altered(old, new)
+            elif self._uses_grant_option(old, new):
+                continue
             elif isinstance(old, Database) and isinstance(new, Database):
                 self._require_within(old, new)
             else:
@@ -219,6 +223,15 @@ class DefinitionCheck:
                 self._rights.require_one(("usage", "update"), target)
 
     # ---------------------------------------------------------------- the objects of others
+
+    def _uses_grant_option(self, old: Owned, new: Owned | None) -> bool:
+        """Whether only the object's grants have changed, and the role's options allow that."""
+        return (
+            isinstance(old, Securable)
+            and isinstance(new, Securable)
+            and replace(new, grants=old.grants) == old
+            and is_change_by(self._rights.names, grants_of(old), grants_of(new))
+        )
 
     def _require_consequences(self, foreign: list[Owned], allowed: set[int]) -> None:
         """Checks the changed objects that others own. Each must depend on an object that the role may change, directly

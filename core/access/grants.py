@@ -6,6 +6,7 @@ from collections.abc import Collection
 
 from msgspec.structs import replace
 
+from phantomdb.core.access.grant_options import backed, left_of, merged, require_no_circle
 from phantomdb.core.access.privileges import class_of
 from phantomdb.core.access.rights import grants_of
 from phantomdb.core.catalog.catalog import Catalog
@@ -17,19 +18,27 @@ from phantomdb.core.catalog.objects import (
     Schema,
     Securable,
 )
+from phantomdb.core.errors.statements import DependentObjects
 
 
-def with_grants(catalog: Catalog, number: int, grants: Collection[Grant], *, are_granted: bool) -> Catalog:
-    """Adds or removes grants. Revoking a privilege on a table revokes it on its columns, too."""
+def with_grants(
+    catalog: Catalog, number: int, grants: Collection[Grant], *, are_granted: bool, cascade: bool = False
+) -> Catalog:
+    """Adds grants, or revokes them as left_of() says. Raises InvalidGrantOperation if options would form a circle, and
+    DependentObjects if a revoked option is in use, unless `cascade`."""
     item = catalog.objects[number]
     assert isinstance(item, Securable)
     before = grants_of(item)
-    after = (
-        dict.fromkeys((*before, *grants))
-        if are_granted
-        else [grant for grant in before if grant not in grants and replace(grant, column=0) not in grants]
-    )
-    return catalog if tuple(after) == before else catalog.with_object(replace(item, grants=tuple(after)))
+    if are_granted:
+        for grant in grants:
+            require_no_circle(before, grant)
+        after = merged((*before, *grants))
+    else:
+        left = [rest for grant in before if (rest := left_of(grant, grants))]
+        after = backed(left)
+        if len(after) < len(left) and not cascade:
+            raise DependentObjects("dependent privileges exist", detail="Use CASCADE to revoke them too.")
+    return catalog if after == before else catalog.with_object(replace(item, grants=after))
 
 
 def default_grants_of(catalog: Catalog, database: Database) -> list[DefaultGrant]:
@@ -38,17 +47,26 @@ def default_grants_of(catalog: Catalog, database: Database) -> list[DefaultGrant
     return [one for one in database.default_grants if not one.schema or catalog.get(one.schema) is not None]
 
 
+def _scope(default: DefaultGrant) -> tuple[str, int, str]:
+    return default.kind, default.schema, default.creator
+
+
 def with_default_grants(
     catalog: Catalog, database: int, defaults: Collection[DefaultGrant], *, are_granted: bool
 ) -> Catalog:
     item = catalog.objects[database]
     assert isinstance(item, Database)
+    groups: dict[tuple[str, int, str], list[Grant]] = {}
     added = [one for one in defaults if one.schema or one.grant.role != one.creator]  # a creator has all anyway
-    after = (
-        dict.fromkeys((*item.default_grants, *added))
-        if are_granted
-        else [default for default in item.default_grants if default not in defaults]
-    )
+    for one in (*item.default_grants, *(added if are_granted else ())):
+        groups.setdefault(_scope(one), []).append(one.grant)
+    after = []
+    for scope, grants in groups.items():
+        kind, schema, creator = scope
+        revoked = [] if are_granted else [one.grant for one in defaults if _scope(one) == scope]
+        after += [
+            DefaultGrant(kind, rest, schema, creator) for one in merged(grants) if (rest := left_of(one, revoked))
+        ]
     return catalog.with_object(replace(item, default_grants=tuple(after)))
 
 

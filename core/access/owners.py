@@ -12,6 +12,7 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
+from phantomdb.core.access.grant_options import merged
 from phantomdb.core.access.privileges import of_owner
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import (
@@ -81,8 +82,9 @@ def _given(item: T, owner: str) -> T:
         return replace(item, owned_by=owner)
     own = of_owner(item, old or OWNER) if old in ("", OWNER) else [one for one in item.grants if one.role == old]
     passed = [replace(grant, role=owner) for grant in own if owner not in ("", OWNER)]
-    grants = dict.fromkeys([*passed, *(grant for grant in item.grants if grant.role != old)])
-    return replace(item, owned_by=owner, grants=tuple(grants))
+    grants = [*passed, *(grant for grant in item.grants if grant.role != old)]
+    grants = [replace(grant, grantor="") if grant.grantor == owner else grant for grant in grants]
+    return replace(item, owned_by=owner, grants=merged(grants))
 
 
 def with_owner(catalog: Catalog, number: int, owner: str) -> Catalog:

@@ -88,11 +88,12 @@ def column_ids(relation: Table | View) -> list[int]:
 
 
 def memberships(catalog: Catalog, name: str, *, only_inherited: bool) -> dict[str, RoleDefinition | None]:
-    """A role and all that it is a member of, directly or not. A built-in role has no definition until it is altered."""
+    """A role and all that it is a member of, directly or not, the nearest first. A built-in role has no definition
+    until it is altered."""
     found: dict[str, RoleDefinition | None] = {}
     waiting = [name]
     while waiting:
-        if (name := waiting.pop()) not in found:
+        if (name := waiting.pop(0)) not in found:
             definition = found[name] = catalog.role(name)
             if definition is not None and (definition.inherits or not only_inherited):
                 waiting += definition.member_of
@@ -190,6 +191,14 @@ class Rights:
         return not self.names.isdisjoint(predefined_holders(privilege, item)) or any(
             grant.privilege == privilege and grant.role in self.names and grant.column in (0, column)
             for grant in grants_of(item)
+        )
+
+    def may_grant(self, privilege: str, item: Securable, column: int | None = None) -> bool:
+        """Whether the role has the grant option for the privilege on the object, or on that column. Owners have all."""
+        return self.owns(item) or any(
+            grant.privilege == privilege and grant.role in self.names and grant.column in (0, column)
+            for grant in grants_of(item)
+            if grant.is_grantable
         )
 
     def may_any(self, privilege: str, relation: Table | View) -> bool:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
+from phantomdb.core.access.grant_options import backed
 from phantomdb.core.access.grants import default_grants_of
 from phantomdb.core.access.rights import Rights, kind_of, memberships
 from phantomdb.core.catalog import names
@@ -178,10 +179,12 @@ def _with_rights(catalog: Catalog, name: str, successor: str | None, rights: Rig
     for item in [item for item in catalog.objects.values() if isinstance(item, Securable)]:
         after, is_own = item, rights is None or rights.owns(item)
         if is_own and item.grants and (successor is not None or item.owned_by != name):
-            after = replace(
-                after,
-                grants=tuple([replace(grant, role=role) for grant in item.grants if (role := renamed(grant.role))]),
-            )
+            grants = [
+                replace(grant, role=role, grantor=grantor)
+                for grant in item.grants
+                if (role := renamed(grant.role)) and (grantor := renamed(grant.grantor)) is not None
+            ]
+            after = replace(after, grants=backed(grants))
         if isinstance(after, Database):
             defaults = []
             for default in after.default_grants:

@@ -79,6 +79,7 @@ _FIELDS_5 = {
     "RoleDefinition": frozenset(
         "password had_password valid_until creates_databases settings comment creates_roles admin_of creator".split()
     ),
+    "Grant": frozenset({"grantor", "is_grantable"}),
     "DefaultGrant": frozenset({"creator"}),
     "Type": frozenset({"collation", "user_ranges"}),
     "Column": frozenset({"element_domain"}),

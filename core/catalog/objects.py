@@ -86,6 +86,8 @@ class Grant(PublicStruct, frozen=True):
     role: str
     privilege: str
     column: int = 0  # id, or in a view the position from 1; 0: the whole object
+    grantor: str = ""  # the role that has passed it on; empty: the owner, whoever that is
+    is_grantable: bool = False  # WITH GRANT OPTION
 
 
 class DefaultGrant(PublicStruct, frozen=True):

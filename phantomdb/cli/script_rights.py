@@ -6,10 +6,27 @@ import re
 
 _START = r"\s*(?:--[^\n]*\n\s*)*"
 RIGHTS = re.compile(_START + r"(GRANT|REVOKE|ALTER\s+DEFAULT\s+PRIVILEGES|CREATE\s+POLICY)\b", re.IGNORECASE)
-# How a dump says who owns the objects that follow.
+# How a dump says who owns the objects, or has made the grants, that follow.
 OWNER = re.compile(_START + r"((?:RE)?SET\s+SESSION\s+AUTHORIZATION)\b", re.IGNORECASE)
 OWNER_TO = re.compile(_START + r"ALTER\b[^;]*\bOWNER\s+TO\b", re.IGNORECASE)
-GRANT_OPTION = re.compile(r"\s+WITH\s+GRANT\s+OPTION(?=\s*;?\s*$)", re.IGNORECASE)
+
+
+def authorized_in(text: str) -> str | None:
+    """Returns the role of SET SESSION AUTHORIZATION; None for RESET or DEFAULT. Raises SyntaxFailure."""
+    from phantomdb.frontends.sql.syntax.parse import Statement
+
+    arguments = Statement(text).node["VariableSetStmt"].get("args")
+    return arguments[0]["A_Const"]["sval"]["sval"] if arguments else None
+
+
+def with_grantor(text: str, quoted_role: str) -> str:
+    """Adds GRANTED BY to a GRANT of privileges that lacks it. Raises SyntaxFailure."""
+    from phantomdb.frontends.sql.syntax.parse import Statement
+
+    grant = Statement(text).node.get("GrantStmt")
+    if grant is None or "is_grant" not in grant or "grantor" in grant:
+        return text
+    return f"{text.rstrip().removesuffix(';')}\nGRANTED BY {quoted_role}"
 
 
 def grantees_of(text: str) -> list[str]:

@@ -79,6 +79,7 @@ class ShellState:
         self.scanner = StatementScanner()
         self.last = ""  # statement, for \explain
         self.include_depth = 0
+        self._grantor: str | None = None  # of a script's SET SESSION AUTHORIZATION
         self.skipped_count = 0  # statements of a script that are not supported, and were passed over with a warning
         self.is_script = not is_interactive and data is None
         self.collected: Collected | None = None  # while a COPY FROM STDIN gets its lines
@@ -118,9 +119,11 @@ class ShellState:
         raised."""
         self.last = text
         if self.is_script and (owner := script_rights.OWNER.match(text)):
+            with suppress(PhantomError):
+                self._grantor = script_rights.authorized_in(text)
             self.complain(
-                f"NOTICE:  {owner[1].upper()} has no effect in a script: OWNER TO gives an object an owner, and "
-                "SET ROLE takes the rights of a role"
+                f"NOTICE:  {owner[1].upper()} only names the grantor of GRANT in a script: OWNER TO gives an object "
+                "an owner, and SET ROLE takes the rights of a role"
             )
             return
         if self.is_script and (script_rights.RIGHTS.match(text) or script_rights.OWNER_TO.match(text)):
@@ -167,15 +170,15 @@ class ShellState:
         """Creates the roles that a statement of a script names; returns the statement as it can run here."""
         with suppress(PhantomError):  # the statement itself reports what is wrong
             for name in script_rights.grantees_of(text):
-                if not self.query("SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = ?", [name]).rows and (
-                    not name.startswith("pg_")
-                ):
+                if not self._has_role(name) and not name.startswith("pg_"):
                     self.run(partial(self.sql.execute, f"CREATE ROLE {quote_ident(name)}"))
                     self.complain(f'NOTICE:  role "{name}" is created; it has no password, key or token yet')
-        text, count = script_rights.GRANT_OPTION.subn("", text)
-        if count:
-            self.complain("NOTICE:  WITH GRANT OPTION is left out: only the owner grants")
+            if self._grantor is not None and self._has_role(self._grantor):
+                return script_rights.with_grantor(text, quote_ident(self._grantor))
         return text
+
+    def _has_role(self, name: str) -> bool:
+        return bool(self.query("SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = ?", [name]).rows)
 
     def _executed(self, text: str, parameters: Sequence[Any]) -> tuple[str, Rows | None, int, list[str]]:
         result = as_stored(self.sql.execute_stored(text, parameters))

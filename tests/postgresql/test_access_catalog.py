@@ -25,6 +25,9 @@ RULES = """
     GRANT SELECT (owner) ON app.mine TO r_staff; GRANT USAGE ON app.note_id_seq TO r_staff;
     CREATE FUNCTION app.one() RETURNS int LANGUAGE sql SECURITY DEFINER AS 'SELECT 1';
     REVOKE ALL ON FUNCTION app.one() FROM PUBLIC; GRANT EXECUTE ON FUNCTION app.one() TO r_member;
+    GRANT TRIGGER, REFERENCES (id) ON app.note TO r_staff WITH GRANT OPTION;
+    SET ROLE r_member; GRANT TRIGGER, REFERENCES (id) ON app.note TO "r Odd" WITH GRANT OPTION; RESET ROLE;
+    ALTER DEFAULT PRIVILEGES IN SCHEMA app GRANT UPDATE ON TABLES TO "r Odd" WITH GRANT OPTION;
     ALTER TABLE app.note ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON app.note USING (owner = current_user);
     CREATE POLICY few ON app.note AS RESTRICTIVE FOR UPDATE TO r_member, r_staff USING (id < 9) WITH CHECK (id > 0)"""
 OF_NOTE = "table_schema = 'app' AND grantee ~ '^(r[_ ]|PUBLIC)'"

@@ -268,16 +268,18 @@ def _shown(context: VirtualContext, item: Securable, kind: str, *, has_public: b
     owner = owner_name(context, stored)
     of_admin = [] if stored.owned_by else [Grant(owner, name) for name in PRIVILEGES[kind]]
     for grant in (*of_admin, *grants_of(stored)):
+        is_grantor = rights.role is Role.ADMIN or (grant.grantor or stored.owned_by) in rights.names
         if grant.privilege in PRIVILEGES[kind] and (
-            rights.owns(stored) or (has_public if grant.role == PUBLIC else grant.role in rights.names)
+            is_grantor or (has_public if grant.role == PUBLIC else grant.role in rights.names)
         ):
+            is_owner = owner in memberships(context.catalog, grant.role, only_inherited=True)
             yield (
                 grant.column,
                 {
-                    "grantor": owner,
+                    "grantor": grant.grantor or owner,
                     "grantee": "PUBLIC" if grant.role == PUBLIC else grant.role,
                     "privilege_type": grant.privilege.upper(),
-                    "is_grantable": yes(grant.role == owner),
+                    "is_grantable": yes(grant.is_grantable or is_owner),
                 },
             )
 

@@ -71,15 +71,15 @@ def acl_of(catalog: Catalog, item: CatalogObject, column: int = 0) -> list[str] 
     return acl_items(class_of(stored), [*of_owner, *grants]) if grants or not isinstance(stored, Table | View) else None
 
 
-def acl_items(kind: str, grants: Iterable[Grant], grantor: str = OWNER_NAME) -> list[str]:
-    """Such as "member=arw/phantomdb". `kind`: a key of PRIVILEGES."""
-    held: dict[str, set[str]] = {}
+def acl_items(kind: str, grants: Iterable[Grant], owner: str = OWNER_NAME) -> list[str]:
+    """Such as "member=ar*w/phantomdb", where a star is the grant option. `kind`: a key of PRIVILEGES."""
+    held: dict[tuple[str, str], dict[str, str]] = {}
     for grant in grants:
-        held.setdefault(grant.role, set()).add(grant.privilege)
+        held.setdefault((grant.role, grant.grantor or owner), {})[grant.privilege] = "*" * grant.is_grantable
     return [
-        f"{quoted(role)}={''.join(letter for name, letter in PRIVILEGES[kind].items() if name in privileges)}/"
+        f"{quoted(role)}={''.join(letter + stars[name] for name, letter in PRIVILEGES[kind].items() if name in stars)}/"
         f"{quoted(grantor)}"
-        for role, privileges in held.items()
+        for (role, grantor), stars in held.items()
     ]
 
 

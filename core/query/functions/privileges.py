@@ -6,6 +6,7 @@ NULL; for such a name they raise an error.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection, Iterator
 from functools import partial
 from typing import Any
@@ -26,6 +27,7 @@ from phantomdb.core.values import BOOL, NAME, OID, SMALLINT, TEXT, Type, array
 
 _WITH_OPTION = (" with grant option", " with admin option")
 _NAMES = {letter: name.upper() for letters in PRIVILEGES.values() for name, letter in letters.items()}
+_LETTER = rf"([{''.join(_NAMES)}])(\*?)"  # a star is the grant option
 # Of everybody, and of the owner. These are PostgreSQL's, although a function is not everybody's here: pg_dump writes
 # only what differs from them, and would leave out the REVOKE that keeps a function from everybody there.
 _DEFAULT_RIGHTS = {
@@ -62,17 +64,21 @@ def _rights(user: int | str | None) -> Rights:
     return rights_of(catalog, Role.ADMIN if name == oids.OWNER_NAME else role_named(name))
 
 
-def _asked(rights: Rights, text: str, recognized: Collection[str]) -> list[str]:
-    """The privileges in the text that the role can have: only the admin has an option. May raise
-    InvalidParameterValue."""
+def _parsed(text: str, recognized: Collection[str]) -> list[tuple[str, bool]]:
+    """The privileges in the text, each with whether its option is asked for. May raise InvalidParameterValue."""
     found = []
     for written in map(str.strip, text.split(",")):
         name = " ".join(written.lower().split())
         plain = name.removesuffix(_WITH_OPTION[0]).removesuffix(_WITH_OPTION[1])
         if (privilege := "temporary" if plain == "temp" else plain) not in recognized:
             raise InvalidParameterValue(f'unrecognized privilege type: "{written}"')
-        found += [privilege] * (plain == name or rights.role is Role.ADMIN)
+        found.append((privilege, plain != name))
     return found
+
+
+def _asked(rights: Rights, text: str, recognized: Collection[str]) -> list[str]:
+    """The privileges in the text that the role can have on what has no grants, where only the admin has an option."""
+    return [name for name, is_option in _parsed(text, recognized) if not is_option or rights.role is Role.ADMIN]
 
 
 def _has_role(rights: Rights, role: int | str, text: str) -> bool:
@@ -101,7 +107,7 @@ def _database_oid(name: str) -> int:
 def _has(
     kind: str,
     find: Callable[[str], int],
-    may: Callable[[Rights, str, Securable], bool],
+    columns: Callable[[Securable], list[int]],
     rights: Rights,
     named: int | str,
     text: str,
@@ -109,16 +115,18 @@ def _has(
     number = find(named) if isinstance(named, str) else named
     asked, item = _asked(rights, text, PRIVILEGES[kind]), lookup.catalog().get(oids.id_of(number))
     if isinstance(item, Securable):
-        if rights.owns(item):  # it has every option
-            asked = _asked(rights_of(lookup.catalog(), Role.ADMIN), text, PRIVILEGES[kind])
-        return any(may(rights, privilege, item) for privilege in asked)
+        return any(
+            (rights.may_grant if is_option else rights.may)(privilege, item, column)
+            for privilege, is_option in _parsed(text, PRIVILEGES[kind])
+            for column in (0, *columns(item))
+        )
     if oids.id_of(number) or not number:
         return None
     return rights.role is Role.ADMIN or not {"select", "usage", "execute"}.isdisjoint(asked)  # one of the system's
 
 
-def _may_any(rights: Rights, privilege: str, item: Securable) -> bool:
-    return rights.may_any(privilege, item) if isinstance(item, Table | View) else rights.may(privilege, item)
+def _all_columns(item: Securable) -> list[int]:
+    return column_ids(item) if isinstance(item, Table | View) else []
 
 
 def _has_column(rights: Rights, relation: int | str, column: int | str, text: str) -> bool | None:
@@ -133,7 +141,7 @@ def _has_column(rights: Rights, relation: int | str, column: int | str, text: st
     return _has(
         "column",
         lookup.relation_oid,
-        partial(Rights.may, column=column if isinstance(column, int) else None),
+        lambda _item: [column] if isinstance(column, int) else [],
         rights,
         relation,
         text,
@@ -169,8 +177,8 @@ for _kind, _find in (
     ("schema", lookup.schema_oid),
     ("database", _database_oid),
 ):
-    _define(f"has_{_kind}_privilege", partial(_has, _kind, _find, Rights.may))
-_define("has_any_column_privilege", partial(_has, "column", lookup.relation_oid, _may_any))
+    _define(f"has_{_kind}_privilege", partial(_has, _kind, _find, lambda _item: []))
+_define("has_any_column_privilege", partial(_has, "column", lookup.relation_oid, _all_columns))
 for _column in (TEXT, SMALLINT):
     _define("has_column_privilege", _has_column, _column)
 _define("has_type_privilege", lambda rights, _type, text: bool(_asked(rights, text, ("usage",))))
@@ -208,9 +216,10 @@ def _exploded(items: list[str]) -> Iterator[tuple[int, int, str, bool]]:
         held, _, by = (item or "").rpartition("/")
         written, _, letters = held.rpartition("=")
         role, grantor = (name[1:-1].replace('""', '"') if name.startswith('"') else name for name in (written, by))
-        if role not in numbers or not letters or not _NAMES.keys() >= set(letters):
+        if role not in numbers or not re.fullmatch(f"(?:{_LETTER})+", letters):
             raise InvalidParameterValue(f'"{item}" is no item of a list of rights')
-        yield from ((numbers.get(grantor, oids.OWNER), numbers[role], _NAMES[letter], False) for letter in letters)
+        for letter, star in re.findall(_LETTER, letters):
+            yield numbers.get(grantor, oids.OWNER), numbers[role], _NAMES[letter], bool(star)
 
 
 define("acldefault", (TEXT, OID), array(TEXT), _default_rights, "the rights on an object before any GRANT")

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.access.grants import with_default_grants, with_grants
 from phantomdb.core.access.privileges import PRIVILEGES, class_of
-from phantomdb.core.access.rights import column_ids, denied, rights_of
+from phantomdb.core.access.rights import column_ids, denied, grants_of, memberships, rights_of
 from phantomdb.core.access.roles import ADMINS
-from phantomdb.core.catalog.objects import DefaultGrant, Grant, Securable, Sequence, Table, View
+from phantomdb.core.catalog.objects import Database, DefaultGrant, Grant, Schema, Securable, Sequence, Table, View
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidGrantOperation,
@@ -19,14 +19,14 @@ from phantomdb.core.errors.statements import (
     WrongObjectType,
 )
 from phantomdb.core.query.notices import warning
-from phantomdb.core.roles import OWNER, Role
+from phantomdb.core.roles import OWNER, PUBLIC, Role
 from phantomdb.frontends.sql.access.roles import (
     add,
     current_role,
     grantees,
     name_of,
+    named_grantor,
     owner_named,
-    require_grantor,
     specifications_in,
 )
 from phantomdb.frontends.sql.binding.names import SYSTEM_SCHEMAS
@@ -56,40 +56,72 @@ def bind_grant(ddl: DdlContext, node: pg.GrantStmt) -> None:
     """Binds GRANT and REVOKE of privileges."""
     is_grant = "is_grant" in node
     ddl.definition.tag = "GRANT" if is_grant else "REVOKE"
-    require_grantor(ddl, node)
+    named, cascade = named_grantor(ddl, node), node["behavior"] == "DROP_CASCADE"
     if node["objtype"] in _FOR_DEFINITIONS:
         for name in node["objects"] if node["objtype"] != "OBJECT_LANGUAGE" else ():
             find_object(ddl, node["objtype"], name)
     roles = _roles(ddl, node)
     for item in _objects(ddl, node) if node["objtype"] not in _FOR_DEFINITIONS else ():
-        privileges = list(_privileges(ddl, node, class_of(item), item))
-        if not _may_grant(ddl, item, is_grant):
-            continue
-        add(
-            ddl,
-            partial(
-                with_grants,
-                number=item.id,
-                are_granted=is_grant,
-                grants=[Grant(role, *privilege) for role in roles for privilege in privileges],
-            ),
-        )
-        if is_grant and roles and isinstance(item, Table | View):
+        by_column: dict[int, list[str]] = {}
+        for privilege, column in dict.fromkeys(_privileges(ddl, node, class_of(item), item)):
+            by_column.setdefault(column, []).append(privilege)
+        grants = []
+        for column, wanted in by_column.items():
+            grantor, allowed = _grantor(ddl, item, column, wanted, named, is_grant=is_grant)
+            if allowed != wanted:
+                _report_missing_option(ddl, node, item, column, has_some=bool(allowed))
+            grants += [Grant(role, name, column, grantor, "grant_option" in node) for role in roles for name in allowed]
+        add(ddl, partial(with_grants, number=item.id, grants=grants, are_granted=is_grant, cascade=cascade))
+        if is_grant and grants and isinstance(item, Table | View):
             _warn_of_hidden_rows(ddl, item)
 
 
-def _may_grant(ddl: DdlContext, item: Securable, is_grant: bool) -> bool:
-    """Returns whether the session may change the grants on the object. Only an owner grants. As in PostgreSQL, a role
-    with some privilege gets a warning, and any other an error."""
-    rights = ddl.rights
-    if rights is None or rights.owns(item):
-        return True
-    may = rights.may_any if isinstance(item, Table | View) else rights.may
-    if not any(may(privilege, item) for privilege in PRIVILEGES[class_of(item)]):  # type: ignore[arg-type]
+def _grantor(
+    ddl: DdlContext, item: Securable, column: int, wanted: list[str], named: str | None, *, is_grant: bool
+) -> tuple[str, list[str]]:
+    """Returns the role in whose name the session grants or revokes, which is empty for the owner, and the `wanted`
+    privileges for which it has the option. As in PostgreSQL, that is the nearest of the session's roles with the most
+    options. `named`: the role of GRANTED BY."""
+    rights, owner = ddl.rights, item.owned_by or OWNER
+    reaches_columns = not is_grant and not column
+    held = {
+        (grant.role, grant.privilege)
+        for grant in grants_of(item)
+        if grant.is_grantable and (grant.column in (0, column) or reaches_columns)
+    }
+
+    def allowed(role: str) -> list[str]:
+        return [name for name in wanted if role == owner or (role, name) in held]
+
+    if rights is not None and not rights.owns(item) and not isinstance(item, Schema | Database):
+        rights.require_use(item)
+    roles = [owner] if rights is None else list(memberships(ddl.names.catalog, str(rights.role), only_inherited=True))
+    if named is not None:
+        has_options = allowed(named) == wanted if is_grant else bool(allowed(named))
+        if has_options and (rights is None or named in roles):
+            roles = [named]
+        else:
+            ddl.notice(f'GRANTED BY has no effect on "{item.name}": it takes a role of yours with the grant option')
+    best = max(roles, key=lambda role: len(allowed(role)))
+    return "" if best == owner else best, allowed(best)
+
+
+def _report_missing_option(
+    ddl: DdlContext, node: pg.GrantStmt, item: Securable, column: int, *, has_some: bool
+) -> None:
+    """Warns that the session lacks a grant option. As in PostgreSQL, ALL means those that it has, and a role without
+    any privilege gets InsufficientPrivilege."""
+    if has_some and "privileges" not in node:
+        return
+    privileges, rights = PRIVILEGES["column" if column else class_of(item)], ddl.rights
+    if not has_some and rights is not None and not any(rights.may(name, item, column) for name in privileges):
         raise denied(item)
-    what, state = ("were granted", "01007") if is_grant else ("could be revoked", "01006")
-    ddl.notice(warning(f'no privileges {what} for "{item.name}"', state))
-    return False
+    target = f'"{item.name}"'
+    if column and isinstance(item, Table | View):
+        name = item.column_names[column - 1] if isinstance(item, View) else item.column_by_id(column).name
+        target = f'column "{name}" of relation {target}'
+    what, state = ("were granted", "01007") if "is_grant" in node else ("could be revoked", "01006")
+    ddl.notice(warning(f"{'not all' if has_some else 'no'} privileges {what} for {target}", state))
 
 
 def _creators(ddl: DdlContext, chosen: dict[str, pg.DefElem]) -> list[str]:
@@ -108,7 +140,8 @@ def bind_default_privileges(ddl: DdlContext, node: pg.AlterDefaultPrivilegesStmt
     action, chosen = node["action"], options(node.get("options", ()))
     roles = _roles(ddl, action)
     creators = _creators(ddl, chosen)
-    if "is_grant" not in action and "schemas" not in chosen and not set(roles).isdisjoint(creators):
+    takes_privileges = "is_grant" not in action and "grant_option" not in action
+    if takes_privileges and "schemas" not in chosen and not set(roles).isdisjoint(creators):
         ddl.notice(warning("the owner of a new object has all privileges on it here; REVOKE them on the object"))
     if action["objtype"] in _FOR_DEFINITIONS:
         return
@@ -124,11 +157,11 @@ def bind_default_privileges(ddl: DdlContext, node: pg.AlterDefaultPrivilegesStmt
             database=ddl.names.database.id,
             are_granted="is_grant" in action,
             defaults=[
-                DefaultGrant(kind, Grant(role, *privilege), schema, creator)
+                DefaultGrant(kind, Grant(role, privilege, is_grantable="grant_option" in action), schema, creator)
                 for creator in creators
                 for schema in schemas
                 for role in roles
-                for privilege in _privileges(ddl, action, kind, None)
+                for privilege, _ in _privileges(ddl, action, kind, None)
             ],
         ),
     )
@@ -141,9 +174,9 @@ def _roles(ddl: DdlContext, node: pg.GrantStmt) -> list[str]:
         ddl.notice(f"privileges on a {kind.removeprefix('OBJECT_').lower()} have no effect here: every role may use it")
     elif kind not in _CLASSES:
         raise FeatureNotSupported(f"privileges on {kind.removeprefix('OBJECT_').replace('_', ' ')} are not supported")
-    if "grant_option" in node and "is_grant" in node and not set(roles) <= set(ADMINS):
-        raise FeatureNotSupported("WITH GRANT OPTION is not supported: only the owner grants")
-    return [] if "grant_option" in node else [role for role in roles if role not in ADMINS]
+    if "grant_option" in node and "is_grant" in node and PUBLIC in roles:
+        raise InvalidGrantOperation("grant options can only be granted to roles")
+    return [role for role in roles if role not in ADMINS]
 
 
 def _objects(ddl: DdlContext, node: pg.GrantStmt) -> Iterator[Securable]:

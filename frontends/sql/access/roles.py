@@ -105,11 +105,13 @@ def grantees(ddl: DdlContext, roles: list[pg.Node]) -> list[str]:
     return names
 
 
-def require_grantor(ddl: DdlContext, node: pg.GrantStmt | pg.GrantRoleStmt) -> None:
-    """Checks that the role of GRANTED BY exists. The clause has no other effect, since every grant is the owner's."""
-    if "grantor" in node:
-        require_role(ddl.names.catalog, role_in(ddl, node["grantor"]))
-        ddl.notice("GRANTED BY has no effect here: every grant is the owner's")
+def named_grantor(ddl: DdlContext, node: pg.GrantStmt | pg.GrantRoleStmt) -> str | None:
+    """Returns the role of GRANTED BY; None if that is the current one, or there is no such clause. May raise
+    UndefinedObject."""
+    if "grantor" not in node:
+        return None
+    require_grantable(ddl.names.catalog, name := role_in(ddl, node["grantor"]))
+    return None if name == current_role() else name
 
 
 def bind_create_role(ddl: DdlContext, node: pg.CreateRoleStmt) -> None:
@@ -187,7 +189,8 @@ def _change_member(ddl: DdlContext, role: str, member: str, *, adds: bool, is_of
 def bind_grant_role(ddl: DdlContext, node: pg.GrantRoleStmt) -> None:
     is_grant = "is_grant" in node
     ddl.definition.tag = "GRANT ROLE" if is_grant else "REVOKE ROLE"
-    require_grantor(ddl, node)
+    if named_grantor(ddl, node):
+        ddl.notice("GRANTED BY has no effect here: the grantors of roles are not recorded")
     chosen = options(node.get("opt", ()))
     for option, value in chosen.items():
         if option != "admin" and not (is_grant and option_flag(value)):

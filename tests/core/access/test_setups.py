@@ -70,12 +70,6 @@ def test_privileges_of_a_predefined_role_reach_its_members(db: phantomdb.Databas
     refusal(db.session(role="watcher"), "TABLE queue")
 
 
-def test_only_the_admin_is_given_a_grant_option(db: phantomdb.Database) -> None:
-    db.sql("GRANT SELECT ON own.t TO CURRENT_USER WITH GRANT OPTION")
-    with pytest.raises(QueryError, match="WITH GRANT OPTION"):
-        db.sql("GRANT SELECT ON own.t TO CURRENT_USER, ro WITH GRANT OPTION")
-
-
 def test_predefined_roles_are_only_granted(db: phantomdb.Database) -> None:
     for text in (
         "DROP ROLE pg_monitor",

@@ -23,7 +23,7 @@ from tests.support.tables.notes import SHARING, ids, state_of, user
         ("GRANT EXECUTE ON note TO member", "0LP01"),
         ("GRANT SELECT (no) ON note TO member", "42703"),
         ("GRANT SELECT ON note TO nobody", "42704"),
-        ("GRANT SELECT ON note TO member WITH GRANT OPTION", "0A000"),
+        ("GRANT SELECT ON note TO PUBLIC WITH GRANT OPTION", "0LP01"),
         ("CREATE POLICY own ON note USING (true)", "42710"),
         ("CREATE POLICY p ON note FOR INSERT USING (true)", "42601"),
         ("CREATE POLICY p ON note USING (id)", "42804"),

@@ -33,6 +33,7 @@ def db(tmp_path: Path) -> Iterator[phantomdb.Database]:
         "CREATE VIEW v AS SELECT max(m) FROM day",
         "CREATE VIEW v AS SELECT least(m, 'sad') FROM day",
         "CREATE ROLE boss CREATEROLE",
+        "CREATE ROLE boss; GRANT SELECT ON day TO boss WITH GRANT OPTION",
         "CREATE ROLE boss; CREATE ROLE team ADMIN boss",
         "CREATE FUNCTION f(int) RETURNS int RETURN 1; CREATE OPERATOR ## (FUNCTION = f, RIGHTARG = int)",
         KIND.format("jsonb"),
