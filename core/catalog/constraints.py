@@ -27,6 +27,7 @@ from phantomdb.core.catalog.objects import (
     IndexColumn,
     IndexState,
     Reference,
+    StorageParameters,
     StoredExpression,
     Table,
 )
@@ -72,6 +73,7 @@ class KeyDefinition(PublicStruct, frozen=True):
     is_deferred: bool = False
     nulls_distinct: bool = True
     included: tuple[str, ...] = ()
+    storage: StorageParameters = ()
 
 
 class CheckDefinition(PublicStruct, frozen=True):
@@ -118,6 +120,7 @@ class IndexDefinition(PublicStruct, frozen=True):
     collation: str = ""
     is_hidden: bool = False
     options: tuple[tuple[str, str], ...] = ()
+    storage: StorageParameters = ()
 
 
 ConstraintDefinition = KeyDefinition | CheckDefinition | ForeignKeyDefinition | ReferenceDefinition | IndexDefinition
@@ -188,6 +191,7 @@ def with_primary_key(catalog: Catalog, table: Table, definition: KeyDefinition) 
         table,
         primary_key=key,
         primary_key_name=name,
+        primary_key_storage=definition.storage,
         columns=tuple(
             replace(column, is_nullable=False) if column.id in key and column.is_nullable else column
             for column in table.columns
@@ -211,6 +215,7 @@ def _add_unique(catalog: Catalog, table: Table, definition: KeyDefinition) -> Ch
         nulls_distinct=definition.nulls_distinct,
         state=IndexState.WRITE_ONLY,
         included=tuple([column.id for name in definition.included for column in columns_named(table, [name], "key")]),
+        storage=definition.storage,
     )
     return Change(catalog.with_object(table.with_index(index)), (BuildIndex(table.id, index.id),), index.id)
 
@@ -231,7 +236,7 @@ def add_key_by_index(catalog: Catalog, table: int, index: str, definition: KeyDe
     ):
         if is_wrong:
             raise WrongObjectType(f'"{index}" {what}', table=of.name)
-    definition = replace(definition, columns=columns, name=definition.name or index)
+    definition = replace(definition, columns=columns, name=definition.name or index, storage=existing.storage)
     if definition.is_primary:
         change = drop_index(catalog, table, index, cascade=True)
         added = add_constraint(change.catalog, table, definition)
@@ -410,6 +415,7 @@ def create_index(catalog: Catalog, table: int, definition: IndexDefinition) -> C
         collation=definition.collation,
         is_hidden=definition.is_hidden,
         options=definition.options,
+        storage=definition.storage,
     )
     require_cappable(of.with_index(index))
     return Change(catalog.with_object(of.with_index(index)), (BuildIndex(of.id, index.id),), index.id)
@@ -504,7 +510,11 @@ def drop_constraint(catalog: Catalog, table: int, name: str, cascade: bool = Fal
 def without_primary_key(table: Table) -> Table:
     """The table with hidden keys instead of its primary key."""
     return replace(
-        table, primary_key=(ROW_ID,), primary_key_name="", record_columns=tuple(column.id for column in table.columns)
+        table,
+        primary_key=(ROW_ID,),
+        primary_key_name="",
+        primary_key_storage=(),
+        record_columns=tuple(column.id for column in table.columns),
     )
 
 

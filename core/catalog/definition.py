@@ -220,7 +220,7 @@ def _repeats(item: ConstraintDefinition, key: ConstraintDefinition) -> bool:
         isinstance(item, KeyDefinition)
         and isinstance(key, KeyDefinition)
         and not (item.is_primary or (item.name and key.name))
-        and replace(item, name=key.name, is_primary=key.is_primary) == key
+        and replace(item, name=key.name, is_primary=key.is_primary, storage=key.storage) == key
     )
 
 

@@ -38,6 +38,8 @@ _WEAKER = {
     "grants": None,
     "comment": Mode.SHARE_UPDATE_EXCLUSIVE,
     "column_comments": Mode.SHARE_UPDATE_EXCLUSIVE,
+    "storage": Mode.SHARE_UPDATE_EXCLUSIVE,
+    "primary_key_storage": None,
     "materialized": Mode.EXCLUSIVE,  # REFRESH asks for more itself, unless it is CONCURRENTLY
 }
 _ADDING = {"indexes": Mode.SHARE, "triggers": Mode.SHARE_ROW_EXCLUSIVE, "foreign_keys": Mode.SHARE_ROW_EXCLUSIVE}
@@ -198,5 +200,5 @@ def _mode_of_field(relation: Table | View | Sequence, name: str, old: object, ne
 
 def _without_remarks(part: object) -> object:
     """A column, constraint or index without what no reader or writer depends on."""
-    remarks = {"comment", "is_valid", "state", "grants"}.intersection(getattr(part, "__struct_fields__", ()))
+    remarks = {"comment", "is_valid", "state", "grants", "storage"}.intersection(getattr(part, "__struct_fields__", ()))
     return replace(part, **dict.fromkeys(remarks)) if remarks else part  # type: ignore[type-var]

@@ -11,6 +11,7 @@ from typing import Any, TypeVar, cast
 from msgspec import Struct, msgpack
 from msgspec.structs import fields, replace
 
+from phantomdb.core.catalog.objects import Table, View
 from phantomdb.core.roles import PREDEFINED
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES
 from phantomdb.core.types import Kind, Type
@@ -87,15 +88,17 @@ _FIELDS_5 = {
     "ForeignKey": frozenset({"is_match_full", "set_on_delete"}),
     "Function": frozenset({"is_generic", "aggregate", "owned_by"}),
     "IndexColumn": frozenset({"exclusion"}),
-    "Index": frozenset({"structure", "key_formats", "collation", "is_hidden", "is_prepared_unique", "options"}),
+    "Index": frozenset(
+        {"structure", "key_formats", "collation", "is_hidden", "is_prepared_unique", "options", "storage"}
+    ),
     "Table": frozenset(
         "key_formats skips_foreign_keys validation_level validation_action cap owned_by spread_paths "
-        "shard_prefix".split()
+        "shard_prefix storage primary_key_storage".split()
     ),
     "Trigger": frozenset(
         "role is_instead old_table new_table is_constraint is_deferrable is_deferred built_in".split()
     ),
-    "View": frozenset({"triggers", "defaults", "owned_by"}),
+    "View": frozenset({"triggers", "defaults", "owned_by", "storage"}),
     "plan.Scan": frozenset({"through"}),
     "plan.Update": frozenset({"old"}),
     "plan.Delete": frozenset({"old"}),
@@ -136,6 +139,14 @@ def without_descriptions(value: T) -> T:
         return value
     changes = {name: without_descriptions(getattr(value, name)) for name in value.__struct_fields__}
     return cast("T", replace(value, **changes | _without_effect(type(value)) | _name_of_family(value)))
+
+
+def without_storage(item: T) -> T:
+    """An object without storage parameters. Releases before format 5 accept these, but cannot read them."""
+    if isinstance(item, Table):
+        indexes = tuple([replace(index, storage=()) for index in item.indexes])
+        return cast("T", replace(item, storage=(), primary_key_storage=(), indexes=indexes))
+    return cast("T", replace(item, storage=())) if isinstance(item, View) else item
 
 
 def _name_of_family(value: Struct) -> dict[str, object]:

@@ -184,6 +184,9 @@ class IndexColumn(PublicStruct, frozen=True):
         return table.column_by_id(self.column or 0).type if self.expression is None else self.expression.bound.type
 
 
+StorageParameters = tuple[tuple[str, str], ...]  # (name, value), such as fillfactor; they are only shown
+
+
 class Index(PublicStruct, frozen=True):
     id: int
     name: str
@@ -208,6 +211,7 @@ class Index(PublicStruct, frozen=True):
     is_hidden: bool = False  # writes maintain it and its constraints hold, but no read uses it
     is_prepared_unique: bool = False  # only shown: it is unique by MongoDB's prepareUnique
     options: tuple[tuple[str, str], ...] = ()  # (name, value) after WITH, those that its IndexMethod takes
+    storage: StorageParameters = ()
 
     @property
     def serves_reads(self) -> bool:
@@ -408,6 +412,8 @@ class Table(PublicStruct, frozen=True):
     owned_by: str = ""
     spread_paths: tuple[tuple[str | int, ...], ...] = ()  # for each of `spread_by`, if one is a field of a collection
     shard_prefix: ShardPrefix | None = None
+    storage: StorageParameters = ()
+    primary_key_storage: StorageParameters = ()
 
     def column(self, name: str) -> Column | None:
         return next((column for column in self.columns if column.name == name), None)
@@ -453,6 +459,19 @@ class Table(PublicStruct, frozen=True):
     def key_parts(self) -> tuple[IndexColumn, ...]:
         """The key of a row as the parts of an index, without ROW_ID."""
         return tuple([IndexColumn(place.column, path=place.path) for place in self.key_places if place.column])
+
+    @property
+    def declared_key(self) -> Index:
+        """The primary key as the index that PostgreSQL would have for it, with the id 0."""
+        return Index(
+            0,
+            self.primary_key_name,
+            tuple(map(IndexColumn, self.primary_key)),
+            is_unique=True,
+            is_constraint=True,
+            is_primary=True,
+            storage=self.primary_key_storage,
+        )
 
     @property
     def primary_index(self) -> Index | None:
@@ -515,6 +534,7 @@ class View(PublicStruct, frozen=True):
     owned_by: str = ""
     # (position from 1, DEFAULT). They become part of the statement that changes the view, so no call is inlined.
     defaults: tuple[tuple[int, StoredExpression], ...] = ()
+    storage: StorageParameters = ()  # of a partition
 
     def has_trigger_instead(self, event: str) -> bool:
         return any(trigger.is_instead and trigger.is_on(event) for trigger in self.triggers)

@@ -49,7 +49,7 @@ from phantomdb.core.catalog.keys import (
     statistics_key,
     upkeep_key,
 )
-from phantomdb.core.catalog.newer import newer_part, without_descriptions
+from phantomdb.core.catalog.newer import newer_part, without_descriptions, without_storage
 from phantomdb.core.catalog.objects import CatalogObject, Function, Sequence, Table, TableStatistics
 from phantomdb.core.errors import CorruptionError, RetryableConflict, SnapshotTooOld
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
@@ -309,12 +309,13 @@ class CatalogCache:
         commit. If this raises, the transaction must be rolled back, at least to an earlier savepoint."""
         keys = TransactionKeySpace(transaction.core, CATALOG_PREFIX)
         before = self.at(transaction)
-        has_descriptions = self._store.allowed_format() >= FORMAT_OF_ROLES
+        allowed = self._store.allowed_format()
         cached: dict[int, tuple[CatalogObject, bytes]] = {}  # the check and save() want the same objects
 
         def encoded(item: CatalogObject) -> bytes:
             if item.id not in cached or cached[item.id][0] is not item:
-                cached[item.id] = item, encode(item if has_descriptions else without_descriptions(item))
+                kept = item if allowed >= FORMAT_OF_TYPES else without_storage(item)
+                cached[item.id] = item, encode(kept if allowed >= FORMAT_OF_ROLES else without_descriptions(kept))
             return cached[item.id][1]
 
         self._require_format(before, catalog, encoded)

@@ -19,7 +19,6 @@ from phantomdb.core.catalog.objects import (
     Column,
     ForeignKey,
     Index,
-    IndexColumn,
     IndexState,
     Partition,
     Partitioning,
@@ -144,20 +143,7 @@ def _shape(item: Index | ForeignKey) -> object:
 
 
 def _primary_index(table: Table) -> tuple[Index, ...]:
-    return (
-        ()
-        if table.has_hidden_key
-        else (
-            Index(
-                0,
-                table.primary_key_name,
-                tuple(map(IndexColumn, table.primary_key)),
-                is_unique=True,
-                is_constraint=True,
-                is_primary=True,
-            ),
-        )
-    )
+    return () if table.has_hidden_key else (table.declared_key,)
 
 
 def _without_inherited(catalog: Catalog, own: Table) -> tuple[Table, list[tuple[int, Index]]]:
@@ -231,6 +217,7 @@ def _view(own: Table, root: Table, partition: Partition, like: View | None = Non
         view,
         name=own.name,
         comment=own.comment,
+        storage=own.storage,
         grants=shown.grants_of_view(own, root),
         depends_on=(root.id,),
         partition=replace(partition, root=root.id, partitioning=own.partitioning),
@@ -402,7 +389,10 @@ def detach(catalog: Catalog, number: int) -> Change:
     keys = [index for index in table.indexes if index.is_primary and not index.is_deferrable]  # which store the rows
     for index in keys:
         table = replace(
-            table, primary_key=tuple([part.column or 0 for part in index.columns]), primary_key_name=index.name
+            table,
+            primary_key=tuple([part.column or 0 for part in index.columns]),
+            primary_key_name=index.name,
+            primary_key_storage=index.storage,
         )
     table = _with_new_indexes(
         catalog,

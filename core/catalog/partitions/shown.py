@@ -154,6 +154,7 @@ def _like(view: View, table: Table) -> Table:
         foreign_keys=table.foreign_keys,
         triggers=table.triggers,
         comment=view.comment,
+        storage=view.storage,
         partitioning=view.partition.partitioning,
     )
 
@@ -200,7 +201,12 @@ def as_table(catalog: Catalog, item: Table | View) -> Table | View:
     )
     if root.has_hidden_key:
         return table
-    return replace(table, primary_key=root.primary_key, primary_key_name=name_of(0, [], "pkey"))
+    return replace(
+        table,
+        primary_key=root.primary_key,
+        primary_key_name=name_of(0, [], "pkey"),
+        primary_key_storage=root.primary_key_storage,
+    )
 
 
 def without_own(root: Table, partitions: Container[int | None]) -> Table:

@@ -79,12 +79,17 @@ def index_definition(catalog: Catalog, table: Table, index: Index, *, is_pretty:
     if table.is_flexible and not index.is_unique and all(part.expression is None for part in index.columns):
         parameters.pop("multi_key", None)  # it goes without saying, and PostgreSQL would refuse it
     shown = [f"{name} = {value}".removesuffix(" = true") for name, value in parameters.items()]
-    shown += [f"{name}={value if quote_ident(value) == value else string_text(value)}" for name, value in index.options]
+    shown += _options(index)
     if shown:
         text += f" WITH ({', '.join(shown)})"
     if (predicate := predicate_of(index)) is not None:
         text += f" WHERE {expression_text(catalog, table, predicate, is_pretty=is_pretty)}"
     return text
+
+
+def _options(index: Index) -> list[str]:
+    pairs = index.options + index.storage
+    return [f"{name}={value if quote_ident(value) == value else string_text(value)}" for name, value in pairs]
 
 
 def predicate_of(index: Index) -> StoredExpression | None:
@@ -170,6 +175,8 @@ def _exclusion(catalog: Catalog, table: Table, index: Index, is_pretty: bool) ->
     text = f"EXCLUDE USING {index.method} ({parts})"
     if index.included:
         text += f" INCLUDE ({_names(table, index.included)})"
+    if index.storage:
+        text += f" WITH ({', '.join(_options(index))})"
     if index.predicate is not None:
         text += f" WHERE ({expression_text(catalog, table, index.predicate, is_pretty=is_pretty)})"
     return text

@@ -18,7 +18,6 @@ from phantomdb.core.catalog.objects import (
     Domain,
     ForeignKey,
     Index,
-    IndexColumn,
     SchemaObject,
     Table,
     Trigger,
@@ -192,16 +191,4 @@ def has_default(catalog: Catalog, column: Column) -> bool:
 
 def indexes_of(table: Table) -> tuple[Index, ...]:
     """With that of the primary key, whose id is 0."""
-    if table.has_hidden_key:
-        return table.indexes
-    return (
-        Index(
-            0,
-            table.primary_key_name,
-            tuple(map(IndexColumn, table.primary_key)),
-            is_unique=True,
-            is_constraint=True,
-            is_primary=True,
-        ),
-        *table.indexes,
-    )
+    return table.indexes if table.has_hidden_key else (table.declared_key, *table.indexes)

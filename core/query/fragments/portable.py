@@ -124,13 +124,15 @@ def table_for_groups(table: Table) -> Table:
         name=str(table.id),
         primary_key_name="",
         shard_prefix=None if table.shard_prefix is None else ShardPrefix(table.shard_prefix.places),  # without an index
-        indexes=tuple([replace(index, name=str(index.id), comment="") for index in indexes]),
+        indexes=tuple([replace(index, name=str(index.id), comment="", storage=()) for index in indexes]),
         checks=(),
         foreign_keys=(),
         references=(),
         triggers=(),
         policies=(),
         grants=None,
+        storage=(),
+        primary_key_storage=(),
         materialized=None,
         comment="",
     )

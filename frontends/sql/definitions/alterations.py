@@ -57,12 +57,16 @@ from phantomdb.frontends.sql.definitions.nodes import (
     column_of,
     only,
     options,
-    pass_over,
     with_renamed_column,
 )
 from phantomdb.frontends.sql.definitions.sequences import SequenceOptions, altered, sequence_options
 from phantomdb.frontends.sql.definitions.sharding import sharding_action
 from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, DdlContext, Restart
+from phantomdb.frontends.sql.definitions.storage_parameters import (
+    alter_storage,
+    bind_storage,
+    is_storage_parameter,
+)
 from phantomdb.frontends.sql.definitions.tables import read_validator
 from phantomdb.frontends.sql.definitions.trigger_conditions import with_whole_rows_followed
 from phantomdb.frontends.sql.definitions.views import (
@@ -124,13 +128,15 @@ def _bind_commands(
     relation = find(ddl, name, if_exists)
     if relation is None or not commands:
         return
-    if isinstance(relation, View) and all(command["subtype"].endswith("etRelOptions") for command in commands):
+    are_options = all(command["subtype"].endswith("etRelOptions") for command in commands)
+    if isinstance(relation, View) and are_options:
         alter_view_options(ddl, relation, commands)
         return
     if isinstance(relation, View) and all(command["subtype"] == "AT_ColumnDefault" for command in commands):
         alter_view_defaults(ddl, relation, commands)
         return
-    if node["objtype"] != "OBJECT_TABLE":
+    is_materialized = node["objtype"] == "OBJECT_MATVIEW" and isinstance(relation, Table) and relation.materialized
+    if node["objtype"] != "OBJECT_TABLE" and not (is_materialized and are_options):
         raise _unsupported(commands[0], node["objtype"])
     if not isinstance(relation, Table):
         raise _wrong_type(name, "table")
@@ -325,11 +331,13 @@ def _options(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_In
     """Binds SET (validator = ...), RESET (validator), and storage parameters."""
     parameters = options(command["def"]["List"]["items"])
     option = parameters.pop("validator", None)
-    pass_over(ddl, parameters.values())
-    if option is None:
-        return []
-    validator = read_validator(option) if command["subtype"] == "AT_SetRelOptions" else ""
-    return [(_OTHER, lambda catalog: Change(set_validator(catalog, table, validator)))]
+    storage = bind_storage(ddl, parameters.values())
+    is_reset = command["subtype"] == "AT_ResetRelOptions"
+    actions: list[_InPass] = [(_OTHER, partial(alter_storage, table=table, named=storage, is_reset=is_reset))]
+    if option is not None:
+        validator = "" if is_reset else read_validator(option)
+        actions.append((_OTHER, lambda catalog: Change(set_validator(catalog, table, validator))))
+    return actions
 
 
 def _enable_triggers(_ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> list[_InPass]:
@@ -495,11 +503,15 @@ def _alter_index(ddl: DdlContext, name: QualifiedName, if_exists: bool, commands
         if command["subtype"] not in ("AT_SetRelOptions", "AT_ResetRelOptions"):
             raise _unsupported(command, "OBJECT_INDEX")
         for option in options(command["def"]["List"]["items"]).values():
-            if option["defname"] != "expire_after":
+            if option["defname"] == "expire_after":
+                apply = partial(_set_expiry, name=name.name, ttl_s=expiry(option) if "arg" in option else None)
+            elif is_storage_parameter(option["defname"]):
+                is_reset = command["subtype"] == "AT_ResetRelOptions"
+                apply = partial(alter_storage, named=bind_storage(ddl, [option]), index=name.name, is_reset=is_reset)
+            else:
                 raise FeatureNotSupported(f"{option['defname']} cannot be changed", position=option.get("location"))
-            ttl_s = expiry(option) if "arg" in option else None
             if table is not None:
-                ddl.add(partial(_set_expiry, table=table.id, name=name.name, ttl_s=ttl_s))
+                ddl.add(partial(apply, table=table.id))
 
 
 def _set_expiry(catalog: Catalog, table: int, name: str, ttl_s: float | None) -> Change:

@@ -22,9 +22,12 @@ from phantomdb.core.values import Type
 from phantomdb.frontends.sql.binding.datatypes import domain_of, element_domain_of, is_serial, stored_type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions import expressions as x
-from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, only, options, pass_over
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, only, options
 from phantomdb.frontends.sql.definitions.sequences import sequence_options
 from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.frontends.sql.definitions.storage_parameters import (
+    bind_storage,
+)
 from phantomdb.frontends.sql.syntax.extensions import MARK
 from phantomdb.frontends.sql.syntax.parse import names_of
 
@@ -161,7 +164,7 @@ def bind_constraint(
 def bind_key(ddl: DdlContext, node: pg.Constraint) -> KeyDefinition:
     """Binds PRIMARY KEY or UNIQUE. The result has no columns if an index has them."""
     only(ddl, node, "contype", "conname", "keys", "nulls_not_distinct", "options", "including", *_TIMED)
-    pass_over(ddl, options(node.get("options", ())).values())
+    storage = bind_storage(ddl, options(node.get("options", ())).values())
     if "including" in node and node["contype"] == "CONSTR_PRIMARY":
         ddl.notice("INCLUDE has no effect here: rows are stored by their primary key")
     return KeyDefinition(
@@ -171,6 +174,7 @@ def bind_key(ddl: DdlContext, node: pg.Constraint) -> KeyDefinition:
         *timing_of(node),
         "nulls_not_distinct" not in node,
         tuple(names_of(node.get("including", []))),
+        storage,
     )
 
 

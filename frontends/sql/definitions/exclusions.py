@@ -19,8 +19,11 @@ from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import bind_constraint, timing_of
 from phantomdb.frontends.sql.definitions.indexes import bind_part
-from phantomdb.frontends.sql.definitions.nodes import Written, only, options, pass_over
+from phantomdb.frontends.sql.definitions.nodes import Written, only, options
 from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.frontends.sql.definitions.storage_parameters import (
+    bind_storage,
+)
 from phantomdb.frontends.sql.syntax.parse import names_of
 
 if TYPE_CHECKING:
@@ -45,7 +48,7 @@ def _bind_exclusion(ddl: DdlContext, table: Table, node: pg.Constraint) -> Index
     only(ddl, node, "contype", "conname", *_CLAUSES)
     if not ddl.statement.is_enforced(node.get("location", 0)):
         raise FeatureNotSupported("only a foreign key may be NOT ENFORCED", position=node.get("location"))
-    pass_over(ddl, options(node.get("options", ())).values())
+    storage = bind_storage(ddl, options(node.get("options", ())).values())
     columns, parts = x.Columns.of(table), []
     for position, item in enumerate(node["exclusions"]):
         element, operator = item["List"]["items"]
@@ -65,4 +68,5 @@ def _bind_exclusion(ddl: DdlContext, table: Table, node: pg.Constraint) -> Index
         method=node["access_method"],
         is_deferrable=is_deferrable,
         is_deferred=is_deferred,
+        storage=storage,
     )

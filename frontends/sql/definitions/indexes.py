@@ -54,9 +54,11 @@ from phantomdb.frontends.sql.definitions.nodes import (
     option_flag,
     option_text,
     options,
-    pass_over,
 )
 from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.frontends.sql.definitions.storage_parameters import (
+    bind_storage,
+)
 from phantomdb.frontends.sql.syntax.parse import location_of, names_of
 
 if TYPE_CHECKING:
@@ -91,7 +93,8 @@ def bind_create_index(ddl: DdlContext, node: pg.IndexStmt) -> None:
     settings = options(node.get("options", []))
     of_method = checked_options(method, {name: option_text(option) for name, option in settings.items()})
     others = {name: option for name, option in settings.items() if name not in dict(of_method)}
-    is_multi_key, ttl_s, collation = _options(ddl, others)
+    is_multi_key, ttl_s, collation = _take_options(others)
+    storage = bind_storage(ddl, others.values())
     if node.get("if_not_exists") and ddl.names.catalog.is_taken(table.schema, name):
         ddl.notice(f'relation "{name}" already exists, skipping')
         return
@@ -126,6 +129,7 @@ def bind_create_index(ddl: DdlContext, node: pg.IndexStmt) -> None:
                 method,
                 collation=collation,
                 options=of_method,
+                storage=storage,
             ),
         )
         after = change.catalog.table(of.id)
@@ -136,11 +140,10 @@ def bind_create_index(ddl: DdlContext, node: pg.IndexStmt) -> None:
     ddl.add(apply)
 
 
-def _options(ddl: DdlContext, settings: dict[str, pg.DefElem]) -> tuple[bool | None, float | None, str]:
-    """Returns (multi_key, or None: the table decides; expire_after in seconds; the locale of the option collation)."""
+def _take_options(settings: dict[str, pg.DefElem]) -> tuple[bool | None, float | None, str]:
+    """Removes and returns (multi_key, or None: the table decides; expire_after in seconds; the collation's locale)."""
     multi_key, expire_after = settings.pop("multi_key", None), settings.pop("expire_after", None)
     collation = settings.pop("collation", None)
-    pass_over(ddl, settings.values())
     return (
         None if multi_key is None else option_flag(multi_key),
         None if expire_after is None else expiry(expire_after),

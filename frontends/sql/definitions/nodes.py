@@ -73,12 +73,6 @@ _STORAGE = {
     "tableSpaceName",
     "tablespacename",
 }
-_STORAGE_PARAMETERS = frozenset(
-    """
-    autosummarize buffering deduplicate_items fastupdate fillfactor gin_pending_list_limit log_autovacuum_min_duration
-    oids pages_per_range parallel_workers toast_tuple_target user_catalog_table vacuum_index_cleanup
-    vacuum_truncate""".split()
-)
 _BRACKETS = {"(": 1, "[": 1, ")": -1, "]": -1}
 
 
@@ -95,16 +89,6 @@ def only(ddl: DdlContext, node: Mapping[str, object], *handled: str) -> None:
         if position is None and isinstance(own := node.get("location"), int):
             position = own
         raise FeatureNotSupported(f"{_IN_SQL.get(name, name)} is not supported", position=position)
-
-
-def pass_over(ddl: DdlContext, parameters: Iterable[pg.DefElem]) -> None:
-    """Ignores storage parameters, with a notice for each. Raises InvalidParameterValue if PostgreSQL has none of that
-    name."""
-    for option in parameters:
-        name = option["defname"]
-        if name not in _STORAGE_PARAMETERS and not name.startswith("autovacuum_"):
-            raise InvalidParameterValue(f'unrecognized parameter "{name}"', position=option.get("location"))
-        ddl.notice(f"{name} has no effect here")
 
 
 class QualifiedName(Struct, frozen=True):
@@ -149,9 +133,10 @@ def options(items: Iterable[pg.Node]) -> dict[str, pg.DefElem]:
     by_name: dict[str, pg.DefElem] = {}
     for item in items:
         option = item["DefElem"]
-        if option["defname"] in by_name:
+        name = f"{option['defnamespace']}.{option['defname']}" if "defnamespace" in option else option["defname"]
+        if name in by_name:
             raise SyntaxFailure("conflicting or redundant options", position=option.get("location"))
-        by_name[option["defname"]] = option
+        by_name[name] = option
     return by_name
 
 

@@ -38,6 +38,7 @@ from phantomdb.core.catalog.objects import (
     Column,
     IndexState,
     Schema,
+    StorageParameters,
     StoredExpression,
     Table,
     View,
@@ -64,9 +65,13 @@ from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import bind_column, bind_constraint, own_constraints
 from phantomdb.frontends.sql.definitions.exclusions import bind_constraint_of, is_exclusion
 from phantomdb.frontends.sql.definitions.filled import with_sequences
-from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_text, options, pass_over
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_text, options
 from phantomdb.frontends.sql.definitions.sharding import sharded, take_clause
 from phantomdb.frontends.sql.definitions.steps import DdlContext, Fill
+from phantomdb.frontends.sql.definitions.storage_parameters import (
+    bind_storage,
+    with_storage,
+)
 from phantomdb.frontends.sql.partitions.clauses import partitioned
 from phantomdb.frontends.sql.syntax.parse import kind_of, location_of, names_of
 
@@ -86,7 +91,10 @@ class _TableParts(Struct):
 
 
 def bind_create_table(
-    ddl: DdlContext, node: pg.CreateStmt, *, bind_partition: Callable[[DdlContext, pg.CreateStmt, int, str], None]
+    ddl: DdlContext,
+    node: pg.CreateStmt,
+    *,
+    bind_partition: Callable[[DdlContext, pg.CreateStmt, int, str, StorageParameters], None],
 ) -> None:
     """Binds CREATE TABLE and CREATE COLLECTION. `bind_partition` takes PARTITION OF, with the schema and the name."""
     node, hashed = (node, []) if "partbound" in node else take_clause(node, ddl.notice)
@@ -109,14 +117,14 @@ def bind_create_table(
         validator = next(map(read_validator, settings), "")
         ddl.add(sharded(lambda catalog: create_table(catalog, schema, collection(name, validator)), hashed))
         return
-    pass_over(ddl, settings)
+    storage = bind_storage(ddl, settings)
     elements = node.get("tableElts", [])
     if "partbound" in node:
-        bind_partition(ddl, node, schema, name)
+        bind_partition(ddl, node, schema, name, storage)
         return
 
     def create(catalog: Catalog) -> Change:
-        change = _create(ddl, catalog, schema, name, elements)
+        change = with_storage(_create(ddl, catalog, schema, name, elements), storage)
         return partitioned(ddl, node["partspec"], change) if "partspec" in node else change
 
     ddl.add(ending(schema, node, sharded(create, hashed)))
@@ -291,7 +299,11 @@ def _copy(catalog: Catalog, source: Table, bits: int, definition: _TableParts) -
         return
     if not source.has_hidden_key:
         definition.constraints.append(
-            KeyDefinition(tuple(source.column_by_id(number).name for number in source.primary_key), is_primary=True)
+            KeyDefinition(
+                tuple(source.column_by_id(number).name for number in source.primary_key),
+                is_primary=True,
+                storage=source.primary_key_storage,
+            )
         )
     for index in source.indexes:
         if index.is_constraint and index.is_unique:
@@ -303,6 +315,7 @@ def _copy(catalog: Catalog, source: Table, bits: int, definition: _TableParts) -
                     index.is_deferrable,
                     index.is_deferred,
                     index.nulls_distinct,
+                    storage=index.storage,
                 )
             )
             continue
@@ -328,6 +341,7 @@ def _copy(catalog: Catalog, source: Table, bits: int, definition: _TableParts) -
                 index.is_deferrable,
                 index.is_deferred,
                 options=index.options,
+                storage=index.storage,
             )
         )
 
@@ -387,7 +401,7 @@ def bind_create_as(ddl: DdlContext, node: pg.CreateTableAsStmt) -> None:
     only(ddl, node, "query", "into", "objtype", "if_not_exists")
     into, query_node = node["into"], node["query"]
     only(ddl, into, "rel", "colNames", "skipData", "options", "onCommit")
-    pass_over(ddl, options(into.get("options", ())).values())
+    storage = bind_storage(ddl, options(into.get("options", ())).values())
     if node["objtype"] != "OBJECT_TABLE" or kind_of(query_node) != "SelectStmt":
         raise WrongObjectType("prepared statement is not a SELECT")
     if (target := free_name(ddl, into["rel"], node)) is None:
@@ -414,7 +428,7 @@ def bind_create_as(ddl: DdlContext, node: pg.CreateTableAsStmt) -> None:
         ending(
             schema,
             into,
-            lambda catalog: create_table(catalog, schema, TableDefinition(name, columns)),
+            lambda catalog: with_storage(create_table(catalog, schema, TableDefinition(name, columns)), storage),
         )
     )
     if "skipData" in into:

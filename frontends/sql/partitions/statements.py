@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.constraints import require_same_life
-from phantomdb.core.catalog.objects import ROW_ID, Partitioning, StoredExpression, Table
+from phantomdb.core.catalog.objects import ROW_ID, Partitioning, StorageParameters, StoredExpression, Table
 from phantomdb.core.catalog.partitions import definition
 from phantomdb.core.catalog.partitions.definition import (
     altered,
@@ -97,7 +97,9 @@ def _attached(ddl: DdlContext, catalog: Catalog, parent: int, table: int, bound:
     return attach(catalog, parent, table, bind_bound(ddl, _partitioning(catalog, parent), bound))
 
 
-def bind_create_partition(ddl: DdlContext, node: pg.CreateStmt, schema: int, name: str) -> None:
+def bind_create_partition(
+    ddl: DdlContext, node: pg.CreateStmt, schema: int, name: str, storage: StorageParameters
+) -> None:
     """Binds CREATE TABLE ... PARTITION OF: a table like its parent, which is then attached."""
     parent, elements = _relation(ddl, node["inhRelations"][0]["RangeVar"]), node.get("tableElts", [])
 
@@ -135,6 +137,7 @@ def bind_create_partition(ddl: DdlContext, node: pg.CreateStmt, schema: int, nam
             (ROW_ID,),
             tuple([column.id for column in columns]),
             root.next_column_id,
+            storage=storage,
         )
         change = Change(with_constraints(ddl, catalog.with_object(table), table.id, elements), created=table.id)
         if "partspec" in node:

@@ -61,6 +61,30 @@ def test_a_released_node_opens_with_its_raft_state_and_rows(tmp_path: Path) -> N
         check_rows(db)
 
 
+def test_stored_operators_rights_and_storage_parameters_still_apply(tmp_path: Path) -> None:
+    unpack(TESTS / "samples" / "definitions-format-5.tar.xz", tmp_path)
+    with phantomdb.open(tmp_path / "db") as db:
+        db.verify()
+        assert db.sql("SELECT id, id <+> 10 FROM odd").fetchall() == [(1, 11)]
+        with pytest.raises(phantomdb.PhantomError, match="depend"):
+            db.sql("DROP OPERATOR ## (NONE, int)")
+        assert db.sql("SELECT relname, unnest(reloptions) FROM pg_class ORDER BY 2").fetchall() == [
+            (name, f"fillfactor={number}") for number, name in enumerate(["item_pkey", "item", "by_size", "rest"], 61)
+        ]
+        assert db.sql("SELECT relacl[2:] FROM pg_class WHERE relname = 'item'").scalar() == [
+            "boss=r*/phantomdb",
+            "clerk=r/boss",
+        ]
+        db.sql("CREATE TABLE later (a int)")
+        db.session(role="boss").sql("""CREATE ROLE second; ALTER ROLE clerk LOGIN; GRANT team TO clerk;
+            GRANT INSERT ON later TO team""")
+        clerk = db.session(role="clerk")
+        clerk.sql("INSERT INTO later SELECT id FROM item")
+        db.sql("REVOKE SELECT ON item FROM boss CASCADE")
+        with pytest.raises(phantomdb.PhantomError, match="permission denied"):
+            clerk.sql("TABLE item")
+
+
 def unpack(sample: Path, folder: Path) -> None:
     with tarfile.open(sample) as archive:
         archive.extractall(folder, **({"filter": "data"} if hasattr(tarfile, "data_filter") else {}))

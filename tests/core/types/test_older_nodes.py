@@ -51,6 +51,9 @@ def test_it_waits_for_the_upgrade(db: phantomdb.Database, statement: str) -> Non
 def test_what_older_nodes_understand_is_allowed(db: phantomdb.Database) -> None:
     db.sql("ALTER TYPE mood ADD VALUE 'ok' BEFORE 'happy'; ALTER TABLE day ADD CHECK (m <> 'sad')")
     db.sql("CREATE VIEW v AS SELECT ip FROM day WHERE m IN ('ok', 'happy') ORDER BY at")
+    db.sql("""CREATE TABLE p (a int PRIMARY KEY WITH (fillfactor = 70)) PARTITION BY LIST (a);
+        CREATE TABLE rest PARTITION OF p DEFAULT WITH (fillfactor = 70); CREATE INDEX ON p (a) WITH (fillfactor = 70);
+        ALTER TABLE day SET (fillfactor = 70)""")
     assert db.store.format <= 3
 
 

@@ -147,16 +147,17 @@ def _table(context: VirtualContext, item: Table) -> dict[str, object]:
         "relrowsecurity": item.has_row_security,
         "relforcerowsecurity": item.forces_row_security,
         "relpartbound": partition and partial(definitions.partition_bound, partition.bound),
-        "reloptions": partial(_options_for_psql, item) if item.spread_by else None,
+        "reloptions": partial(_options, item) if item.spread_by else _options(item),
     }
 
 
-def _options_for_psql(item: Table) -> list[str] | None:
-    """The shard key, as an option that psql prints. Other tools would copy it into their CREATE TABLE."""
-    configuration = current().configuration
-    if configuration is None or configuration.show("application_name") != "psql" or is_for_pg_dump():
-        return None
-    return [f"shard_key=({', '.join(shard_names(item))})"]
+def _options(item: Table) -> list[str] | None:
+    """The storage parameters, and for psql the shard key. Other tools would copy that into their CREATE TABLE."""
+    options = list(map("=".join, item.storage))
+    configuration = current().configuration if item.spread_by else None
+    if configuration is not None and configuration.show("application_name") == "psql" and not is_for_pg_dump():
+        options.append(f"shard_key=({', '.join(shard_names(item))})")
+    return options or None
 
 
 def _index(entry: IndexEntry) -> dict[str, object]:
@@ -170,7 +171,7 @@ def _index(entry: IndexEntry) -> dict[str, object]:
         "relispartition": bool(entry.parent),
         "relnatts": len(index.columns) + len(index.included),
         "relacl": None,
-        "reloptions": [f"{name}={value}" for name, value in index.options] or None,
+        "reloptions": [f"{name}={value}" for name, value in index.options + index.storage] or None,
     }
 
 

@@ -1,0 +1,55 @@
+"""Storage parameters show in the system tables as in PostgreSQL, and come back from pg_dump."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+import phantomdb
+from tests.support.postgresql.server import PostgresServer
+from tests.support.postgresql.wire import served
+
+SCRIPT = """CREATE SCHEMA kept; SET search_path = kept;
+    CREATE TABLE t (a int PRIMARY KEY WITH (fillfactor = 61), b int UNIQUE WITH (fillfactor = 62), c int[], r int4range,
+        EXCLUDE USING gist (r WITH &&) WITH (fillfactor = 63) WHERE (a > 0))
+        WITH (fillfactor = 70, autovacuum_enabled = off, toast.autovacuum_enabled = on, oids = false, vacuum_truncate);
+    CREATE INDEX i ON t (b) WITH (fillfactor = '64', deduplicate_items = false) WHERE b > 0;
+    CREATE INDEX ON t USING gin (c) WITH (fastupdate = off);
+    CREATE TABLE alike (LIKE t INCLUDING ALL);
+    CREATE TABLE twice (a int PRIMARY KEY, UNIQUE (a) WITH (fillfactor = 50));
+    ALTER TABLE t SET (fillfactor = 71, autovacuum_vacuum_scale_factor = 0.01), RESET (autovacuum_enabled);
+    ALTER INDEX i RESET (fillfactor); ALTER INDEX t_pkey SET (fillfactor = 65);
+    ALTER INDEX t_b_key SET (fillfactor = 66);
+    ALTER TABLE t ALTER b TYPE bigint; TRUNCATE t;
+    ALTER TABLE alike DROP CONSTRAINT alike_pkey, ADD PRIMARY KEY (a, b);
+    CREATE TABLE made WITH (fillfactor = 72) AS SELECT 1 AS a;
+    CREATE UNIQUE INDEX u ON made (a) WITH (fillfactor = 67); ALTER TABLE made ADD PRIMARY KEY USING INDEX u;
+    CREATE MATERIALIZED VIEW m WITH (fillfactor = 73) AS SELECT 1 AS a;
+    ALTER MATERIALIZED VIEW m SET (parallel_workers = 0); REFRESH MATERIALIZED VIEW m;
+    CREATE TABLE p (a int NOT NULL) PARTITION BY LIST (a); CREATE INDEX ON p (a DESC) WITH (fillfactor = 68);
+    CREATE TABLE p2 PARTITION OF p FOR VALUES IN (2) WITH (fillfactor = 74); ALTER TABLE p2 SET (parallel_workers = 1);
+    ALTER TABLE p2 ADD PRIMARY KEY (a) WITH (fillfactor = 69); ALTER INDEX p2_pkey SET (deduplicate_items = on);
+    ALTER TABLE p ATTACH PARTITION made FOR VALUES IN (1); ALTER TABLE p DETACH PARTITION made;
+    CREATE TABLE h (a int PRIMARY KEY WITH (fillfactor = 60)) PARTITION BY RANGE (a);
+    CREATE TABLE h1 PARTITION OF h DEFAULT;
+    RESET search_path"""
+SHOWN = """SELECT relname, reloptions, pg_get_indexdef(c.oid), pg_get_constraintdef(k.oid)
+    FROM pg_class c LEFT JOIN pg_constraint k ON conindid = c.oid WHERE relnamespace = 'kept'::regnamespace"""
+
+
+@pytest.mark.slow
+def test_storage_parameters_equal_postgresqls_also_after_a_dump(postgresql: PostgresServer, tmp_path: Path) -> None:
+    with postgresql.connect() as connection, connection.transaction(force_rollback=True):
+        connection.execute(SCRIPT)
+        wanted = sorted(connection.execute(SHOWN))
+    with phantomdb.open(tmp_path) as db:
+        db.sql(SCRIPT)
+    with phantomdb.open(tmp_path) as db, served(db) as port:
+        assert sorted(db.sql(SHOWN).fetchall()) == wanted
+        dump = subprocess.check_output([postgresql.programs / "pg_dump", f"postgresql://127.0.0.1:{port}/main"])
+    with phantomdb.open(":memory:") as db, served(db) as port:
+        url = f"postgresql://127.0.0.1:{port}/main"
+        subprocess.run([postgresql.programs / "psql", "-Xq", "-v", "ON_ERROR_STOP=1", url], input=dump, check=True)
+        assert sorted(db.sql(SHOWN).fetchall()) == wanted
