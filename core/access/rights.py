@@ -8,7 +8,7 @@ any other role    may do what is granted to it, to the roles that it inherits fr
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
@@ -189,17 +189,19 @@ class Rights:
     def is_granted(self, privilege: str, item: Securable, column: int | None = None) -> bool:
         """Like may(), but without what reader, writer and admin may do without a grant."""
         return not self.names.isdisjoint(predefined_holders(privilege, item)) or any(
-            grant.privilege == privilege and grant.role in self.names and grant.column in (0, column)
+            self._held(privilege, item, column)
+        )
+
+    def _held(self, privilege: str, item: Securable, column: int | None) -> Iterator[Grant]:
+        return (
+            grant
             for grant in grants_of(item)
+            if grant.privilege == privilege and grant.role in self.names and grant.column in (0, column)
         )
 
     def may_grant(self, privilege: str, item: Securable, column: int | None = None) -> bool:
         """Whether the role has the grant option for the privilege on the object, or on that column. Owners have all."""
-        return self.owns(item) or any(
-            grant.privilege == privilege and grant.role in self.names and grant.column in (0, column)
-            for grant in grants_of(item)
-            if grant.is_grantable
-        )
+        return self.owns(item) or any(grant.is_grantable for grant in self._held(privilege, item, column))
 
     def may_any(self, privilege: str, relation: Table | View) -> bool:
         """Whether the role has the privilege on the relation, or on some column."""
