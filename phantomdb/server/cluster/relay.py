@@ -486,6 +486,8 @@ async def _may_repeat(member: Member, attempt: _Attempt, scope: Scope) -> bool:
     """Whether a request that was lost with its leader may be sent to the next one."""
     if scope["method"] in ("GET", "HEAD") or REPEATABLE.fullmatch(scope["path"]):
         return True
+    if member.is_sharded and b"phantom-transaction" not in dict(scope["headers"]):
+        return False  # without a transaction's receipt, a commit in groups leaves nothing in the root's log
     return (
         attempt.after is not None
         and scope["path"] != TRANSFER

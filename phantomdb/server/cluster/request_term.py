@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors import CommitUnknown, NotLeader
+from phantomdb.core.errors import CommitUnknown, GroupUnavailable, NotLeader
 from phantomdb.core.errors.statements import StatementCancelled
 from phantomdb.core.storage.transactions import KeyTransaction
 
@@ -53,7 +53,8 @@ class OnlyReads:
 @contextmanager
 def in_term(term: Term | None, session: Session, cancellation: Cancellation) -> Iterator[None]:
     """Stops the block's statements when the term ends. It then raises NotLeader if nothing was committed, otherwise
-    CommitUnknown. With None it does nothing."""
+    CommitUnknown. So it does if a lost leader fails a statement while the term lasts, since a follower may be refused
+    before it hears of the election. With None it does nothing."""
     if term is None:
         yield
         return
@@ -63,11 +64,13 @@ def in_term(term: Term | None, session: Session, cancellation: Cancellation) -> 
     try:
         term.require()
         yield
-    except (NotLeader, StatementCancelled):
-        if not term.is_over:
+    except (GroupUnavailable, NotLeader, StatementCancelled) as error:
+        if isinstance(error, StatementCancelled) and not term.is_over:
             raise
         if effects.are_any:
             raise CommitUnknown("the leader was lost when the request had taken effect, wholly or in part") from None
+        if not isinstance(error, StatementCancelled):
+            raise
         raise NotLeader("the leader was lost while the request ran") from None
     finally:
         forget()

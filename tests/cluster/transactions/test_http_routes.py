@@ -13,7 +13,10 @@ import httpx
 import pytest
 from starlette.requests import ClientDisconnect
 
+from phantomdb.core.errors import GroupUnavailable, NotLeader
+from phantomdb.frontends.sql.routines import transactions
 from phantomdb.server.cluster import relay
+from phantomdb.server.cluster.member import Member
 from phantomdb.server.service import Service
 from phantomdb.server.users.tickets import Ticket
 from tests.support.cluster.servers import Nearby, eventually
@@ -113,6 +116,33 @@ def test_only_a_read_runs_again_when_its_answer_is_lost(
     monkeypatch.setattr(relay.Relay, "_ask", lose)
     assert post(client, WHERE, {"org": org})["rows"] == [[number_of(nodes[0])]]
     assert post(client, INSERT, [org, 3])["error"]["code"] == "commit_unknown"
+
+
+@pytest.mark.parametrize(("org", "error"), [(-1, NotLeader), (-2, GroupUnavailable)])
+def test_a_block_that_has_committed_does_not_run_again_before_its_node_hears_of_the_election(
+    cluster: tuple[list[Nearby], httpx.Client], monkeypatch: pytest.MonkeyPatch, org: int, error: type[Exception]
+) -> None:
+    def fail_once(_frame: object) -> None:
+        monkeypatch.undo()
+        raise error
+
+    _, client = cluster
+    monkeypatch.setattr(transactions, "_follow", fail_once)
+    answer = post(client, f"DO $$ BEGIN INSERT INTO task VALUES ({org}, nextval('task_n_seq')); COMMIT; END $$")
+    assert post(client, "SELECT count(*) FROM task WHERE org = ?", [org])["rows"] == [[1]]
+    assert answer["error"]["code"] == "commit_unknown"
+
+
+@pytest.mark.parametrize(
+    ("is_sharded", "headers", "is_repeated"),
+    [(False, [], True), (True, [], False), (True, [(b"phantom-transaction", b"token")], True)],
+)
+def test_the_log_of_the_root_does_not_prove_that_groups_have_committed_nothing(
+    is_sharded: bool, headers: list[tuple[bytes, bytes]], is_repeated: bool
+) -> None:
+    member = cast("Member", SimpleNamespace(is_sharded=is_sharded, has_ended_at=lambda *_: True))
+    scope = {"method": "POST", "path": "/import", "headers": headers}
+    assert asyncio.run(relay._may_repeat(member, relay._Attempt("", 1, 1), scope)) == is_repeated
 
 
 def test_the_links_are_closed_before_the_server_hears_of_its_end() -> None:
