@@ -17,7 +17,7 @@ class PhantomError(Exception):
     """Base of all errors. `path`, `offset` (bytes) and `errno` are set where a file is involved."""
 
     code: ClassVar[str] = "internal"
-    retry: ClassVar[bool] = False
+    retry: bool = False
     advice: ClassVar[str] = "internal error"
 
     def __init__(

@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.sessions.session_fields import CallStackFields
+from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import StatementTooComplex
 
 if TYPE_CHECKING:
@@ -52,6 +53,10 @@ class CallStack(CallStackFields):
         self.ending_depth = 1
         try:
             yield
+        except PhantomError as error:
+            if self.has_committed:
+                error.retry = False
+            raise
         finally:
             self.ending_depth, self.has_committed = 0, False
 

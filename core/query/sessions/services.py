@@ -82,11 +82,13 @@ class SessionSequences(Struct, eq=False):
     def _taken(self, sequence: int, what: str) -> int:
         if (value := self.session.sequence_values.get(sequence)) is not None:
             return value
-        raise (
-            OwnSessionNeeded
-            if self.session.is_borrowed
-            else NotInThatState(f"{what} is not yet defined in this session")
-        )
+        if not self.session.is_borrowed:
+            raise NotInThatState(f"{what} is not yet defined in this session")
+        if self.session.call_stack.has_committed:  # the client would run the procedure again
+            raise NotInThatState(
+                f"a routed procedure cannot get {what} from an earlier statement after COMMIT; read it before"
+            )
+        raise OwnSessionNeeded
 
     def state(self, sequence: int, *others: str) -> tuple[int, int, bool]:
         """last_value, log_cnt and is_called of the sequence with this id. It takes SELECT, or one of `others`."""

@@ -6,7 +6,7 @@ import asyncio
 import itertools
 import uuid
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from typing import Any
 
 import pytest
@@ -15,12 +15,13 @@ from bson import ObjectId
 import phantomdb
 import phantomdb.aio
 import phantomdb.dbapi
+from phantomdb.client.database import RemoteDatabase
 from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.leadership import Leadership
 from phantomdb.cluster.transactions.requests import NoAnswer
 from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.errors.statements import CheckViolation, UniqueViolation
+from phantomdb.core.errors.statements import CheckViolation, NotInThatState, UniqueViolation
 from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread
 from tests.support.cluster.tenants import HERE, TABLES, lead_everywhere, number_of, tenants_at
@@ -217,6 +218,22 @@ def test_a_join_and_a_call_run_at_their_tenants_node(db: Any, tenants: list[tupl
     db.sql(f"""CREATE FUNCTION forget(tenant integer) RETURNS integer LANGUAGE plpgsql AS $$
                BEGIN DELETE FROM task WHERE org = tenant; RETURN {HERE}; END $$""")
     until_at_their_nodes(tenants, lambda org: db.sql("SELECT forget(?)", [org]).fetchone()[0])
+
+
+def test_a_procedure_that_has_committed_does_not_run_again_for_lastval(
+    db: RemoteDatabase, tenants: list[tuple[int, int]]
+) -> None:
+    def node_of(org: int) -> object:
+        db.sql("SELECT nextval('task_n_seq')")
+        with suppress(NotInThatState):
+            db.sql("CALL count_up(?)", [org])
+        (row,) = db.sql("DELETE FROM task RETURNING n").fetchall()
+        return row[0]
+
+    db.sql(f"""CREATE PROCEDURE count_up(tenant integer) LANGUAGE plpgsql AS $$ BEGIN
+               INSERT INTO task SELECT tenant, count(*), {HERE} FROM task WHERE org = tenant;
+               COMMIT; PERFORM lastval(); END $$""")
+    until_at_their_nodes(tenants, node_of)
 
 
 def test_executemany_runs_at_the_node_of_its_first_row(db: Any, tenants: list[tuple[int, int]]) -> None:

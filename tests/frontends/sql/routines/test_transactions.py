@@ -12,6 +12,7 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidTransactionTermination, UniqueViolation
+from phantomdb.protocol.errors import described, error_of
 from tests.support.postgresql import wire
 from tests.support.waiting import PATIENCE_S, until
 
@@ -52,8 +53,9 @@ def test_a_conflict_repeats_a_block_only_before_its_first_commit(
         assert kept(db) == [1] * (first == "COMMIT")
         other.sql("UPDATE counter SET n = n + 10")
         other.sql("SELECT pg_advisory_unlock(1)")
-        with pytest.raises(RetryableConflict, match="has committed stays") if fails else nullcontext():
+        with pytest.raises(RetryableConflict, match="has committed stays") if fails else nullcontext() as raised:
             running.result(PATIENCE_S)
+        assert raised is None or not (raised.value.retry or error_of(described(raised.value)).retry)
         assert not session.in_transaction
         assert session.sql("SELECT n FROM counter").fetchall() == [(10 if fails else 11,)]
     assert kept(db) == [1] * (first != "ROLLBACK")
