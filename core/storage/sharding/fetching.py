@@ -3,6 +3,7 @@
     prefetch()   a caller that knows its next keys and ranges has them fetched in one trip
     rehearse()   any other runs its reads once without waiting: each stops where it would ask, and names its keys
     expected     a key that is read after the statement travels with the statement's own first trip
+    gaps         a loop that finds keys absent, as single inserts do, learns how far the next key of that group is
     otherwise    after many single trips to one table, the table is fetched whole if that costs no more than they did
 
 What a thread has fetched stays until it reads at another snapshot. At one snapshot nothing can change.
@@ -12,7 +13,7 @@ from __future__ import annotations
 
 import threading
 import time
-from bisect import bisect_left
+from bisect import bisect_left, insort
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Literal, TypeVar
@@ -27,7 +28,7 @@ from phantomdb.core.storage.sharding.messages import (
     encode_request,
 )
 from phantomdb.core.storage.sharding.pages import Pages, groups_of, page_request, read
-from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, ROOT, Router, again
+from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, HASH_SLOT_COUNT, ROOT, Router, again
 from phantomdb.core.storage.sharding.rules import AREA_BYTES, IN_ROOT, TABLES, Rules, id_of
 from phantomdb.core.support.stopping import thread
 
@@ -41,6 +42,8 @@ ROUNDS = 2  # of a rehearsal, for each scan: entries of an index, then their row
 SAMPLE = 3  # the steps from the first item of a rehearsal to the last
 SINGLE_TRIPS = 16  # to one table before it may be fetched whole; then four times as many
 ROWS_PER_TRIP = 250  # how many rows cost as much as a trip
+GAP_PRICE = 16  # so many absent keys pay for a trip that asks for a gap, which is wasted unless they ascend
+ROW_KEYS_MAX = 8  # a trip for more keys is taken for that of a batch
 LARGE_FOR_S = 10.0  # how long a table that had too many rows is not tried again
 
 
@@ -51,12 +54,18 @@ class Missed(BaseException):
 class _Table:
     """The single trips to a table or index, and then perhaps all its keys."""
 
-    __slots__ = ("groups", "keys", "next_try", "trips")
+    __slots__ = ("credit", "gaps", "groups", "keys", "next_try", "trips")
 
     def __init__(self) -> None:
         self.trips, self.next_try = 0, SINGLE_TRIPS
         self.groups: set[int] = set()
         self.keys: list[bytes] | None = None
+        self.gaps: dict[int, list[tuple[bytes, bytes]]] = {}  # by hash slot: sorted ranges in which it has no key
+        self.credit = 0  # see GAP_PRICE
+
+
+def _end_of(area: bytes) -> bytes:
+    return TABLES + (id_of(area) + 1).to_bytes(AREA_BYTES - 1, "big")
 
 
 class Fetching(threading.local):
@@ -93,10 +102,11 @@ class Fetching(threading.local):
         if not self._router.owners():
             return False
         self._use(snapshot)
-        if self._is_whole(key):
+        if self._is_whole(key) or self._take_from_gap(key):
             return self._rows.get(key)
         self._miss([key], [])
         self._note_trip(key, again(partial(self._fetch, [key], [])))
+        self._note_if_absent(key)
         return self._rows.get(key, False)
 
     def has(self, key: bytes, snapshot: int) -> bool:
@@ -145,9 +155,13 @@ class Fetching(threading.local):
         rows, pages, is_whole = self._rows, self._pages, self._is_whole
         keys = [key for key in dict.fromkeys(keys) if key not in rows and not (self._tables and is_whole(key))]
         ranges = [bounds for bounds in dict.fromkeys(ranges) if bounds not in pages and not is_whole(bounds[0])]
+        if is_one_row := len(keys) <= ROW_KEYS_MAX:
+            keys = [key for key in keys if not self._take_from_gap(key)]
         if keys or ranges:
             self._miss(keys, ranges)
             again(partial(self._fetch, keys, ranges))
+            for key in keys if is_one_row else ():
+                self._note_if_absent(key)
 
     def rehearse(self, read: Callable[[T], object], items: Sequence[T], snapshot: int, scans: int) -> None:
         """Fetches ahead what the first `scans` of read(item) begin with, for all items. `read` must have no effect but
@@ -249,6 +263,48 @@ class Fetching(threading.local):
         self._bytes += ROW_BYTES * (len(rows) + len(ranges))
         return asked
 
+    def _table(self, area: bytes) -> _Table:
+        if (table := self._tables.get(area)) is None:
+            table = self._tables[area] = _Table()
+        return table
+
+    # ---------------------------------------------------------------- gaps
+
+    def _hash_slot_of(self, key: bytes) -> int:
+        """Returns -1 for a key of the root."""
+        rule = self._rules.of(id_of(key), self._snapshot)
+        return -1 if rule is None else rule.hash_slot_of(key)
+
+    def _take_from_gap(self, key: bytes) -> bool:
+        """Notes the key as absent if it lies in a known gap, and returns whether it does."""
+        if (table := self._tables.get(key[:AREA_BYTES])) is None or not table.gaps:
+            return False
+        gaps = table.gaps.get(self._hash_slot_of(key), [])
+        if not (at := bisect_left(gaps, (key,))) or key >= gaps[at - 1][1]:
+            return False
+        table.credit += 1
+        self._rows[key] = None
+        self._bytes += ROW_BYTES
+        return True
+
+    def _note_if_absent(self, key: bytes) -> None:
+        """Counts a trip that has not found its key, and now and then asks the same group for its next key. The ids of a
+        sequence ascend, so all later ones lie before that."""
+        if self._rows.get(key, False) is not None or key[:1] != TABLES or self._is_whole(key):
+            return
+        table = self._table(key[:AREA_BYTES])
+        table.credit += 1
+        if table.credit < GAP_PRICE or (own := self._hash_slot_of(key)) < 0:
+            return
+        table.credit -= GAP_PRICE
+        owners, stop = self._router.owners(), _end_of(key)
+        hash_slots = [one for one in range(HASH_SLOT_COUNT) if owners[one] == owners[own]]
+        pages = Pages(self._router, sum(1 << one for one in hash_slots), key, stop, False, 1, self._snapshot)
+        gap = key, min([decode(page)[0][0] for fetch in pages.fetchers() if (page := fetch())], default=stop)
+        for hash_slot in hash_slots:
+            insort(table.gaps.setdefault(hash_slot, []), gap)
+        self._bytes += ROW_BYTES
+
     # ---------------------------------------------------------------- whole tables
 
     def _is_whole(self, key: bytes) -> bool:
@@ -260,8 +316,7 @@ class Fetching(threading.local):
         That waits until all groups have been asked anyway, so that no group can fail a statement that needs only
         others. Groups that this node leads take no trip."""
         area = key[:AREA_BYTES]
-        if (table := self._tables.get(area)) is None:
-            table = self._tables[area] = _Table()
+        table = self._table(area)
         table.trips += 1
         table.groups.update(groups)
         if (
@@ -275,10 +330,9 @@ class Fetching(threading.local):
                 table.keys = self._fetch_whole(area, most)
 
     def _fetch_whole(self, area: bytes, most: int) -> list[bytes] | None:
-        stop = TABLES + (id_of(area) + 1).to_bytes(AREA_BYTES - 1, "big")
         rows: dict[bytes, bytes | None] = {}
         size = 0
-        fetchers = Pages(self._router, ALL_HASH_SLOTS, area, stop, False, most + 1, self._snapshot).fetchers()
+        fetchers = Pages(self._router, ALL_HASH_SLOTS, area, _end_of(area), False, most + 1, self._snapshot).fetchers()
         while pages := [page for fetch in fetchers if (page := fetch())]:
             rows.update([(key, value) for page in pages for key, value, _ in decode(page)])
             size += sum(map(len, pages))

@@ -194,3 +194,29 @@ def test_explain_names_the_groups(both: Both, text: str, shown: str) -> None:
     spread, whole, _ = both
     assert any(re.search(shown, line) for (line,) in spread.sql(f"EXPLAIN {text}").fetchall())
     assert "Groups" not in str(whole.sql(f"EXPLAIN {text}").fetchall())
+
+
+LOGGED = """
+    CREATE TABLE item (id bigint PRIMARY KEY, tenant bigint);
+    CREATE TABLE log (id bigint PRIMARY KEY, tenant bigint) PARTITION BY HASH (tenant);
+    CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS
+        'BEGIN INSERT INTO log VALUES (new.id, new.tenant) ON CONFLICT DO NOTHING; RETURN new; END';
+    CREATE TRIGGER note AFTER INSERT ON item FOR EACH ROW EXECUTE FUNCTION note()"""
+ITEMS = "INSERT INTO item SELECT {}, i % 5 FROM generate_series(1, 1000) i"
+
+
+@pytest.mark.parametrize(("key", "step", "most"), [("i", 333, 150), ("i * 7919 % 1009", 3, 1150), ("-i", 333, 1150)])
+def test_a_trigger_that_inserts_skips_trips_only_for_keys_that_are_free(
+    db: phantomdb.Database, groups: LocalGroups, key: str, step: int, most: int
+) -> None:
+    db.sql(f"{LOGGED}; INSERT INTO log SELECT {key}, -1 FROM generate_series({step}, 1000, {step}) i")
+    assert requests_of(groups, lambda: db.sql(ITEMS.format(key)))["trip"] < most
+    assert db.sql("SELECT count(*), count(*) FILTER (WHERE tenant = -1) FROM log").fetchone() == (1000, 1000 // step)
+
+
+@pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
+def test_a_key_that_was_free_without_a_trip_is_validated(db: phantomdb.Database, isolation: str) -> None:
+    db.sql(LOGGED)
+    with pytest.raises(RetryableConflict), db.transaction(isolation=isolation) as transaction:
+        transaction.sql(ITEMS.format("i"))
+        db.sql("INSERT INTO log VALUES (900, -1)")
