@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import math
 import operator
+from collections import deque
 from collections.abc import Callable, Sequence
 from decimal import Decimal
 from typing import Any, AnyStr, Generic, TypeVar
@@ -430,22 +431,38 @@ class Extreme:
         self.key, self.is_better = sort_key(types[0]), is_better
         self.best: object = None
         self.best_key: object = None
-        self._added = self._removed = self._best_number = 0
 
     def add(self, value: object) -> None:
         if value is not None:
-            self._added += 1
             key = self.key(value)
             if self.best is None or self.is_better(key, self.best_key):
-                self.best, self.best_key, self._best_number = value, key, self._added
-
-    def remove(self, value: object) -> bool:
-        """Gives up any value but the best."""
-        self._removed += value is not None
-        return value is None or self._removed < self._best_number
+                self.best, self.best_key = value, key
 
     def result(self) -> object:
         return self.best
+
+
+class MovingExtreme:
+    """An Extreme that can remove values. It keeps those that no later one beats, of which the oldest is the best."""
+
+    def __init__(self, plain: Extreme) -> None:
+        self._key, self._is_better = plain.key, plain.is_better
+        self._candidates: deque[tuple[object, object]] = deque()  # (key, value)
+
+    def add(self, value: object) -> None:
+        if value is not None:
+            key = self._key(value)
+            while self._candidates and self._is_better(key, self._candidates[-1][0]):
+                self._candidates.pop()
+            self._candidates.append((key, value))
+
+    def remove(self, value: object) -> bool:
+        if value is not None and not self._is_better(self._candidates[0][0], self._key(value)):
+            self._candidates.popleft()
+        return True
+
+    def result(self) -> object:
+        return self._candidates[0][1] if self._candidates else None
 
 
 class AnyValue:
@@ -622,6 +639,7 @@ for _type in INTEGERS:
         _folding(lambda a, b: a & b),
         "bit_and({0}){tail}",
         "bits set in all values",
+        can_continue=True,
         is_decomposable=True,
     )
     aggregate(
@@ -631,6 +649,7 @@ for _type in INTEGERS:
         _folding(lambda a, b: a | b),
         "bit_or({0}){tail}",
         "bits set in at least one value",
+        can_continue=True,
         is_decomposable=True,
     )
     aggregate(
@@ -640,6 +659,7 @@ for _type in INTEGERS:
         _folding(lambda a, b: a ^ b),
         "bit_xor({distinct}{0}){tail}",
         "bits set in an odd number of values",
+        can_continue=True,
         is_decomposable=True,
     )
 
@@ -661,7 +681,10 @@ class StringAggregate(Generic[AnyStr]):
             self.pieces.append(value)
 
     def result(self) -> AnyStr | None:
-        return self.empty.join(self.pieces) if self.pieces else None
+        if not self.pieces:
+            return None
+        self.pieces = [self.empty.join(self.pieces)]
+        return self.pieces[0]
 
 
 class ArrayAggregate:
@@ -672,7 +695,7 @@ class ArrayAggregate:
         self.values.append(value)
 
     def result(self) -> list[object] | None:
-        return self.values or None
+        return self.values.copy() or None
 
 
 class JsonArray(ArrayAggregate):
@@ -713,6 +736,7 @@ aggregate(
     _string_sql,
     "the values joined by a delimiter",
     is_linear=True,
+    can_continue=True,
 )
 aggregate("string_agg", (BYTES, BYTES), BYTES, lambda: StringAggregate(b""), None, "the values joined by a delimiter")
 aggregate(
@@ -724,6 +748,7 @@ aggregate(
     "the values as an array, NULLs included",
     keeps_nulls=True,
     operation=Operation.ARRAY_AGGREGATE,
+    can_continue=True,
 )
 _COLLECTING = {"takes_types": True, "keeps_nulls": True}
 aggregate(

@@ -401,6 +401,10 @@ class _Compiler:
 
             is_among = RowFunction(membership([value.type for value in subquery.left], left, rows, self.context))
             return is_among if decisive else Negation(is_among)
+        if _extreme_decides(subquery):
+            from phantomdb.core.plans.extreme_rows import extreme_rows
+
+            rows = extreme_rows(subquery, rows, self.context)
 
         def quantified(outer: Row) -> bool | None:
             left_values = [evaluate(outer) for evaluate in left]
@@ -465,6 +469,12 @@ def _can_hash(subquery: Subquery) -> bool:
     pairs = zip(subquery.left, subquery.outputs, strict=True)
     is_membership = subquery.operator == ("=" if subquery.kind is SubqueryKind.ANY else "<>")
     return is_membership and all(_are_alike(one.type, other.type) for one, other in pairs)
+
+
+def _extreme_decides(subquery: Subquery) -> bool:
+    """Whether one value is compared by order with values of its type."""
+    is_by_order = subquery.operator in ("<", "<=", ">", ">=")
+    return is_by_order and len(subquery.left) == 1 and _are_alike(subquery.left[0].type, subquery.outputs[0].type)
 
 
 def _row_comparison(subquery: Subquery) -> Callable[[Row, Row], bool | None]:

@@ -7,6 +7,7 @@ from functools import partial
 from itertools import groupby
 from typing import Any, NamedTuple, Protocol
 
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Overload
 from phantomdb.core.plans import plan
 from phantomdb.core.values.ordering import Key, sort_key
@@ -67,8 +68,11 @@ def _sorted(rows: list[Row], orders: Sequence[_Order]) -> list[Row]:
 
 
 def state_maker(overload: Overload, call: plan.AggregateCall, *, is_moving: bool = False) -> Callable[..., Any]:
-    """Returns the function that makes the state of an aggregate. `is_moving`: rows will be removed from the state of a
-    user-defined aggregate."""
+    """Returns the function that makes the state of an aggregate. `is_moving`: rows will be removed from it."""
+    if is_moving and call.operation in (Operation.MINIMUM, Operation.MAXIMUM):
+        from phantomdb.core.functions.aggregates import MovingExtreme
+
+        return lambda: MovingExtreme(overload.python())
     if (function := plan.called_routine(call)) is None:
         return overload.python
     return partial(overload.python, function, call.arguments[1] == plan.TRUE, is_moving)

@@ -25,9 +25,7 @@ from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, only, options
 from phantomdb.frontends.sql.definitions.sequences import sequence_options
 from phantomdb.frontends.sql.definitions.steps import DdlContext
-from phantomdb.frontends.sql.definitions.storage_parameters import (
-    bind_storage,
-)
+from phantomdb.frontends.sql.definitions.storage_parameters import bind_storage
 from phantomdb.frontends.sql.syntax.extensions import MARK
 from phantomdb.frontends.sql.syntax.parse import names_of
 

@@ -21,9 +21,7 @@ from phantomdb.frontends.sql.definitions.columns import bind_constraint, timing_
 from phantomdb.frontends.sql.definitions.indexes import bind_part
 from phantomdb.frontends.sql.definitions.nodes import Written, only, options
 from phantomdb.frontends.sql.definitions.steps import DdlContext
-from phantomdb.frontends.sql.definitions.storage_parameters import (
-    bind_storage,
-)
+from phantomdb.frontends.sql.definitions.storage_parameters import bind_storage
 from phantomdb.frontends.sql.syntax.parse import names_of
 
 if TYPE_CHECKING:

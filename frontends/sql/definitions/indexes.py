@@ -56,9 +56,7 @@ from phantomdb.frontends.sql.definitions.nodes import (
     options,
 )
 from phantomdb.frontends.sql.definitions.steps import DdlContext
-from phantomdb.frontends.sql.definitions.storage_parameters import (
-    bind_storage,
-)
+from phantomdb.frontends.sql.definitions.storage_parameters import bind_storage
 from phantomdb.frontends.sql.syntax.parse import location_of, names_of
 
 if TYPE_CHECKING:

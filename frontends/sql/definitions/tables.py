@@ -68,10 +68,7 @@ from phantomdb.frontends.sql.definitions.filled import with_sequences
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_text, options
 from phantomdb.frontends.sql.definitions.sharding import sharded, take_clause
 from phantomdb.frontends.sql.definitions.steps import DdlContext, Fill
-from phantomdb.frontends.sql.definitions.storage_parameters import (
-    bind_storage,
-    with_storage,
-)
+from phantomdb.frontends.sql.definitions.storage_parameters import bind_storage, with_storage
 from phantomdb.frontends.sql.partitions.clauses import partitioned
 from phantomdb.frontends.sql.syntax.parse import kind_of, location_of, names_of
 

@@ -1,4 +1,4 @@
-"""IN and NOT IN with a subquery give what a comparison with each of its rows gives, and compute each key once."""
+"""IN, ANY and ALL with a subquery give what a comparison with each of its rows gives, and compute each key once."""
 
 from __future__ import annotations
 
@@ -61,7 +61,8 @@ def test_each_run_has_its_own_rows(db: phantomdb.Database) -> None:
     assert [db.sql(query, [limit]).scalar() for limit in (1, 2, 3, 2)] == [1, 2, 3, 2]
 
 
-def test_keys_grow_with_the_rows(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("test", ["NOT IN", "> ALL"])
+def test_keys_grow_with_the_rows(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, test: str) -> None:
     db.sql("CREATE TABLE t AS SELECT to_json(n) a FROM generate_series(1, 300) n")
     calls, key = itertools.count(), Json.key
 
@@ -70,7 +71,7 @@ def test_keys_grow_with_the_rows(db: phantomdb.Database, monkeypatch: pytest.Mon
         return key(self, value)
 
     monkeypatch.setattr(Json, "key", counted)
-    assert db.sql("SELECT count(*) FROM t WHERE a NOT IN (SELECT a FROM t)").scalar() == 0
+    assert db.sql(f"SELECT count(*) FROM t WHERE a {test} (SELECT a FROM t)").scalar() == 0
     assert 600 <= next(calls) < 3000
 
 
@@ -103,3 +104,13 @@ def test_nulls_do_not_compare_all_pairs() -> None:
     is_among = membership([INT, INT], [itemgetter(0), itemgetter(1)], lambda _: rows, EvaluationContext(()))
     assert [is_among((n, None)) for n in range(600)] == [None] * 300 + [False] * 300
     assert next(comparisons) < 3000
+
+
+@pytest.mark.parametrize("operator", ["<", "<=", ">", ">="])
+@pytest.mark.parametrize("quantifier", ["ANY", "ALL"])
+def test_a_comparison_by_order(db: phantomdb.Database, operator: str, quantifier: str) -> None:
+    db.sql("CREATE TABLE t AS SELECT * FROM unnest('{b, C, a, D, NULL}'::citext[]) WITH ORDINALITY u (a, n)")
+    for chosen in ("n < 0", "n < 3", "n IN (1, 2, 5)", "n = 5", "n < o.n"):
+        test, rows = f"a {operator} {quantifier}", f"SELECT a FROM t WHERE {chosen}"
+        for answer, expected in db.sql(f"SELECT {test} ({rows}), {test} (ARRAY({rows})) FROM t o"):
+            assert answer is expected

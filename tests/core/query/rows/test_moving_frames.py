@@ -49,7 +49,8 @@ def test_rows_that_have_left_leave_no_trace(db, type_, values, names):
         (aggregates.ExactSum, "avg(trim_scale(n * 0.25))"),
         (aggregates.ExactSum, "stddev(n)"),
         (aggregates.DoubleSum, "sum(n::float8)"),
-        (aggregates.Extreme, "max(n)"),
+        (aggregates.MovingExtreme, "min(n)"),
+        (aggregates.MovingExtreme, "max(n * 0)"),
         (aggregates.Truth, "bool_or(n < 0)"),
     ],
 )
@@ -58,6 +59,21 @@ def test_each_row_is_added_once(db, monkeypatch, state, call):
     monkeypatch.setattr(state, "add", lambda *arguments: added.append(add(*arguments)))
     db.sql(f"SELECT {call} OVER (ORDER BY n ROWS 100 PRECEDING) FROM generate_series(1, 500) n").fetchall()
     assert len(added) == 500
+
+
+@pytest.mark.parametrize(
+    ("state", "call", "expected"),
+    [
+        (aggregates.Fold, "bit_xor(n)", [1, 3, 0]),
+        (aggregates.StringAggregate, "string_agg(repeat('x', n - 1), ',')", ["", ",x", ",x,xx"]),
+        (aggregates.ArrayAggregate, "array_agg(n)", [[1], [1, 2], [1, 2, 3]]),
+    ],
+)
+def test_a_growing_frame_goes_on_from_the_row_before(db, monkeypatch, state, call, expected):
+    added, add = [], state.add
+    monkeypatch.setattr(state, "add", lambda *arguments: added.append(add(*arguments)))
+    assert [value for (value,) in db.sql(f"SELECT {call} OVER (ORDER BY n) FROM generate_series(1, 3) n")] == expected
+    assert len(added) == 3
 
 
 def test_a_running_sum_of_floats_does_not_begin_again_at_each_row(db, monkeypatch):
