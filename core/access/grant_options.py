@@ -36,18 +36,22 @@ def left_of(grant: Grant, revoked: Collection[Grant]) -> Grant | None:
 
 
 def backed(grants: Collection[Grant]) -> tuple[Grant, ...]:
-    """Returns the grants to which a chain of options leads from the owner."""
+    """Returns the grants to which a chain of options leads from the owner. Each follows its grantor's option, since a
+    dump makes them in this order."""
     options: set[tuple[str, str, int]] = set()
+    found: list[Grant] = []
     while True:
-        found = [
-            grant
-            for grant in grants
-            if not grant.grantor or any((grant.grantor, grant.privilege, on) in options for on in (0, grant.column))
-        ]
-        reached = {(grant.role, grant.privilege, grant.column) for grant in found if grant.is_grantable}
-        if reached == options:
+        waiting = []
+        for grant in grants:
+            if grant.grantor and not any((grant.grantor, grant.privilege, on) in options for on in (0, grant.column)):
+                waiting.append(grant)
+                continue
+            found.append(grant)
+            if grant.is_grantable:
+                options.add((grant.role, grant.privilege, grant.column))
+        if len(waiting) == len(grants):
             return tuple(found)
-        options = reached
+        grants = waiting
 
 
 def require_no_circle(grants: Iterable[Grant], added: Grant) -> None:

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import itertools
 import subprocess
+from contextlib import suppress
 from pathlib import Path
 
+import psycopg
 import pytest
 
 import phantomdb
@@ -53,3 +56,24 @@ def test_storage_parameters_equal_postgresqls_also_after_a_dump(postgresql: Post
         url = f"postgresql://127.0.0.1:{port}/main"
         subprocess.run([postgresql.programs / "psql", "-Xq", "-v", "ON_ERROR_STOP=1", url], input=dump, check=True)
         assert sorted(db.sql(SHOWN).fetchall()) == wanted
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "definition",
+    ["TABLE o (a int)", "TABLE o (a int) PARTITION BY LIST (a)", "INDEX o ON t (a)", "INDEX o ON t USING brin (a)"],
+)
+def test_only_parameters_that_postgresql_takes_are_shown(postgresql: PostgresServer, definition: str) -> None:
+    names = ["fillfactor", "autovacuum_enabled", "autovacuum_vacuum_scale_factor", "autovacuum_x", "pages_per_range"]
+    shown = "SELECT reloptions FROM pg_class WHERE oid = 'o'::regclass"
+    with postgresql.connect() as connection, phantomdb.open(":memory:") as db:
+        for name, value in itertools.product(names, ["5", "50", "101", "0.1", "off", "many"]):
+            script = f"CREATE TEMP TABLE t (a int); CREATE {definition} WITH ({name} = {value})"
+            wanted = [(None,)]
+            with (
+                suppress(psycopg.errors.InvalidParameterValue, psycopg.errors.WrongObjectType),
+                connection.transaction(force_rollback=True),
+            ):
+                wanted = connection.execute(script).execute(shown).fetchall()
+            assert db.sql(f"BEGIN; {script}; {shown}").fetchall() == wanted, script
+            db.sql("ROLLBACK")

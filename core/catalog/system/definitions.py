@@ -26,6 +26,7 @@ from phantomdb.core.catalog.partitions.tree import partition_of
 from phantomdb.core.catalog.system import lookup
 from phantomdb.core.catalog.system.expressions import expression_text, next_value_text, string_text, value_text
 from phantomdb.core.catalog.system.members import Constraint, has_default
+from phantomdb.core.catalog.system.storage_parameters import shown_storage
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Interval
@@ -88,7 +89,7 @@ def index_definition(catalog: Catalog, table: Table, index: Index, *, is_pretty:
 
 
 def _options(index: Index) -> list[str]:
-    pairs = index.options + index.storage
+    pairs = index.options + shown_storage(index)
     return [f"{name}={value if quote_ident(value) == value else string_text(value)}" for name, value in pairs]
 
 
@@ -175,7 +176,7 @@ def _exclusion(catalog: Catalog, table: Table, index: Index, is_pretty: bool) ->
     text = f"EXCLUDE USING {index.method} ({parts})"
     if index.included:
         text += f" INCLUDE ({_names(table, index.included)})"
-    if index.storage:
+    if shown_storage(index):
         text += f" WITH ({', '.join(_options(index))})"
     if index.predicate is not None:
         text += f" WHERE ({expression_text(catalog, table, index.predicate, is_pretty=is_pretty)})"

@@ -97,11 +97,11 @@ def _grantor(
         rights.require_use(item)
     roles = [owner] if rights is None else list(memberships(ddl.names.catalog, str(rights.role), only_inherited=True))
     if named is not None:
-        has_options = allowed(named) == wanted if is_grant else bool(allowed(named))
-        if has_options and (rights is None or named in roles):
+        if allowed(named) and (rights is None or named in roles):
             roles = [named]
         else:
-            ddl.notice(f'GRANTED BY has no effect on "{item.name}": it takes a role of yours with the grant option')
+            text = f'GRANTED BY has no effect on "{item.name}": it takes a role of yours with the grant option'
+            ddl.notice(warning(text))
     best = max(roles, key=lambda role: len(allowed(role)))
     return "" if best == owner else best, allowed(best)
 

@@ -33,7 +33,7 @@ def is_storage_parameter(name: str) -> bool:
 
 
 def bind_storage(ddl: DdlContext, parameters: Iterable[pg.DefElem]) -> StorageParameters:
-    """Returns the parameters that `reloptions` shows, which `oids` and those of TOAST are not, and leaves a notice for
+    """Returns the parameters that the catalog keeps, which `oids` and those of TOAST are not, and leaves a notice for
     each. Raises InvalidParameterValue if PostgreSQL has none of that name."""
     kept = []
     for option in parameters:

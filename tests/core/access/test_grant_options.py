@@ -72,3 +72,17 @@ def test_the_check_of_definitions_allows_only_what_the_options_cover() -> None:
     assert not is_change_by(["ann"], before, before[:1])
     for added in (Grant("bob", "update", grantor="ann"), Grant("bob", "select", grantor="cy"), Grant("bob", "select")):
         assert not is_change_by(["ann"], before, [*before, added])
+
+
+def test_granted_by_gives_no_more_than_the_options_of_that_role(db: phantomdb.Database) -> None:
+    db.sql("CREATE TABLE u (); GRANT SELECT ON u TO ann WITH GRANT OPTION")
+    db.sql("GRANT SELECT, INSERT ON u TO bob GRANTED BY ann")
+    assert db.sql("SELECT relacl[3:]::text FROM pg_class WHERE relname = 'u'").scalar() == "{bob=r/ann}"
+
+
+def test_a_grant_is_listed_after_the_option_that_is_left_to_its_grantor(db: phantomdb.Database) -> None:
+    db.sql(
+        """CREATE TABLE u (); GRANT SELECT ON u TO bob, ann WITH GRANT OPTION; GRANT SELECT ON u TO cy GRANTED BY bob;
+        GRANT SELECT ON u TO bob WITH GRANT OPTION GRANTED BY ann; REVOKE SELECT ON u FROM bob"""
+    )
+    assert db.sql("SELECT relacl[3:]::text FROM pg_class WHERE relname = 'u'").scalar() == "{bob=r*/ann,cy=r/bob}"

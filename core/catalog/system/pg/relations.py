@@ -35,6 +35,7 @@ from phantomdb.core.catalog.system.ownership import acl_of, owned
 from phantomdb.core.catalog.system.pg.dependencies import is_for_pg_dump
 from phantomdb.core.catalog.system.pg.operators import class_oid, part_type
 from phantomdb.core.catalog.system.pg.types import alignment_of, collation_of, collation_of_type, storage_of
+from phantomdb.core.catalog.system.storage_parameters import shown_storage
 from phantomdb.core.catalog.system.table import CommonRows, Row, VirtualContext, own, referring, table
 from phantomdb.core.catalog.system.types import ANY_OID, TypeRow, type_modifier, type_row
 from phantomdb.core.context import current
@@ -153,7 +154,7 @@ def _table(context: VirtualContext, item: Table) -> dict[str, object]:
 
 def _options(item: Table) -> list[str] | None:
     """The storage parameters, and for psql the shard key. Other tools would copy that into their CREATE TABLE."""
-    options = list(map("=".join, item.storage))
+    options = list(map("=".join, shown_storage(item)))
     configuration = current().configuration if item.spread_by else None
     if configuration is not None and configuration.show("application_name") == "psql" and not is_for_pg_dump():
         options.append(f"shard_key=({', '.join(shard_names(item))})")
@@ -171,7 +172,7 @@ def _index(entry: IndexEntry) -> dict[str, object]:
         "relispartition": bool(entry.parent),
         "relnatts": len(index.columns) + len(index.included),
         "relacl": None,
-        "reloptions": [f"{name}={value}" for name, value in index.options + index.storage] or None,
+        "reloptions": [f"{name}={value}" for name, value in index.options + shown_storage(index)] or None,
     }
 
 
