@@ -383,6 +383,8 @@ class _Compiler:
     def subquery(self, subquery: Subquery, depth: int) -> RowExpression:
         if self.context.subquery is None:
             raise FeatureNotSupported("a subquery is not allowed here")
+        from phantomdb.core.plans.subquery_values import deciding_rows, derived, first_column
+
         rows = self.context.subquery(subquery, self.columns)
         match subquery.kind:
             case SubqueryKind.SCALAR:
@@ -390,7 +392,7 @@ class _Compiler:
             case SubqueryKind.EXISTS:
                 return RowFunction(lambda outer: next(iter(rows(outer)), None) is not None)
             case SubqueryKind.ARRAY:
-                return RowFunction(lambda outer: [row[0] for row in rows(outer)])
+                return RowFunction(derived(first_column, rows, self.context))
             case SubqueryKind.ROWS:
                 return RowFunction(lambda outer: list(rows(outer)))
         left = self.all(subquery.left, depth)
@@ -402,9 +404,7 @@ class _Compiler:
             is_among = RowFunction(membership([value.type for value in subquery.left], left, rows, self.context))
             return is_among if decisive else Negation(is_among)
         if _extreme_decides(subquery):
-            from phantomdb.core.plans.extreme_rows import extreme_rows
-
-            rows = extreme_rows(subquery, rows, self.context)
+            rows = derived(deciding_rows(subquery), rows, self.context)
 
         def quantified(outer: Row) -> bool | None:
             left_values = [evaluate(outer) for evaluate in left]

@@ -10,10 +10,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core.plans.subquery_values import Row, derived
 from phantomdb.core.values import Type, Value
 from phantomdb.core.values.ordering import row_key
 
-Row = Sequence[Value]
 Keys = tuple[object, ...]  # of the values of a row; None for NULL
 Positions = tuple[int, ...]
 PROJECTIONS_MAX = 16  # that are kept of a group; enough for all patterns of NULLs in four columns
@@ -50,8 +50,7 @@ class _Group:
 class _HashedRows:
     """A row with a NULL equals no other. But it may make the answer unknown, if no pair of values differs."""
 
-    def __init__(self, source: object, rows: Iterable[Keys]) -> None:
-        self.source = source
+    def __init__(self, rows: Iterable[Keys]) -> None:
         self._complete = set(rows)
         by_known: dict[Positions, list[Keys]] = {}
         for row in [row for row in self._complete if None in row]:
@@ -77,15 +76,12 @@ def membership(
     rows_of: Callable[[Row], Iterable[Row]],
     context: EvaluationContext,
 ) -> Callable[[Row], bool | None]:
-    """Returns the function from an outer row to the result of `values` IN (`rows_of`). The set lasts while `rows_of`
-    gives the same object, and at most until the run ends."""
+    """Returns the function from an outer row to the result of `values` IN (`rows_of`)."""
     keys_of = row_key(types)
+    hashed = derived(lambda rows: _HashedRows(map(keys_of, rows)), rows_of, context)
 
     def is_among(outer: Row) -> bool | None:
-        wanted, rows = keys_of([evaluate(outer) for evaluate in values]), rows_of(outer)
-        hashed: _HashedRows | None = context.kept.get(is_among)
-        if hashed is None or hashed.source is not rows:
-            hashed = context.kept[is_among] = _HashedRows(rows, map(keys_of, rows))
-        return hashed.contains(wanted)
+        wanted = keys_of([evaluate(outer) for evaluate in values])
+        return hashed(outer).contains(wanted)
 
     return is_among

@@ -11,6 +11,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core.plans import subquery_values
 from phantomdb.core.plans.hashed_rows import membership
 from phantomdb.core.types.json import Json
 from phantomdb.core.values import INT
@@ -114,3 +115,13 @@ def test_a_comparison_by_order(db: phantomdb.Database, operator: str, quantifier
         test, rows = f"a {operator} {quantifier}", f"SELECT a FROM t WHERE {chosen}"
         for answer, expected in db.sql(f"SELECT {test} ({rows}), {test} (ARRAY({rows})) FROM t o"):
             assert answer is expected
+
+
+def test_an_array_is_made_once_for_the_same_rows(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
+    made, make = [], subquery_values.first_column
+    monkeypatch.setattr(subquery_values, "first_column", lambda rows: made.append(rows) or make(rows))
+    db.sql("CREATE TABLE t AS SELECT generate_series(1, 3) n; SET phantomdb.executor = row")
+    query = "SELECT ARRAY(SELECT n FROM t WHERE n <= ?) || n FROM t"
+    assert db.sql(query, [1]).fetchall() == [([1, 1],), ([1, 2],), ([1, 3],)]
+    assert db.sql(query, [0]).fetchall() == [([1],), ([2],), ([3],)]
+    assert len(made) == 2
