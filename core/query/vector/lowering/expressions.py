@@ -50,8 +50,8 @@ from phantomdb.core.query.vector.functions import SHARING, asks_context
 from phantomdb.core.query.vector.lowering.literals import literal, parameter_type_name, parameter_value
 from phantomdb.core.query.vector.lowering.scales import (
     common_scale,
+    may_round,
     native_product,
-    require_exact,
     rescaled,
     scale_of,
     with_precision,
@@ -269,8 +269,6 @@ class ExpressionPrinter(Struct):
             return f"({self.print(call.arguments[0])} * {self.print(call.arguments[1])})"
         if _is_floats(call):
             return self.float_arithmetic(call)
-        if call.operation in _MEMBERSHIP and any(argument.type == NUMERIC for argument in call.arguments):
-            self.require_exact(*call.arguments)
         if call.operation in _COMPARING and any(
             _is_compared_by_key(call.operation, side.type) for side in call.arguments
         ):
@@ -290,9 +288,7 @@ class ExpressionPrinter(Struct):
                 with_precision(argument, self.definitions, self.environment.parameters) for argument in call.arguments
             ]
             call = replace(call, arguments=tuple(operands))
-        arguments = (
-            self.united(call.arguments) if call.overload.unites_arguments else [*map(self.print, call.arguments)]
-        )
+        arguments = self.arguments(call)
         return self.rounded(call, self.environment.functions.call(overload_of(call), arguments, self.long_lists(call)))
 
     def rounded(self, value: Expression, text: str) -> str:
@@ -328,36 +324,45 @@ class ExpressionPrinter(Struct):
     def united(self, parts: Sequence[Expression], texts: Sequence[str] | None = None) -> Texts:
         """The texts of values that DuckDB converts to a common type. `texts`: theirs, if they are printed already."""
         texts = [self.print(part) for part in parts] if texts is None else texts
-        if len(parts) < 2 or not any(part.type == NUMERIC for part in parts):
-            return list(texts)
+        return self.at_one_scale(parts, texts) if may_round([part.type for part in parts]) else list(texts)
+
+    def at_one_scale(self, parts: Sequence[Expression], texts: Sequence[str]) -> Texts:
         scale = common_scale(parts, self.definitions, self.environment.parameters)
         return [self.rescaled(part, text, scale) for part, text in zip(parts, texts, strict=True)]
 
     def rescaled(self, value: Expression, text: str, scale: int) -> str:
-        return rescaled(text, scale, scale_of(value, self.definitions, self.environment.parameters))
+        return rescaled(text, scale, scale_of(value, self.definitions, self.environment.parameters), value.type)
 
-    def require_exact(self, *parts: Expression) -> None:
-        """Checks numerics that DuckDB converts to a common type. May raise NumericTooWide."""
-        constants, others = [], []
-        for part in parts:
-            while isinstance(part, Column) and part.id in self.definitions:
-                part = self.definitions[part.id]
-            try:
-                if self.is_constant(part):
-                    constants.append(self.environment.evaluate(part))
-                    continue
-            except QueryError:  # raises when it is reached
-                pass
-            others.append(part.type)
-        require_exact(constants, others)
+    def arguments(self, call: Call) -> Texts:
+        """The texts of a call's arguments. Numerics that it compares or mixes, in arrays too, get one scale."""
+        if call.overload.unites_arguments or call.operation is Operation.IN:
+            return self.united(call.arguments)
+        texts = [*map(self.print, call.arguments)]
+        numerics = {at: part for at, part in enumerate(call.arguments) if part.type.innermost.kind is Kind.DECIMAL}
+        if call.overload.duckdb and any(part.type.element for part in numerics.values()) and not shows_digits(call):
+            for at, text in zip(
+                numerics, self.united([*numerics.values()], [texts[at] for at in numerics]), strict=True
+            ):
+                texts[at] = text
+        return texts
+
+    def key_beside(self, sql: str, value: Expression, other: Expression) -> str:
+        """The key by which a value, or an element of an array, is looked up for `other` or for one of its elements."""
+        type_ = value.type.element or value.type
+        if may_round([value.type, other.type]):
+            known = self.definitions, self.environment.parameters
+            return rescaled(sql, common_scale([value, other], *known), scale_of(value, *known))
+        return self.environment.functions.sort_key(sql, type_.for_equality)
 
     def membership(self, call: Call) -> str | None:
         """Membership in a long constant array, or in one from a subquery; None for any other array."""
         value, items = call.arguments
         if items.type.element is None or value.type.kind is not items.type.element.kind:
             return None
-        keys = self.many_keys(items) or self.collected_keys(items)
-        return None if keys is None else f"({self.equality_key(value)} {_MEMBERSHIP[call.operation]} ({keys}))"
+        keys = self.many_keys(items, value) or self.collected_keys(items, value)
+        if keys is None:
+            return None
+        return f"({self.key_beside(self.print(value), value, items)} {_MEMBERSHIP[call.operation]} ({keys}))"
 
     def for_each_item(self, call: Call) -> str | None:
         """`x LIKE ANY (array)` and its kin as one test for each element of a short constant array; else None."""
@@ -384,10 +389,10 @@ class ExpressionPrinter(Struct):
             or items.type.element is None
             or element.kind is not items.type.element.kind
             or (element.is_padded or self.is_constant(value))
-            or (keys := self.many_keys(items)) is None
+            or (keys := self.many_keys(items, value)) is None
         ):
             return None
-        is_member = f"{self.environment.functions.sort_key('x', element.for_equality)} IN ({keys})"
+        is_member = f"{self.key_beside('x', value, items)} IN ({keys})"
         text = self.print(value)
         test = (
             f"EXISTS (SELECT 1 FROM unnest({text}) u(x) WHERE {is_member})"
@@ -396,8 +401,8 @@ class ExpressionPrinter(Struct):
         )
         return f"(CASE WHEN {text} IS NOT NULL THEN {test} END)"
 
-    def many_keys(self, items: Expression) -> str | None:
-        """A SELECT of the sort keys of a long constant array's elements; None for any other array."""
+    def many_keys(self, items: Expression, value: Expression) -> str | None:
+        """A SELECT of the keys of a long constant array's elements, for `value`; None for any other array."""
         element = items.type.element
         if (
             element is None
@@ -406,17 +411,17 @@ class ExpressionPrinter(Struct):
             or (values := self.many_items(items)) is None
         ):
             return None
-        item = self.environment.functions.sort_key("x", element.for_equality)
+        item = self.key_beside("x", items, value)
         return f"SELECT {item} FROM ({self.select_items(element, values)}) t(x)"
 
-    def collected_keys(self, items: Expression) -> str | None:
+    def collected_keys(self, items: Expression, value: Expression) -> str | None:
         """many_keys() for an array that a subquery gives for all rows. NULL in its place has the effect of {NULL}."""
         element, about = items.type.element, facts(items)
         if element is None or element.kind not in _LOOKED_UP or element.is_padded:
             return None
         if about.columns or about.traits & (SUBQUERY | VOLATILE) != SUBQUERY:
             return None
-        item = self.environment.functions.sort_key("x", element.for_equality)
+        item = self.key_beside("x", items, value)
         return f"SELECT {item} FROM (SELECT unnest(coalesce({self.print(items)}, [NULL]))) t(x)"
 
     def many_items(self, items: Expression) -> Items | None:
@@ -511,9 +516,6 @@ class ExpressionPrinter(Struct):
         outputs = [(column.id, f"c{column.id}") for column in subquery.outputs]
         name, is_any = subquery.operator, subquery.kind is SubqueryKind.ANY
         pairs = list(zip(subquery.left, subquery.outputs, strict=True))
-        for pair in pairs:
-            if NUMERIC in (pair[0].type, pair[1].type):
-                self.require_exact(*pair)
         equality = name if is_any else registry.overloads(name)[0].negator  # x <> ALL (...) is NOT x = ANY (...)
         operands = [self._plain_operands(name, *pair) for pair in pairs]
         if None not in operands and (len(pairs) == 1 or equality == "="):
@@ -555,7 +557,10 @@ class ExpressionPrinter(Struct):
         ):
             return self.sort_key(left), self.sort_key(right)
         test = self.environment.functions.call(registry.resolve(name, (left.type, right.type)), ["l", "r"])
-        return (self.print(left), self.print(right)) if test.strip("()") == f"l {name} r" else None
+        if test.strip("()") != f"l {name} r":
+            return None
+        one, other = self.united((left, right))
+        return one, other
 
     def compare(self, name: str, left: Expression, right: Expression) -> str:
         if name in _COMPARING and _is_compared_by_key(name, left.type):
@@ -606,8 +611,9 @@ class ExpressionPrinter(Struct):
 
         tail = [f"FILTER (WHERE {once(call.condition)})"] if call.condition is not None else []
         arguments = [once(argument) for argument in call.arguments]
-        if call.operation is Operation.NEIGHBOUR and len(arguments) == 3:
-            arguments[::2] = self.united(call.arguments[::2], arguments[::2])
+        if call.operation is Operation.NEIGHBOUR and len(arguments) == 3 and call.type.innermost.kind is Kind.DECIMAL:
+            # DuckDB would give the default the digits of the value.
+            arguments[::2] = self.at_one_scale(call.arguments[::2], arguments[::2])
         if call.operation is Operation.NTILE and not self.is_constant(
             call.arguments[0]
         ):  # DuckDB takes each row's, not the first's

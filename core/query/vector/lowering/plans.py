@@ -418,12 +418,11 @@ class _Printer(Struct, dict=True):
             self.select(side, [(column.id, name) for column, name in zip(columns, names, strict=True)])
             for side, columns in ((node.left, node.left_columns), (node.right, node.right_columns))
         ]
-        for name, column, *parts in zip(names, node.columns, node.left_columns, node.right_columns, strict=True):
-            if column.type == NUMERIC:
-                sides = [
-                    side if value == name else f"SELECT * REPLACE ({value} AS {name}) FROM ({side})"
-                    for side, value in zip(sides, self.expressions.united(parts, [name, name]), strict=True)
-                ]
+        for name, *parts in zip(names, node.left_columns, node.right_columns, strict=True):
+            sides = [
+                side if value == name else f"SELECT * REPLACE ({value} AS {name}) FROM ({side})"
+                for side, value in zip(sides, self.expressions.united(parts, [name, name]), strict=True)
+            ]
         if needs_keys(node.columns) and not (node.is_all and node.kind is SetKind.UNION):
             return self.set_by_keys(node, *sides)
         return f"({sides[0]}) {node.kind.upper()}{' ALL' if node.is_all else ''} ({sides[1]})"

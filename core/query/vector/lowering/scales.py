@@ -28,14 +28,14 @@ from phantomdb.core.plans.plan import (
 from phantomdb.core.query.planning.digits import rounded_digits
 from phantomdb.core.query.vector.functions import raise_sql
 from phantomdb.core.query.vector.lowering.literals import digits_of
-from phantomdb.core.values import NUMERIC, Kind, Type, Value, decimal
+from phantomdb.core.values import NUMERIC, Kind, Type, decimal
 
 BIGINT_DIGITS = 19
 NATIVE_SCALE_MAX = 32  # of a product that DuckDB computes: six digits before the point at least
 
 
 def scale_of(expression: Expression, definitions: Mapping[int, Expression], parameters: Sequence[object]) -> int | None:
-    """The scale of a numeric expression; None if it is unknown."""
+    """The scale of a numeric expression, or of the elements of an array; None if it is unknown."""
 
     def of(part: Expression) -> int | None:
         return scale_of(part, definitions, parameters)
@@ -44,12 +44,15 @@ def scale_of(expression: Expression, definitions: Mapping[int, Expression], para
         scales = [of(part) for part in parts]
         return None if None in scales else max(scale or 0 for scale in scales)
 
-    if expression.type.kind is Kind.INT or (isinstance(expression, Literal) and expression.value is None):
+    type_ = expression.type.innermost
+    if type_.kind is Kind.INT or (isinstance(expression, Literal) and expression.value is None):
         return 0
-    if expression.type.kind is not Kind.DECIMAL:
+    if type_.kind is not Kind.DECIMAL:
         return None
-    if expression.type.precision is not None:
-        return expression.type.scale or 0
+    if type_.precision is not None:
+        return type_.scale or 0
+    if expression.type.kind is Kind.ARRAY and not isinstance(expression, Literal | Parameter):
+        return None
     match expression:
         case Literal():
             return _digits(expression.value)
@@ -113,17 +116,29 @@ def native_product(call: Call, definitions: Mapping[int, Expression], parameters
     return total if total <= NATIVE_SCALE_MAX else None
 
 
+def may_round(types: Sequence[Type]) -> bool:
+    """Whether these are numbers, or arrays of them, whose common type may need more digits than DuckDB has."""
+    numbers = [type_.innermost for type_ in types if type_.innermost.kind is not Kind.NULL]
+    if len(types) < 2 or any(type_.kind not in (Kind.INT, Kind.DECIMAL) for type_ in numbers):
+        return False
+    whole = max([(type_.precision or BIGINT_DIGITS) - (type_.scale or 0) for type_ in numbers], default=0)
+    return NUMERIC in numbers or any(whole + (type_.scale or 0) > DECIMAL_DIGITS_MAX for type_ in numbers)
+
+
 def common_scale(
     parts: Sequence[Expression], definitions: Mapping[int, Expression], parameters: Sequence[object]
 ) -> int:
     """The scale for numerics that get one type. Left to itself, DuckDB would keep their digits before the point and
     round off the others."""
     scales = [scale_of(part, definitions, parameters) for part in parts]
-    return max(PRODUCT_SCALE if scale is None else scale for scale in scales)
+    unknown = FREE_SCALE if any(part.type.kind is Kind.ARRAY for part in parts) else PRODUCT_SCALE
+    return max(unknown if scale is None else scale for scale in scales)
 
 
-def rescaled(sql: str, scale: int, own_scale: int | None) -> str:
+def rescaled(sql: str, scale: int, own_scale: int | None, type_: Type = NUMERIC) -> str:
     """SQL that gives a numeric this scale, and raises NumericTooWide rather than round it. `own_scale`: if known."""
+    if type_.element is not None:
+        return f"list_transform({sql}, lambda item: {rescaled('item', scale, own_scale, type_.element)})"
     type_name = f"DECIMAL({DECIMAL_DIGITS_MAX},{scale})"
     if own_scale is not None and own_scale <= scale:
         return f"CAST({sql} AS {type_name})"
@@ -132,30 +147,9 @@ def rescaled(sql: str, scale: int, own_scale: int | None) -> str:
     return once([sql], lambda names: template.format(*names))
 
 
-def require_exact(constants: Sequence[Value], others: Iterable[Type]) -> None:
-    """Raises NumericTooWide if DuckDB would round the constants when it converts them and `others` to a common type."""
-    sizes = [
-        digits_of(number)
-        for value in constants
-        for number in (value if isinstance(value, list) else (value,))
-        if isinstance(number, Decimal)
-    ]
-    scale = max((scale for _, scale in sizes), default=0)
-    if scale <= FREE_SCALE:
-        return
-    whole = max((precision - scale for precision, scale in sizes), default=0)
-    for type_ in others:
-        if type_.kind is Kind.DECIMAL:
-            free = DECIMAL_DIGITS_MAX - FREE_SCALE
-            whole = max(whole, free if type_.precision is None else type_.precision - (type_.scale or 0))
-    if whole + scale > DECIMAL_DIGITS_MAX:
-        raise NumericTooWide(
-            f"a numeric with {scale} digits after the point beside others with up to {whole} before "
-            "it, which this query does not support"
-        )
-
-
 def _digits(value: object) -> int | None:
+    if isinstance(value, list):
+        return max([_digits(item) or 0 for item in value], default=0)
     if not isinstance(value, Decimal):
         return None
     exponent = value.as_tuple().exponent
