@@ -113,7 +113,8 @@ def test_a_comparison_by_order(db: phantomdb.Database, operator: str, quantifier
     db.sql("CREATE TABLE t AS SELECT * FROM unnest('{b, C, a, D, NULL}'::citext[]) WITH ORDINALITY u (a, n)")
     for chosen in ("n < 0", "n < 3", "n IN (1, 2, 5)", "n = 5", "n < o.n"):
         test, rows = f"a {operator} {quantifier}", f"SELECT a FROM t WHERE {chosen}"
-        for answer, expected in db.sql(f"SELECT {test} ({rows}), {test} (ARRAY({rows})) FROM t o"):
+        items = f"coalesce((SELECT array_agg(a) FROM t WHERE {chosen}), '{{}}')"
+        for answer, expected in db.sql(f"SELECT {test} ({rows}), {test} ({items}) FROM t o"):
             assert answer is expected
 
 
