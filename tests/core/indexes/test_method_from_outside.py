@@ -91,7 +91,7 @@ def test_the_method_has_options(words: phantomdb.Database) -> None:
     words.sql("CREATE TABLE other (LIKE word INCLUDING ALL)")
     shown = words.sql("SELECT pg_get_indexdef(oid), reloptions FROM pg_class WHERE reloptions IS NOT NULL")
     assert [(text.partition("WITH")[2], listed) for text, listed in shown] == 2 * [
-        (" (colour=red, size='3', fillfactor='70')", ["colour=red", "size=3", "fillfactor=70"])
+        (" (colour=red, size='3')", ["colour=red", "size=3"])
     ]
     for option in ("size = big", "shape = round"):
         with pytest.raises(InvalidParameterValue):

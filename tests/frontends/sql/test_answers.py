@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import NumericTooWide, NumericValueOutOfRange, SyntaxFailure
+from phantomdb.core.errors.statements import NumericValueOutOfRange, SyntaxFailure
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
 
@@ -358,16 +358,12 @@ def test_a_change_can_read_through_the_vector_executor(sql: SqlSession) -> None:
         ("SELECT min(n) FROM (SELECT n FROM price WHERE n > 0 UNION ALL SELECT 1E-20) u", "1E-20"),
     ],
 )
-def test_numerics_too_wide_for_duckdb_stay_exact_or_are_refused(sql: SqlSession, query: str, expected: str) -> None:
-    """DuckDB would make 0 of 1E-20: the row executor runs the query."""
+def test_numerics_too_wide_for_duckdb_stay_exact(sql: SqlSession, query: str, expected: str) -> None:
+    """Left to itself, DuckDB would make 0 of 1E-20."""
     sql.execute("CREATE TABLE price (id integer, n numeric); INSERT INTO price VALUES (1, 0), (2, NULL), (3, 7)")
     try:
         assert sql.execute(query).scalar() == Decimal(expected)
         sql.execute("SET phantomdb.executor = 'vector'")
-        if query.startswith("SELECT count"):  # a comparison is refused before it runs
-            with pytest.raises(NumericTooWide, match="20 digits after the point"):
-                sql.execute(query)
-        else:
-            assert sql.execute(query).scalar() == Decimal(expected)
+        assert sql.execute(query).scalar() == Decimal(expected)
     finally:
         sql.execute("SET phantomdb.executor = 'auto'; DROP TABLE price")
