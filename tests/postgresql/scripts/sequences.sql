@@ -54,7 +54,9 @@ alter table ids add column again int generated always as identity (start with 3)
 insert into ids(id, v) values (1, 'h'), (2, 'i') returning again;
 truncate ids restart identity;
 insert into ids(id, v) values (1, 'h') returning again;
-CREATE SCHEMA elsewhere;
-CREATE SEQUENCE twin;
-CREATE SEQUENCE elsewhere.twin START 100;
-SELECT set_config('search_path', path, true), nextval(name) FROM (VALUES ('public', 'twin'), ('elsewhere', 'twin'), ('public', 'twin')) v (path, name);
+create schema elsewhere;
+create sequence twin;
+create sequence elsewhere.twin start 100;
+select set_config('search_path', path, true), nextval(name) from (values ('public', 'twin'), ('elsewhere', 'twin'), ('public', 'twin')) v (path, name);
+drop sequence twin, elsewhere.twin;
+drop schema elsewhere;
