@@ -128,7 +128,9 @@ def test_an_aggregate_gives_the_expected_value(
     if hasattr(state, "remove"):
         before = state.result()
         state.add(*rows[0])
-        assert not state.remove(*rows[0]) or is_same(state.result(), before)
+        is_infinite = math.inf in rows[0]  # which no subtraction undoes
+        assert state.remove(*rows[0]) != is_infinite
+        assert is_infinite or is_same(state.result(), before)
 
 
 @pytest.mark.parametrize(("name", "types", "rows", "expected"), CASES, ids=IDS)
