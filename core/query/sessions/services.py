@@ -71,16 +71,23 @@ class SessionSequences(Struct, eq=False):
         self.session.transaction_state.require_movable("nextval()", sequence.id, self.rows.catalog)
         self.rows.use_for_writing(sequence.id)
         value = self.rows.sequences.next(sequence)
-        self.session.sequence_values[sequence.id] = value
-        self.session.sequence_values[0] = value
+        last = self._last_values()
+        last[sequence.id] = last[0] = value
         return value
+
+    def _last_values(self) -> dict[int, int]:
+        """The values that the session has taken last, with those of the rows that it is writing now: a default, a
+        trigger or RETURNING may ask for the number of its own row."""
+        if self.session.running_changes:
+            self.session.sequence_values.update(self.rows.sequences.noted())
+        return self.session.sequence_values
 
     def current_value(self, name: str) -> int:
         sequence = self._allowed(self._find(name), "usage", "select")
         return self._taken(sequence.id, f'currval of sequence "{sequence.name}"')
 
     def _taken(self, sequence: int, what: str) -> int:
-        if (value := self.session.sequence_values.get(sequence)) is not None:
+        if (value := self._last_values().get(sequence)) is not None:
             return value
         if not self.session.is_borrowed:
             raise NotInThatState(f"{what} is not yet defined in this session")
@@ -105,7 +112,7 @@ class SessionSequences(Struct, eq=False):
         self.session.transaction_state.require_movable("setval()", sequence.id, self.rows.catalog)
         self.rows.sequences.set(sequence, value, is_called)
         if is_called:
-            self.session.sequence_values[sequence.id] = value
+            self._last_values()[sequence.id] = value
         return value
 
 

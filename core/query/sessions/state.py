@@ -113,6 +113,7 @@ class SessionState(SessionFields):
         self.repetition: Repetition | None = None  # of the innermost statement that may run again
         self.notices: list[str] = []  # since the frontend has last cleared them
         self.sequence_values: dict[int, int] = {}  # last taken, by sequence; 0: of any
+        self.running_changes = 0  # whose rows may have taken later ones
         self.cursors = {}
         self._temporary = temporary = TemporaryObjects(name)
         self.advisory_holder = holder = AdvisoryHolder()

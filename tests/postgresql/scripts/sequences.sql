@@ -60,3 +60,10 @@ create sequence elsewhere.twin start 100;
 select set_config('search_path', path, true), nextval(name) from (values ('public', 'twin'), ('elsewhere', 'twin'), ('public', 'twin')) v (path, name);
 drop sequence twin, elsewhere.twin;
 drop schema elsewhere;
+-- a default, a trigger and RETURNING see the number that their own row has taken
+CREATE TABLE ticket (id serial, by_default bigint DEFAULT currval('ticket_id_seq'), by_trigger bigint);
+INSERT INTO ticket (by_trigger) VALUES (0), (0) RETURNING *, lastval();
+CREATE FUNCTION own_number() RETURNS trigger LANGUAGE plpgsql AS
+    'BEGIN NEW.by_trigger := lastval(); RETURN NEW; END';
+CREATE TRIGGER own_number BEFORE INSERT ON ticket FOR EACH ROW EXECUTE FUNCTION own_number();
+INSERT INTO ticket (by_default) SELECT generate_series(1, 3) RETURNING *;
