@@ -745,7 +745,7 @@ def _assigning(target: Target, expression: EmbeddedExpression) -> Run:
         nonlocal cached
         value, source = expression.value(frame)
         row, values, (cached_row, cached_source, position, convert) = frame.types[slot], frame.values[slot], cached
-        if row is not cached_row or source is not cached_source or values is None:
+        if row is not cached_row or source is not cached_source or values is None or slot in frame.domains:
             frame.assign(target, value, source)
             composite, position = frame.field(target.variable, name)
             cached = row, source, position, field_converter(source, composite.types[position])

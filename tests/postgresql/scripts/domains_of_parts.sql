@@ -68,3 +68,7 @@ create table listed (id int, items unused[]);
 drop domain unused;
 drop domain unused cascade;
 select * from listed;
+-- each assignment to a field is tested, not only the first
+CREATE DOMAIN below_three AS int CHECK (VALUE < 3);
+CREATE TYPE tally AS (n below_three);
+DO $$ DECLARE t tally; BEGIN FOR i IN 1..5 LOOP t.n := i; END LOOP; END $$;
