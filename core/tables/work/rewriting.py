@@ -61,13 +61,20 @@ def rewrite(rows: RowTransaction, item: RewriteRows) -> None:
     keeps_row_ids = before.has_hidden_key and writer.layout.has_hidden_key
     writer.validates = False  # a validator does not concern stored documents
 
-    def write(found: Iterable[Row]) -> None:
+    def write_all(found: Iterable[Row]) -> None:
+        rows.delete_ranges(map(id_range, item.before.stored_ids))
+        RowInsert(inserting, rows.sequences).run(writer.core, rows, found)
+
+    def write_each(found: Iterable[Row]) -> None:
         rows.delete_ranges(map(id_range, item.before.stored_ids))
         for row in writer.expecting(found):
             writer.insert_one(inserting, row[:-1], before.row_id(cast("bytes", row[-1])) if keeps_row_ids else None)
 
-    select(rows, before, [*columns, KEY], write)
-    statement.finish()
+    if keeps_row_ids or item.after.is_flexible:  # an INSERT would number the rows anew, and validate documents
+        select(rows, before, [*columns, KEY], write_each)
+        statement.finish()
+    else:
+        select(rows, before, columns, write_all)
 
 
 def convert(rows: RowTransaction, item: ConvertColumn) -> None:
