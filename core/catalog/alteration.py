@@ -24,6 +24,7 @@ from phantomdb.core.catalog.definition import (
     check_expressions,
     new_column,
     with_sequence_type,
+    without_null_default,
 )
 from phantomdb.core.catalog.dependencies import columns_of, index_columns_of, uses_column
 from phantomdb.core.catalog.domains import with_domain_checks
@@ -115,7 +116,7 @@ def set_default(catalog: Catalog, table: int, name: str, default: StoredExpressi
     if column.generated is not None or column.identity:
         kind = "a generated" if column.generated else "an identity"
         raise SyntaxFailure(f'column "{name}" of relation "{of.name}" is {kind} column', table=of.name, column=name)
-    after = replace(column, default=default, sequence=None)
+    after = without_null_default(replace(column, default=default, sequence=None))
     check_expressions(of, after)
     return _with_column(catalog, of, after)
 
@@ -229,7 +230,7 @@ def change_type(catalog: Catalog, after: Table, column: Column, conversion: Stor
             table=of.name,
             column=column.name,
         )
-    if (column.identity or column.sequence is not None) and changed.type.kind is not Kind.INT:
+    if changed.sequence is not None and changed.type.kind is not Kind.INT:
         raise InvalidParameterValue(
             f'column "{column.name}" takes its values from a sequence: its type must be smallint, integer or bigint',
             table=of.name,
@@ -268,7 +269,7 @@ def change_type(catalog: Catalog, after: Table, column: Column, conversion: Stor
         catalog.with_object(after),
         (
             ConvertColumn(of, after, column.id, conversion),
-            *(ValidateForeignKey(user.id, key.name) for user, key in keys if user.id != of.id),
+            *(ValidateForeignKey(user.id, key.name) for user, key in keys if user.id != of.id and key.is_valid),
         ),
     )
 

@@ -251,7 +251,7 @@ def new_column(
         raise SyntaxFailure(
             f'multiple default values specified for column "{name}" of table "{table}"', table=table, column=name
         )
-    return Column(
+    column = Column(
         number,
         name,
         definition.type,
@@ -264,6 +264,14 @@ def new_column(
         element_domain=definition.element_domain,
         collation=definition.collation,
     )
+    return without_null_default(column)
+
+
+def without_null_default(column: Column) -> Column:
+    """DEFAULT NULL is no default, unless it overrides that of a domain. PostgreSQL also keeps it for a type with a
+    length, and tools that compare schemas expect that."""
+    is_null = column.default is not None and column.default.bound == plan.Literal(column.type, None)
+    return replace(column, default=None) if is_null and not (column.domain or column.type.has_modifiers) else column
 
 
 def check_expressions(table: Table, column: Column) -> None:

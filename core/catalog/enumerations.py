@@ -6,10 +6,12 @@ applied to all of them. Rows hold the texts of labels and are rewritten only whe
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from contextlib import suppress
 from decimal import Decimal
-from functools import reduce
+from functools import partial, reduce
 from itertools import chain, repeat
-from typing import Any
+from typing import Any, NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -21,16 +23,17 @@ from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.kinds import describe
 from phantomdb.core.catalog.kinds.dependencies import mentions
 from phantomdb.core.catalog.kinds.renaming import replace_object
-from phantomdb.core.catalog.objects import CatalogObject, Column, Domain, Index, StoredExpression, Table
+from phantomdb.core.catalog.objects import CatalogObject, Column, Domain, Index, StoredExpression, Table, View
 from phantomdb.core.catalog.work import Change, ConvertColumn, DropStatistics, RebuildIndex, RowWork, UpdateRows
 from phantomdb.core.errors.statements import (
     DuplicateObject,
     FeatureNotSupported,
     InvalidNameSyntax,
     InvalidParameterValue,
+    QueryError,
 )
 from phantomdb.core.plans import plan
-from phantomdb.core.values import BOOL, Enumeration, Type
+from phantomdb.core.values import BOOL, TEXT, Enumeration, Type, array
 from phantomdb.core.values.numbers import EXACT
 
 
@@ -81,9 +84,50 @@ def _positions_with(enumeration: Enumeration, index: int) -> tuple[Decimal, ...]
     return (*places[:index], between, *places[index:])
 
 
-def rename_label(catalog: Catalog, enumeration: Enumeration, old: str, new: str) -> Change:
-    """Renames the label in expressions and in rows. May raise DuplicateObject or
-    InvalidParameterValue."""
+class LabelRenaming(NamedTuple):
+    """A label of the enumeration with this id, and its new text."""
+
+    enumeration: int
+    old: str
+    new: str
+
+    def literal(self, literal: plan.Literal) -> plan.Literal:
+        """Returns the literal with the new label, or the same object if it does not have the old one."""
+        type_ = _enumeration_of(literal.type)
+        if type_ is None or type_.id != self.enumeration or (value := self._value(literal.value)) == literal.value:
+            return literal
+        return replace(literal, value=value)
+
+    def constant(self, text: str) -> str:
+        """Returns the text of a label, or of an array of labels, with the new one."""
+        from phantomdb.core.values.casts import cast, to_text  # it loads the code of every type
+
+        with suppress(QueryError):
+            if text != self.old and (items := cast(text, TEXT, array(TEXT))) != self._value(items):
+                return to_text(self._value(items), array(TEXT))
+        return self.new if text == self.old else text
+
+    def _value(self, value: object) -> object:
+        if isinstance(value, list):
+            return list(map(self._value, value))
+        return self.new if value == self.old else value
+
+
+def _with_all_replaced(
+    renaming: LabelRenaming, _catalog: Catalog, _owner: CatalogObject, holder: View | StoredExpression
+) -> str:
+    return holder.text.replace(_quoted(renaming.old), _quoted(renaming.new))
+
+
+def rename_label(
+    catalog: Catalog,
+    enumeration: Enumeration,
+    old: str,
+    new: str,
+    new_text: Callable[[LabelRenaming, Catalog, CatalogObject, View | StoredExpression], str] = _with_all_replaced,
+) -> Change:
+    """Renames the label in expressions and in rows. `new_text` rewrites a text of an object, since only a frontend
+    knows which of its constants are labels. May raise DuplicateObject or InvalidParameterValue."""
     labels = enumeration.labels
     if old not in labels:
         raise InvalidParameterValue(f'"{old}" is not an existing enum label')
@@ -101,12 +145,12 @@ def rename_label(catalog: Catalog, enumeration: Enumeration, old: str, new: str)
                     f'cannot rename a label of {enumeration.name}: column "{column.name}" of '
                     f"{describe(item)} stores it inside a composite type"
                 )
-    before = catalog
+    before, renaming = catalog, LabelRenaming(enumeration.id, old, new)
     renamed = replace(enumeration, labels=tuple([new if label == old else label for label in labels]))
     catalog = replace_object(catalog, renamed).catalog
     work: list[RowWork] = []
     for item in [catalog.objects[user.id] for user in users]:
-        if (after := _with_label(item, enumeration.id, old, new)) is not item:
+        if (after := _with_label(item, renaming, partial(new_text, renaming, before, item))) is not item:
             catalog = catalog.with_object(after)
     for table in [catalog.table(user.id) for user in users if isinstance(user, Table)]:
         columns = [column for column in table.columns if _enumeration_of(column.type) == renamed]
@@ -166,25 +210,22 @@ def _renamed(column: Column, old: str, new: str) -> StoredExpression:
     return StoredExpression("", plan.Case(type_, ((plan.Call(BOOL, "=", (value, labels[0])), labels[1]),), value))
 
 
-def _with_label(value: Any, enumeration: int, old: str, new: str) -> Any:
+def _with_label(value: Any, renaming: LabelRenaming, text_of: Callable[[View | StoredExpression], str]) -> Any:
     """Replaces the label in literals of the type and in the texts that contain them."""
     if isinstance(value, tuple):
-        items = [_with_label(item, enumeration, old, new) for item in value]
+        items = [_with_label(item, renaming, text_of) for item in value]
         return value if all(a is b for a, b in zip(items, value, strict=True)) else tuple(items)
     if not isinstance(value, Struct) or isinstance(value, Type | Enumeration):
         return value
     if isinstance(value, plan.Literal):
-        type_ = _enumeration_of(value.type)
-        return (
-            replace(value, value=new) if type_ is not None and type_.id == enumeration and value.value == old else value
-        )
+        return renaming.literal(value)
     changed = {
         name: after
         for name in value.__struct_fields__
-        if (after := _with_label(before := getattr(value, name), enumeration, old, new)) is not before
+        if (after := _with_label(before := getattr(value, name), renaming, text_of)) is not before
     }
-    if changed and isinstance(text := getattr(value, "text", None), str):
-        changed["text"] = text.replace(_quoted(old), _quoted(new))
+    if changed and isinstance(value, View | StoredExpression) and value.text:
+        changed["text"] = text_of(value)
     return replace(value, **changed) if changed else value
 
 

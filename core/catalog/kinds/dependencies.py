@@ -38,7 +38,7 @@ from phantomdb.core.catalog.objects import (
     View,
 )
 from phantomdb.core.catalog.policies import describe_policy
-from phantomdb.core.catalog.sequence_users import relation_text
+from phantomdb.core.catalog.relation_names import relation_text
 from phantomdb.core.catalog.triggers import table_for
 from phantomdb.core.plans import plan
 from phantomdb.core.types import UserRange

@@ -121,6 +121,20 @@ def _only_wraps(call: plan.Call) -> bool:
     return call.overload.is_internal and call.overload.shown_as == "{0}" and len(call.arguments) == 1
 
 
+def _has_other_form(call: plan.Call) -> bool:
+    """Whether the call has other arguments here than PostgreSQL would take: the texts of a row's fields, a text for a
+    jsonpath, an array for an element."""
+    first = call.arguments[0].type if call.arguments else TEXT
+    return (
+        call.name == "record"
+        or call.name.startswith("jsonb_path_")
+        or (call.name in ("@@", "@?") and first.kind is Kind.JSON)
+        or (call.name == "array_fill" and first.element is not None)
+        or (call.name == "subscript" and call.type.element is not None)
+        or (call.name == "strpos" and first.name in ("bit", "varbit", "bytea"))
+    )
+
+
 def _without_widening(expression: plan.Expression) -> plan.Expression:
     """PostgreSQL has operators for any two sizes of integers or floats, and for any two kinds of datetimes."""
     if isinstance(expression, plan.Call) and _only_wraps(expression):
@@ -221,6 +235,8 @@ class _Writer:
 
     def call(self, call: plan.Call) -> _Text:
         name, arguments = call.name, call.arguments
+        if _has_other_form(call):
+            raise _UnspeakableError
         if plan.calls_python(call):
             return f"{quote_ident(plan.shown_name(call))}({self.listed(arguments)})", _ATOM
         if isinstance(own := self.catalog.get(plan.called_object(call) or 0), Operator):

@@ -19,7 +19,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder, is_untyped
 from phantomdb.core.values import BOOL, Type
 from phantomdb.frontends.sql.binding.clauses import Clause
-from phantomdb.frontends.sql.binding.scope import Scope, Variables
+from phantomdb.frontends.sql.binding.scope import Scope, Stars, Variables
 from phantomdb.frontends.sql.syntax.parse import location_of, names_of
 
 if TYPE_CHECKING:
@@ -57,6 +57,7 @@ class BaseQueryBinder(ABC):
         self.without_returning: set[int] = set()  # the numbers of changes in WITH that cannot be read
         self.untyped: dict[int, plan.Literal | plan.Parameter] = {}  # output columns that were quoted literals
         self.asks_system_columns = False  # the text names ctid or xmax
+        self.stars: Stars | None = None  # filled for a caller that sets it
         self.variables: Variables | None = None  # of the routine that the statement belongs to
         self.calls_routines = False  # it may call a user's function
         self.configuration: Configuration | None = None  # the session's settings, for definitions

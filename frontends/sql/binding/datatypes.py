@@ -121,7 +121,7 @@ def _element(type_name: pg.TypeName, names: Names | None) -> Type:
     if name in _SPELLINGS:
         return _SPELLINGS[name]
     if name in RESERVED_TYPES and (definition := data_type_named(name)) is not None:
-        return _declared(definition, modifiers or [1] * (name == "bit"), position)
+        return _declared(definition, modifiers, position)
     if names is not None and (enumeration := names.enumeration(names_of(type_name["names"]), position)) is not None:
         return v.enumerated(enumeration)
     if names is not None and (domain := names.domain(names_of(type_name["names"]), position)) is not None:

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.clauses import Clause
 
 NamedColumns = list[tuple[str, plan.Expression]]
+Stars = dict[int, list[tuple[str, ...]]]  # for the location of a `*`, the names of its columns, with or without table
 
 
 class Relation(Struct):

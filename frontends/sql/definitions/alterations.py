@@ -32,7 +32,6 @@ from phantomdb.core.catalog.constraints import (
     set_expiry,
     set_validity,
 )
-from phantomdb.core.catalog.definition import rename_view_column
 from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.names import constraint_names
 from phantomdb.core.catalog.objects import OLD, Sequence, StoredExpression, Table, View
@@ -57,7 +56,6 @@ from phantomdb.frontends.sql.definitions.nodes import (
     column_of,
     only,
     options,
-    with_renamed_column,
 )
 from phantomdb.frontends.sql.definitions.sequences import SequenceOptions, altered, sequence_options
 from phantomdb.frontends.sql.definitions.sharding import sharding_action
@@ -72,6 +70,7 @@ from phantomdb.frontends.sql.definitions.trigger_conditions import with_whole_ro
 from phantomdb.frontends.sql.definitions.views import (
     alter_view_defaults,
     alter_view_options,
+    with_view_column_renamed,
     without_views_grouped_by_key,
 )
 from phantomdb.frontends.sql.partitions.statements import bind_partition_command
@@ -449,7 +448,7 @@ def bind_rename_part(ddl: DdlContext, node: pg.RenameStmt) -> None:
     if relation is None:
         return
     if isinstance(relation, View) and kind == "OBJECT_COLUMN":
-        ddl.add(lambda catalog: Change(rename_view_column(catalog, relation.id, old, new)))
+        ddl.add(partial(with_view_column_renamed, ddl.names, relation.id, old, new))
         return
     if isinstance(relation, Table | View) and kind == "OBJECT_TRIGGER":
         ddl.add(partial(rename_trigger, table=relation.id, name=old, new_name=new))
@@ -466,12 +465,15 @@ def bind_rename_part(ddl: DdlContext, node: pg.RenameStmt) -> None:
 
 def _rename_column(catalog: Catalog, table: int, old: str, new: str) -> Catalog:
     """Renames the column in the texts of expressions, too: users see them, and a change of type parses them again."""
-    catalog = rename_column(catalog, table, old, new)
+    from phantomdb.frontends.sql.stored_texts.renaming import with_new_column
+
+    before, catalog = catalog, rename_column(catalog, table, old, new)
     of = catalog.table(table)
     column = column_of(of, new).id
 
     def renamed(stored: StoredExpression) -> StoredExpression:
-        return with_renamed_column(stored, old, new) if {column, OLD + column} & columns_of(stored) else stored
+        is_used = {column, OLD + column} & columns_of(stored)
+        return with_new_column(before, before.table(table), stored, old, new) if is_used else stored
 
     return catalog.with_object(
         replace(

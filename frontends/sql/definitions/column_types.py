@@ -6,6 +6,7 @@ new type. It fails if a view or a generated column uses the column."""
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
@@ -26,11 +27,14 @@ from phantomdb.core.errors.statements import (
     QueryError,
     UndefinedObject,
 )
-from phantomdb.core.values import Type
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.values import Kind, Type
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.datatypes import domain_of, element_domain_of, is_serial, name_of_type, stored_type
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import plain_collation
+from phantomdb.frontends.sql.definitions.filled import next_value, with_sequences
 from phantomdb.frontends.sql.definitions.nodes import Written, column_of, only
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.syntax.parse import names_of, nodes_in
@@ -107,20 +111,13 @@ def change_type(ddl: DdlContext, catalog: Catalog, table: int, name: str, node: 
             ),
         )
         catalog, column = catalog.with_object(of), column_of(of, name)
-    after = replace(
-        of,
-        columns=tuple(
-            replace(other, type=type_, default=_default(queries, other, type_), collation=collation)
-            if other is column
-            else other
-            for other in of.columns
-        ),
-    )
-    columns = x.Columns.of(after)
+    changed = replace(_with_type(queries.builder, catalog, column, type_), collation=collation)
+    after = replace(of, columns=tuple([changed if other is column else other for other in of.columns]))
+    columns, written = x.Columns.of(after), partial(_for_any_path, catalog, table)
     if column.generated is not None:
         if "raw_default" in node:
             raise InvalidDefinition("cannot specify USING when altering type of generated column", column=name)
-        generated = x.generated(queries, Written.stored(column.generated), type_, name, columns)
+        generated = x.generated(queries, written(column.generated), type_, name, columns)
         retyped = [replace(other, generated=generated) if other.id == column.id else other for other in after.columns]
         after = replace(after, columns=tuple(retyped))
 
@@ -130,19 +127,19 @@ def change_type(ddl: DdlContext, catalog: Catalog, table: int, name: str, node: 
     def rebound_check(check: Check) -> Check:
         if not names_it(check.condition) or check.domain is not None or check.partition is not None:
             return check
-        return replace(check, condition=x.condition(queries, Written.stored(check.condition), columns, x.CHECK))
+        return replace(check, condition=x.condition(queries, written(check.condition), columns, x.CHECK))
 
     def rebound_part(part: IndexColumn) -> IndexColumn:
         if part.expression is None or not names_it(part.expression):
             return part
-        return replace(part, expression=x.indexed(queries, Written.stored(part.expression), columns))
+        return replace(part, expression=x.indexed(queries, written(part.expression), columns))
 
     def rebound_index(index: Index) -> Index:
         if index.partition is not None:  # core refuses if its expressions use the column
             return index
         predicate = index.predicate
         if predicate is not None and names_it(predicate):
-            predicate = x.condition(queries, Written.stored(predicate), columns, x.PREDICATE)
+            predicate = x.condition(queries, written(predicate), columns, x.PREDICATE)
         return replace(index, columns=tuple(map(rebound_part, index.columns)), predicate=predicate)
 
     try:
@@ -154,17 +151,33 @@ def change_type(ddl: DdlContext, catalog: Catalog, table: int, name: str, node: 
         raise
     using = Written.behind_word(ddl.statement, node["raw_default"]) if "raw_default" in node else None
     change = alteration.change_type(catalog, after, column, _conversion(queries, of, column, type_, using))
+    change = with_sequences(ddl.names, table, change)
     if not is_moved:
         return change
     checked = with_domain_checks(change.catalog, table, column.id)
     return change._replace(catalog=checked.catalog, work=(*change.work, *checked.work))
 
 
-def _default(queries: BaseQueryBinder, column: Column, type_: Type) -> StoredExpression | None:
-    if column.default is None:
-        return None
+def _for_any_path(catalog: Catalog, table: int, stored: StoredExpression) -> Written:
+    """Returns an expression of the table for binding again. The search path may be another than at its definition."""
+    from phantomdb.frontends.sql.stored_texts.resolving import qualified_expression
+
+    return replace(Written.parsed(qualified_expression(catalog, table, stored.text)), text=stored.text)
+
+
+def _with_type(builder: Builder, catalog: Catalog, column: Column, type_: Type) -> Column:
+    """Returns the column with its new type. Its default no longer passes through the old type, which would cut now()
+    to a date, for example. Only integers are tied to a sequence; other types get a default that calls it."""
+    if column.sequence is not None and not column.identity and type_.kind is not Kind.INT:
+        column = replace(column, default=column.default or next_value(catalog, column.sequence), sequence=None)
+
+    def assigned(value: plan.Expression) -> plan.Expression:
+        while isinstance(value, plan.Cast) and not value.is_explicit:
+            value = value.argument
+        return builder.assign(value, type_, column.name)
+
     try:
-        return column.default.changed(lambda bound: queries.builder.assign(bound, type_, column.name))
+        return replace(column, type=type_, default=column.default and column.default.changed(assigned))
     except QueryError:
         raise DatatypeMismatch(
             f'default for column "{column.name}" cannot be cast automatically to type {type_}', column=column.name

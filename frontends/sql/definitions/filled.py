@@ -11,10 +11,12 @@ from phantomdb.core.catalog import alteration
 from phantomdb.core.catalog.alteration import drop_expression, drop_identity, identity_column, set_column
 from phantomdb.core.catalog.catalog import Catalog, relation_named
 from phantomdb.core.catalog.definition import SequenceDefinition
-from phantomdb.core.catalog.objects import Column, Sequence
+from phantomdb.core.catalog.objects import Column, Sequence, StoredExpression
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.functions.properties import Operation
+from phantomdb.core.functions.text.quoting import quote_ident, quote_literal
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
 from phantomdb.core.values import Kind
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions.columns import IDENTITIES
@@ -89,6 +91,15 @@ def drop_filling(ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> _App
         return drop(catalog, table, command["name"])
 
     return apply
+
+
+def next_value(catalog: Catalog, sequence: int) -> StoredExpression:
+    """Returns the default of a serial column as an expression, which with_sequences() turns back."""
+    of, builder = catalog.sequence(sequence), Builder()
+    name = f"{quote_ident(catalog.schema_by_id(of.schema).name)}.{quote_ident(of.name)}"
+    return StoredExpression(
+        f"nextval({quote_literal(name)}::regclass)", builder.call("nextval", [builder.literal(name)])
+    )
 
 
 def with_sequences(names: Names, table: int, change: Change) -> Change:

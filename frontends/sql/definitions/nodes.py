@@ -11,16 +11,13 @@ from operator import itemgetter
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from phantomdb.core.catalog.objects import Column, StoredExpression, Table
 from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue, SyntaxFailure, UndefinedColumn
-from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.frontends.sql.syntax.parse import (
     Statement,
     location_of,
     names_of,
-    nodes_in,
     path_in,
     text_of,
 )
@@ -230,21 +227,6 @@ class Written(Struct, frozen=True):
     @classmethod
     def parsed(cls, text: str) -> Written:
         return cls(Statement(f"SELECT ({text})").node["SelectStmt"]["targetList"][0]["ResTarget"]["val"], text)
-
-
-def with_renamed_column(stored: StoredExpression, old: str, new: str) -> StoredExpression:
-    """Returns an expression over one table, after one of its columns was renamed."""
-    if not stored.text:  # derived from the bounds of a partition
-        return stored
-    statement = Statement(f"SELECT ({stored.text})")
-    starts = [start for _, start, _ in statement.tokens]
-    parts = []
-    for reference in (node["ColumnRef"] for node in nodes_in(statement.node) if "ColumnRef" in node):
-        names = [field["String"]["sval"] for field in reference["fields"] if "String" in field]
-        if names[-1:] == [old]:  # the last of the names and dots
-            _, start, stop = statement.tokens[bisect_left(starts, reference["location"]) + 2 * len(names) - 2]
-            parts.append((start, stop, quote_ident(new)))
-    return replace(stored, text=statement.with_replaced(parts).removeprefix("SELECT (")[:-1])
 
 
 def _start(statement: Statement, node: pg.Node) -> int:

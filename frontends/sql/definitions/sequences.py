@@ -9,10 +9,7 @@ from msgspec import Struct, field
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.definition import SequenceDefinition, alter_sequence, with_sequence_type
-from phantomdb.core.catalog.objects import Sequence
-from phantomdb.core.catalog.sequence_users import with_sequence_renamed
 from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue, SyntaxFailure
-from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.values import Kind, Type
 from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.definitions.nodes import option_integer, options
@@ -82,15 +79,3 @@ def altered(catalog: Catalog, sequence: int, chosen: SequenceOptions) -> Catalog
         **chosen.values,
     }
     return alter_sequence(catalog, sequence, SequenceDefinition("sequence", **settings))
-
-
-def with_calls_renamed(before: Catalog, after: Catalog, search_path: tuple[str, ...]) -> Catalog:
-    """Returns the catalog after RENAME or SET SCHEMA, in which calls such as nextval('name') have the new names of
-    their sequences."""
-    for number in list(after.objects.differences(before.objects)):
-        old, new = before.get(number), after.get(number)
-        if isinstance(old, Sequence) and isinstance(new, Sequence) and (old.schema, old.name) != (new.schema, new.name):
-            schema = after.schema_by_id(new.schema).name
-            name = quote_ident(new.name) if schema == "public" else f"{quote_ident(schema)}.{quote_ident(new.name)}"
-            after = with_sequence_renamed(before, after, old, search_path, name)
-    return after

@@ -51,9 +51,10 @@ from phantomdb.frontends.sql.binding.collections import CollectionFields
 from phantomdb.frontends.sql.binding.names import Names, require_populated
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.binding.scope import Variables
+from phantomdb.frontends.sql.definitions.named_relations import with_relations_qualified, with_relations_renamed
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.rewording import Reworded, stored_statement
-from phantomdb.frontends.sql.definitions.sequences import sequence_options, with_calls_renamed
+from phantomdb.frontends.sql.definitions.sequences import sequence_options
 from phantomdb.frontends.sql.definitions.steps import (
     ChangeCatalog,
     Clear,
@@ -199,7 +200,7 @@ def _perform(
     while definition.steps:
         match step := definition.steps.pop(0):  # steps refer to their definition: no cycle may remain
             case ChangeCatalog():
-                created = sql.session.define(rows, partial(_followed, sql, statement, step.apply)).created
+                created = sql.session.define(rows, partial(_followed, sql, statement, search_path, step.apply)).created
             case Fill():
                 insert = step.insert(rows.catalog, created)
                 require_populated(rows.catalog, tables_of(plan.Query(insert.source, (), ())))
@@ -262,19 +263,23 @@ def _restarted(rows: RowTransaction, step: Restart, catalog: Catalog) -> Change:
 
 
 def _followed(
-    sql: BaseSqlSession, statement: Statement, apply: Callable[[Catalog], Change], catalog: Catalog
+    sql: BaseSqlSession,
+    statement: Statement,
+    search_path: tuple[str, ...],
+    apply: Callable[[Catalog], Change],
+    catalog: Catalog,
 ) -> Change:
-    """Applies a step, with what follows from it for partitions and for the texts of views."""
+    """Applies a step, with what follows from it for partitions and for the names in other definitions."""
     change = partitions.in_step(catalog, apply(catalog))
     _check_temporary(sql, catalog, change.catalog)
     if statement.kind in ("AlterTableStmt", "DropStmt"):
         change = change._replace(catalog=with_row_types_followed(catalog, change.catalog))
     if statement.kind in ("RenameStmt", "AlterObjectSchemaStmt"):
-        from phantomdb.frontends.sql.stored_texts import with_new_names
+        from phantomdb.frontends.sql.stored_texts.renaming import with_new_names
 
         after = with_new_names(catalog, change.catalog)
-        return change._replace(catalog=with_calls_renamed(catalog, after, sql.session.search_path))
-    return change
+        return change._replace(catalog=with_relations_renamed(catalog, after, search_path))
+    return change._replace(catalog=with_relations_qualified(catalog, change.catalog, statement, search_path))
 
 
 def _check_temporary(sql: BaseSqlSession, before: Catalog, after: Catalog) -> None:

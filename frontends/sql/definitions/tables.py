@@ -64,7 +64,7 @@ from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import bind_column, bind_constraint, own_constraints
 from phantomdb.frontends.sql.definitions.exclusions import bind_constraint_of, is_exclusion
-from phantomdb.frontends.sql.definitions.filled import with_sequences
+from phantomdb.frontends.sql.definitions.filled import next_value, with_sequences
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_text, options
 from phantomdb.frontends.sql.definitions.sharding import sharded, take_clause
 from phantomdb.frontends.sql.definitions.steps import DdlContext, Fill
@@ -351,8 +351,7 @@ def _copied_column(catalog: Catalog, column: Column, options: set[str], numbers:
         of = catalog.sequence(column.sequence)
         sequence = SequenceDefinition("", of.start, of.increment, of.minimum, of.maximum, of.is_cyclic, of.cache)
     elif column.sequence is not None and not column.identity and "DEFAULTS" in options:
-        of = catalog.sequence(column.sequence)  # serial: the default is the same sequence
-        default = StoredExpression(f"nextval('{of.name}')", _next_value(catalog, column.sequence))
+        default = next_value(catalog, column.sequence)  # serial: the default is the same sequence
     if column.domain and not (default or generated or sequence):
         default = catalog.domain(column.domain).default
     return ColumnDefinition(
@@ -368,12 +367,6 @@ def _copied_column(catalog: Catalog, column: Column, options: set[str], numbers:
         column.collation,
         column.element_domain,
     )
-
-
-def _next_value(catalog: Catalog, sequence: int) -> plan.Expression:
-    of = catalog.sequence(sequence)
-    builder = Builder()
-    return builder.call("nextval", [builder.literal(f"{catalog.schema_by_id(of.schema).name}.{of.name}")])
 
 
 def _renumbered(expression: StoredExpression, numbers: dict[int, int]) -> StoredExpression:

@@ -54,7 +54,7 @@ def with_whole_rows_followed(
     queries = QueryBinder(Builder(), ddl.names_in(change.catalog))
 
     def bound_again(table: Table, stored: StoredExpression) -> StoredExpression:
-        from phantomdb.frontends.sql.stored_texts import qualified_expression
+        from phantomdb.frontends.sql.stored_texts.resolving import qualified_expression
 
         try:
             return bind_when(queries, table, Written.parsed(qualified_expression(catalog, number, stored.text)))

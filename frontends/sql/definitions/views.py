@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from contextlib import suppress
 from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, TypeVar
@@ -10,7 +11,7 @@ from typing import TYPE_CHECKING, TypeVar
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.definition import ViewDefinition, create_view, views_over
+from phantomdb.core.catalog.definition import ViewDefinition, create_view, rename_view_column, views_over
 from phantomdb.core.catalog.dependencies import require_cascade, tables_of
 from phantomdb.core.catalog.kinds.dropping import drop_objects
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Table, View
@@ -156,6 +157,16 @@ def alter_view_defaults(ddl: DdlContext, view: View, commands: list[pg.AlterTabl
     ddl.add(lambda catalog: Change(catalog.with_object(view)))
 
 
+def with_view_column_renamed(names: Names, view: int, old: str, new: str, catalog: Catalog) -> Change:
+    """Renames a column of a view. The views over it are bound again for the sake of their texts; their plans hold
+    even if that fails."""
+    catalog = rename_view_column(catalog, view, old, new)
+    for over in catalog.dependents(view):
+        with suppress(DependentObjects):
+            catalog = with_views_over(names, Change(catalog, (RebindView(over.id),))).catalog
+    return Change(catalog)
+
+
 def view_definition(
     queries: BaseQueryBinder,
     name: str,
@@ -294,6 +305,7 @@ def with_query_anew(names: Names, catalog: Catalog, table: Table) -> Catalog:
             table,
             materialized=replace(
                 view,
+                text=definition.text,
                 query=definition.query,
                 reads=definition.reads,
                 depends_on=tuple(sorted(tables_of(definition.query) | set(definition.views))),
@@ -303,8 +315,11 @@ def with_query_anew(names: Names, catalog: Catalog, table: Table) -> Catalog:
 
 
 def _bound_again(names: Names, catalog: Catalog, view: View) -> ViewDefinition:
-    """Binds a view from its text again. The names in its text are looked up in its own schema first."""
-    own, statement = catalog.schema_by_id(view.schema).name, Statement(view.text)
+    """Binds a view from its text again. The text means what it did in the catalog of `names`."""
+    from phantomdb.frontends.sql.stored_texts.resolving import qualified
+
+    text = qualified(names.catalog, view, view.text, view.query, catalog)
+    own, statement = catalog.schema_by_id(view.schema).name, Statement(text)
     queries = QueryBinder(Builder(), Names(catalog, names.database.name, [own, *names.search_path]), statement.as_of)
     queries.asks_system_columns = "tableoid" in view.text.lower()
     return replace(
@@ -313,7 +328,7 @@ def _bound_again(names: Names, catalog: Catalog, view: View) -> ViewDefinition:
             view.name,
             list(view.column_names),
             statement.node,
-            view.text,
+            text,
             is_invoker=view.is_invoker,
             is_kept=True,
             is_roles=bool(catalog.relation(view.id).owned_by),

@@ -482,7 +482,7 @@ class SessionConfiguration:
         ]
 
     def resolved(self, owner: CatalogObject, expression: str | None = None) -> str:
-        from phantomdb.frontends.sql.stored_texts import resolved
+        from phantomdb.frontends.sql.stored_texts.resolving import resolved
 
         return resolved(owner, expression)
 

@@ -94,7 +94,7 @@ def test_children_must_still_have_their_parents(sql: SqlSession) -> None:
         ("ALTER TABLE parent ALTER name TYPE varchar(1)", e.StringTooLong),
         ("ALTER TABLE parent ALTER id TYPE text", e.DatatypeMismatch),  # a foreign key points to it
         ("ALTER TABLE parent ALTER twice TYPE text", e.FeatureNotSupported),  # a view is made of it
-        ("ALTER TABLE parent ALTER number TYPE text", e.InvalidParameterValue),  # it counts
+        ("ALTER TABLE parent ALTER number TYPE date USING NULL", e.DatatypeMismatch),  # it counts
         ("ALTER TABLE parent ALTER price TYPE text", e.UndefinedFunction),  # price > 0 makes no sense any more
         ("ALTER TABLE parent ALTER number TYPE bigint USING name", e.DatatypeMismatch),
         ("ALTER TABLE parent ALTER price TYPE numeric(2,1)", e.NumericValueOutOfRange),
@@ -119,7 +119,7 @@ def test_alter_type_converts_the_default_or_is_refused(sql: SqlSession) -> None:
     sql.execute("INSERT INTO parent (id, name) VALUES (4, 'd')")
     assert rows(sql, "SELECT twice FROM parent ORDER BY id") == [("2",), ("4",), (None,), ("7",)]
     with pytest.raises(e.DatatypeMismatch, match="default"):
-        sql.execute("ALTER TABLE parent ALTER twice TYPE integer USING twice::integer")
+        sql.execute("ALTER TABLE parent ALTER twice TYPE jsonb USING twice::jsonb")
 
 
 def test_a_column_that_old_rows_lack_is_converted(sql: SqlSession) -> None:

@@ -1,0 +1,44 @@
+"""Calls in a plan that name a relation by a constant: nextval('receipt'), 'item'::regclass.
+
+Such a call looks its name up when it runs. So DROP has to find these users, and a new name has to reach them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TypeVar
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from phantomdb.core.catalog.dependencies import parts, with_parts_replaced
+from phantomdb.core.plans import plan
+
+T = TypeVar("T")
+
+
+def relation_text(part: object) -> str | None:
+    """The constant by which a call names a relation. None: `part` is no such call, or it computes the name."""
+    if not isinstance(part, plan.Call) or not part.overload.names_relation:
+        return None
+    name = part.arguments[0]
+    return name.value if isinstance(name, plan.Literal) and isinstance(name.value, str) else None
+
+
+def relation_texts(definition: object) -> set[str]:
+    """All constants by which the calls in a definition name relations."""
+    return set(filter(None, map(relation_text, parts(definition))))
+
+
+def with_relation_texts(tree: T, names: Mapping[str, str]) -> T:
+    """Returns a plan or an expression whose calls have the values of `names` in the place of its keys."""
+
+    def replacement(part: Struct) -> plan.Call | None:
+        if (text := relation_text(part)) is None or text not in names:
+            return None
+        assert isinstance(part, plan.Call)
+        others = with_relation_texts(part.arguments[1:], names)
+        return replace(part, arguments=(replace(part.arguments[0], value=names[text]), *others))
+
+    changed: T = with_parts_replaced(tree, replacement)
+    return changed
