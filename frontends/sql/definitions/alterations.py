@@ -448,7 +448,7 @@ def bind_rename_part(ddl: DdlContext, node: pg.RenameStmt) -> None:
     if relation is None:
         return
     if isinstance(relation, View) and kind == "OBJECT_COLUMN":
-        ddl.add(partial(with_view_column_renamed, ddl.names, relation.id, old, new))
+        ddl.add(partial(with_view_column_renamed, relation.id, old, new))
         return
     if isinstance(relation, Table | View) and kind == "OBJECT_TRIGGER":
         ddl.add(partial(rename_trigger, table=relation.id, name=old, new_name=new))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from contextlib import suppress
 from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, TypeVar
@@ -93,7 +92,12 @@ def bind_create_view(ddl: DdlContext, node: pg.ViewStmt) -> None:
     def apply(catalog: Catalog) -> Change:
         if "replace" in node and (replaced := catalog.find((schema,), name.name)) is not None:
             ddl.require_owner(replaced)
-        return with_views_over(queries.names, create_view(catalog, schema, definition, "replace" in node))
+        change = with_views_over(queries.names, create_view(catalog, schema, definition, "replace" in node))
+        if not catalog.policies_over(change.created):
+            return change
+        from phantomdb.frontends.sql.stored_texts.renaming import with_policies_followed
+
+        return change._replace(catalog=with_policies_followed(catalog, change.catalog, change.created))
 
     ddl.add(apply)
 
@@ -157,14 +161,12 @@ def alter_view_defaults(ddl: DdlContext, view: View, commands: list[pg.AlterTabl
     ddl.add(lambda catalog: Change(catalog.with_object(view)))
 
 
-def with_view_column_renamed(names: Names, view: int, old: str, new: str, catalog: Catalog) -> Change:
-    """Renames a column of a view. The views over it are bound again for the sake of their texts; their plans hold
-    even if that fails."""
-    catalog = rename_view_column(catalog, view, old, new)
-    for over in catalog.dependents(view):
-        with suppress(DependentObjects):
-            catalog = with_views_over(names, Change(catalog, (RebindView(over.id),))).catalog
-    return Change(catalog)
+def with_view_column_renamed(view: int, old: str, new: str, catalog: Catalog) -> Change:
+    """Renames a column of a view. The plans over it stay right; their texts follow."""
+    from phantomdb.frontends.sql.stored_texts.renaming import with_policies_followed, with_views_followed
+
+    after = with_views_followed(catalog, rename_view_column(catalog, view, old, new), view)
+    return Change(with_policies_followed(catalog, after, view))
 
 
 def view_definition(

@@ -23,6 +23,7 @@ from phantomdb.core.catalog.objects import (
     Trigger,
     View,
 )
+from phantomdb.core.catalog.policies import with_conditions
 from phantomdb.core.catalog.system.definitions import expressions_of
 from phantomdb.core.catalog.system.expressions import string_text
 from phantomdb.core.catalog.system.lookup import operator_text, type_text, with_schema
@@ -30,6 +31,7 @@ from phantomdb.core.errors.statements import SyntaxFailure
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Type
+from phantomdb.frontends.sql.stored_texts.columns import with_old_columns
 from phantomdb.frontends.sql.stored_texts.names import Edit, StoredText, bound_query, relation_edits
 from phantomdb.frontends.sql.stored_texts.resolving import qualified
 from phantomdb.frontends.sql.syntax.parse import Statement, names_of, nodes_in
@@ -173,6 +175,29 @@ def with_new_column(catalog: Catalog, table: Table, stored: StoredExpression, ol
             qualifier = qualifier or [table.name]
         edits.append((*span, ".".join(map(quote_ident, [*qualifier, new]))))
     return replace(stored, text=text.statement.with_replaced(edits).removeprefix("SELECT "))
+
+
+def with_views_followed(before: Catalog, after: Catalog, view: int) -> Catalog:
+    """Returns the catalog after a view has renamed a column, in which the texts of the views over it make up for that.
+    Unlike for a table, their plans do not keep the old name."""
+    for over in before.dependents(view):
+        new = replace(over, text=with_old_columns(StoredText(before, over, over.text), (), after))
+        stored = after.objects[over.id]
+        after = after.with_object(replace(stored, materialized=new) if isinstance(stored, Table) else new)
+    return after
+
+
+def with_policies_followed(before: Catalog, after: Catalog, view: int) -> Catalog:
+    """with_views_followed() for the policies that read the view. It may also have gained columns."""
+
+    def followed(table: Table, stored: StoredExpression) -> StoredExpression:
+        text = StoredText(before, table, f"SELECT {stored.text}")
+        return replace(stored, text=with_old_columns(text, (), after).removeprefix("SELECT "))
+
+    for table in map(after.table, {user.id for user, _ in before.policies_over(view)}):
+        policies = [with_conditions(policy, partial(followed, table)) for policy in table.policies]
+        after = after.with_object(replace(table, policies=tuple(policies)))
+    return after
 
 
 def _probe(catalog: Catalog, owner: SchemaObject, holder: View | StoredExpression, written: str) -> plan.Query | None:

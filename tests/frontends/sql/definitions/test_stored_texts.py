@@ -151,3 +151,10 @@ def test_a_renamed_column_leaves_the_shown_policy_its_rows(sql: SqlSession, cond
 def test_a_call_that_postgresql_has_in_another_form_is_shown_as_written(sql: SqlSession, expression: str) -> None:
     sql.execute(f"ALTER TABLE a ALTER word SET DEFAULT {expression}")
     assert text_of(sql, "SELECT pg_get_expr(adbin, adrelid, true) FROM pg_attrdef") == expression
+
+
+@pytest.mark.parametrize("migration", [one for one in MIGRATIONS if "VIEW short" in one])
+def test_the_shown_policy_follows_the_columns_of_a_view(sql: SqlSession, migration: str) -> None:
+    run(sql, f"CREATE POLICY own ON b USING (EXISTS (SELECT * FROM short WHERE x = y * 2)); {migration}")
+    shown = text_of(sql, "SELECT qual FROM pg_policies")
+    assert sql.execute(f"SELECT id FROM b WHERE {shown}").fetchall() == [(1,)], shown
