@@ -18,6 +18,7 @@ class PhantomError(Exception):
 
     code: ClassVar[str] = "internal"
     retry: bool = False
+    is_partly_committed: bool = False  # it has ended a procedure or a text after a COMMIT in that
     advice: ClassVar[str] = "internal error"
 
     def __init__(

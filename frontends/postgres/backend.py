@@ -30,6 +30,7 @@ from phantomdb.core.errors.statements import (
     UndefinedStatement,
 )
 from phantomdb.core.query.sessions.moving import can_move
+from phantomdb.core.query.sessions.partial_commits import note_partial_commit
 from phantomdb.frontends.postgres import copying
 from phantomdb.frontends.postgres._ext.conversing import STEPS_MAX, BackendFields
 from phantomdb.frontends.postgres._ext.fields import read_bind
@@ -92,6 +93,7 @@ class Backend(BackendFields):
         self.idle = IdleTimer(self._sql, host.wake)
         self.fast = FastCalls(host, self._sql, self._portals, self.idle.restart, self._send_part, self._report_settings)
         self._text, self._script = "", deque[Statement]()  # of the Query that runs, and what is left of it
+        self._level_after_commit = ""  # of the Query's last transaction, once it has committed an earlier one
         self._incoming: copying.Incoming | None = None
         self._is_simple = self._is_skipping = self._is_last = False
         self._is_idle = False  # the last message has been ReadyForQuery
@@ -122,6 +124,7 @@ class Backend(BackendFields):
                 self._copy_message(self._incoming, letter, body)
             elif letter in self._handlers and (letter == _SYNC or not self._is_skipping):
                 self._is_simple, self._is_last, self._is_idle = letter in (_QUERY, _FUNCTION_CALL), is_last, False
+                self._level_after_commit = ""
                 self._handlers[letter](body)
         except Exception as error:  # noqa: BLE001 - the host has logged it, if it is a fault of ours
             self._fail(error)
@@ -137,6 +140,8 @@ class Backend(BackendFields):
 
     def _fail(self, error: Exception) -> None:
         """Reports the error of a message, or raises it if the connection must end."""
+        if self._level_after_commit and isinstance(error, PhantomError):
+            note_partial_commit(error, self._level_after_commit)
         if isinstance(error, _FATAL) or getattr(error, "code", "") == "unauthorized":
             raise error
         self._drop_copy()
@@ -230,6 +235,8 @@ class Backend(BackendFields):
             if is_whole
             else sql.run_part(self._text, statement, is_last=self._is_last)
         )
+        if self._level_after_commit or result.tag == "COMMIT":
+            self._level_after_commit = self._session.isolation
         row_format = self._text_formats.of(statement, result, self._output.encoding)
         self._reports.notices()
         if has_rows := row_format.columns is not None:

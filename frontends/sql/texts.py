@@ -11,9 +11,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from phantomdb.core.errors import RetryableConflict, WriteSetFull
+from phantomdb.core.errors import PhantomError, RetryableConflict, WriteSetFull
 from phantomdb.core.errors.statements import NoActiveTransaction
 from phantomdb.core.query.result import Result
+from phantomdb.core.query.sessions.partial_commits import note_partial_commit
 from phantomdb.core.query.sessions.session import RETRY_TIMEOUT_S
 from phantomdb.core.storage.transactions import Tries
 from phantomdb.frontends.sql.base_session import BaseSqlSession
@@ -23,38 +24,46 @@ from phantomdb.frontends.sql.syntax.parse import Statement
 
 _BEGINNINGS = ("TRANS_STMT_BEGIN", "TRANS_STMT_START")
 _ENDINGS = ("TRANS_STMT_COMMIT", "TRANS_STMT_ROLLBACK")
-_PARTLY_COMMITTED = (
-    "a conflict or a wait for a lock has ended the block after a COMMIT; what it has committed stays, so run it again "
-    "only if it can continue from there"
-)
 _ONE_BY_ONE = "the text writes more than a transaction may: its statements are committed one by one"
 
 
 def run(sql: BaseSqlSession, statements: Sequence[Statement]) -> Result:
     """Runs the statements, and returns the result of the last one. Raises their errors."""
-    result, index = Result(), 0
+    result, index, has_committed = Result(), 0, False
     while index < len(statements):
-        end = index
-        while not sql.session.in_transaction and end < len(statements) and not _stands_alone(statements[end]):
-            end += 1
-        if end == index:
-            result, index = sql.run_part(statements[index]), index + 1
-            continue
-        after = _kind_of(statements[end]) if end < len(statements) else ""
-        is_kept, is_undone = after in _BEGINNINGS, after == "TRANS_STMT_ROLLBACK"
-        if end - index == 1 and not is_kept and not is_undone:
-            result, index = sql.run_part(statements[index]), end
-            continue
-        result, index = run_together(sql, statements[index:end], is_kept=is_kept, is_undone=is_undone), end
-        if is_kept:
-            modes = statements[index].node["TransactionStmt"].get("options", [])
-            try:
-                set_modes(sql.session, modes)
-            except BaseException:
-                sql.session.rollback()
-                raise
-            result, index = Result(tag="BEGIN"), index + 1
+        isolation = sql.session.isolation
+        try:
+            result, index = _run_next(sql, statements, index)
+        except PhantomError as error:
+            if has_committed:
+                note_partial_commit(error, isolation)
+            raise
+        if not (has_committed or sql.session.in_transaction):
+            has_committed = result.tag == "COMMIT" or "TRANS_STMT_ROLLBACK" not in map(
+                _kind_of, statements[index - 1 : index + 1]
+            )
     return result
+
+
+def _run_next(sql: BaseSqlSession, statements: Sequence[Statement], index: int) -> tuple[Result, int]:
+    """Runs the statement at `index` with those that share its implicit transaction. Returns the last result, and where
+    the text goes on."""
+    end = index
+    while not sql.session.in_transaction and end < len(statements) and not _stands_alone(statements[end]):
+        end += 1
+    after = _kind_of(statements[end]) if index < end < len(statements) else ""
+    is_kept, is_undone = after in _BEGINNINGS, after == "TRANS_STMT_ROLLBACK"
+    if end - index <= 1 and not is_kept and not is_undone:
+        return sql.run_part(statements[index]), index + 1
+    result = run_together(sql, statements[index:end], is_kept=is_kept, is_undone=is_undone)
+    if not is_kept:
+        return result, end
+    try:
+        set_modes(sql.session, statements[end].node["TransactionStmt"].get("options", []))
+    except BaseException:
+        sql.session.rollback()
+        raise
+    return Result(tag="BEGIN"), end + 1
 
 
 def _kind_of(statement: Statement) -> str:
@@ -123,7 +132,6 @@ def _run_until_done(
         except RetryableConflict as conflict:
             session.rollback()
             if session.call_stack.has_committed:
-                conflict.args = (_PARTLY_COMMITTED,)
                 raise
             drop_attempt()
             tries.wait(conflict, transaction)
@@ -134,8 +142,13 @@ def _run_until_done(
                 raise
             drop_attempt()
             sql.notices[:] = [*notices, _ONE_BY_ONE]
-            for statement in statements:
-                result = sql.run_part(statement)
+            result = sql.run_part(statements[0])
+            try:
+                for statement in statements[1:]:
+                    result = sql.run_part(statement)
+            except PhantomError as error:
+                note_partial_commit(error, session.isolation)
+                raise
             return result
         except BaseException:
             session.rollback()

@@ -27,6 +27,7 @@ class CallStack(CallStackFields):
         "has_committed",
         "is_behind_lock",
         "is_call_read_only",
+        "isolation",
         "read_relations",
         "statement_start",
         "transition",
@@ -45,6 +46,7 @@ class CallStack(CallStackFields):
         self.is_behind_lock = False  # see note_lock()
         self.ending_depth = 0  # how many of the outermost routines may end the transaction
         self.has_committed = False  # one of them has, so their statement must not run again
+        self.isolation = ""  # of the transaction that they have begun last
         self._locks: set[Hashable] = set()
 
     @contextmanager
@@ -55,7 +57,9 @@ class CallStack(CallStackFields):
             yield
         except PhantomError as error:
             if self.has_committed:
-                error.retry = False
+                from phantomdb.core.query.sessions.partial_commits import note_partial_commit
+
+                note_partial_commit(error, self.isolation)
             raise
         finally:
             self.ending_depth, self.has_committed = 0, False

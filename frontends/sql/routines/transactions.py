@@ -81,6 +81,7 @@ def passing_on(run: Callable[[Frame], T], frame: Frame) -> T:
 def _follow(frame: Frame) -> None:
     """Lets the body go on in the session's present transaction."""
     _, rows = frame.session.transaction_state.current()
+    frame.session.call_stack.isolation = frame.session.isolation
     if rows is not frame.rows:
         frame.rows = rows
         frame.session.renew_context(rows)

@@ -67,6 +67,8 @@ def _as_status() -> Iterator[None]:
         error = raised if isinstance(raised, PhantomError) else PhantomError("internal error; see the server's log")
         facts = {"code": error.code, "sqlstate": sqlstate_of(error), "retry": error.retry}
         status = next((status for kind, status in _STATUSES if isinstance(error, kind)), flight.FlightServerError)
+        if status is flight.FlightUnavailableError and error.is_partly_committed:  # gRPC's clients repeat such calls
+            status = flight.FlightServerError
         # The message travels in a header, three times over, and gRPC drops those beyond 8 KiB.
         message = str(error).encode(errors="replace")[:MESSAGE_BYTES].decode(errors="ignore")
         raise status(f"{message} ({facts['code']}, SQLSTATE {facts['sqlstate']})", json.dumps(facts).encode()) from None

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 from phantomdb.core._ext.storage.transactions.open_commits import end_commit, log_commit
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
 from phantomdb.core.errors.statements import StatementCancelled, UndefinedDatabase
+from phantomdb.core.query.sessions.partial_commits import note_partial_commit
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.protocol._ext.hosts import HostFields
 from phantomdb.protocol.errors import Unauthorized
@@ -150,6 +151,8 @@ class NodeHost(HostFields):
             return
         self._is_cancelled = False
         if isinstance(error, StatementCancelled) and self.ending is not None:
+            if error.is_partly_committed:
+                note_partial_commit(self.ending)
             raise self.ending from None
 
     def _may_hold_locks(self) -> bool:

@@ -1,15 +1,18 @@
-"""What a program of connect() sees when its leader's term ends."""
+"""What a program sees when its leader's term ends."""
 
 from __future__ import annotations
 
 import datetime
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from typing import Any
 
+import psycopg
 import pytest
 
 import phantomdb
+from phantomdb.client.database import RemoteDatabase
 from phantomdb.core.storage.transactions import ISOLATIONS
 from phantomdb.protocol.errors import ConnectionLost, TransactionLost
 from phantomdb.protocol.questions import ask, nodes_at
@@ -92,3 +95,30 @@ def test_the_next_leader_removes_expired_rows(nodes: list[Nearby], db: Any) -> N
     db.collection("event").insert_one({"at": datetime.datetime(2000, 1, 1, tzinfo=datetime.UTC)})
     lead(nodes, 2)
     eventually(lambda: nodes[1].host.database.stats()["expired_rows_removed"] == 1)
+
+
+@pytest.mark.parametrize(
+    ("node", "text", "state"),
+    [
+        (0, "DO $$ BEGIN INSERT INTO item VALUES (1); COMMIT; PERFORM pg_advisory_lock(7); END $$", "57000"),
+        (2, "DO $$ BEGIN INSERT INTO item VALUES (1); COMMIT; PERFORM pg_sleep(600); END $$", "57000"),
+        (0, "INSERT INTO item VALUES (1); COMMIT; SELECT pg_sleep(600)", "57000"),
+        (0, "DO $$ BEGIN INSERT INTO item VALUES (1); PERFORM pg_advisory_lock(7); END $$", "57P03"),
+    ],
+)
+def test_a_client_of_postgresql_is_invited_to_retry_only_before_a_commit(
+    nodes: list[Nearby], db: RemoteDatabase, node: int, text: str, state: str
+) -> None:
+    db.sql("SELECT pg_advisory_lock(7)")
+    progress = "SELECT 1 FROM item" if "sleep" in text else "SELECT 1 FROM pg_locks WHERE NOT granted"
+    with (
+        closing(psycopg.connect(f"postgresql://any@{nodes[node].address}/main", autocommit=True)) as client,
+        ThreadPoolExecutor() as threads,
+    ):
+        client.execute("BEGIN; COMMIT")  # that of an earlier request does not count
+        running = threads.submit(client.execute, text.encode())
+        eventually(lambda: db.sql(progress).fetchall())
+        lead(nodes, 2)
+        with pytest.raises(psycopg.Error) as raised:
+            running.result()
+    assert raised.value.sqlstate == state

@@ -5,13 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, nullcontext
+from copy import copy
 
 import psycopg
 import pytest
 
 import phantomdb
-from phantomdb.core.errors import RetryableConflict
+from phantomdb.core.errors import GroupUnavailable, NotLeader, PhantomError, RetryableConflict
+from phantomdb.core.errors.sqlstates import sqlstate_of
 from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidTransactionTermination, UniqueViolation
+from phantomdb.core.query.sessions.session import Session
+from phantomdb.core.storage.sharding.remote_intents import LOST
 from phantomdb.protocol.errors import described, error_of
 from tests.support.postgresql import wire
 from tests.support.waiting import PATIENCE_S, until
@@ -56,6 +60,7 @@ def test_a_conflict_repeats_a_block_only_before_its_first_commit(
         with pytest.raises(RetryableConflict, match="has committed stays") if fails else nullcontext() as raised:
             running.result(PATIENCE_S)
         assert raised is None or not (raised.value.retry or error_of(described(raised.value)).retry)
+        assert raised is None or sqlstate_of(raised.value) == "40001"  # as in PostgreSQL
         assert not session.in_transaction
         assert session.sql("SELECT n FROM counter").fetchall() == [(10 if fails else 11,)]
     assert kept(db) == [1] * (first != "ROLLBACK")
@@ -102,3 +107,57 @@ def test_a_procedure_commits_for_each_kind_of_client(db: phantomdb.Database) -> 
         texts = "INSERT INTO t VALUES (9)", "CALL two(10, 20)", "SELECT 1 / 0"
         raw.ask(*[wire.parse(text) + wire.bind() + wire.execute() for text in texts], wire.message(b"S"))
     assert kept(db) == list(range(1, 11))
+
+
+@pytest.mark.parametrize("is_over_wire", [False, True])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "DO $$ BEGIN INSERT INTO t VALUES (1); COMMIT; SET TRANSACTION {}; INSERT INTO t VALUES (2); END $$",
+        "BEGIN; INSERT INTO t VALUES (1); COMMIT; BEGIN {}; INSERT INTO t VALUES (2); COMMIT",
+    ],
+)
+@pytest.mark.parametrize(
+    ("level", "fault", "state"),
+    [
+        ("serializable", RetryableConflict(), "40001"),
+        ("read committed", RetryableConflict(), "57000"),
+        ("serializable", RetryableConflict(LOST), "57000"),
+        ("serializable", GroupUnavailable(), "57000"),
+        ("read committed", NotLeader(), "57000"),
+    ],
+)
+def test_only_a_serialization_failure_keeps_its_state_after_a_commit(
+    db: phantomdb.Database,
+    monkeypatch: pytest.MonkeyPatch,
+    text: str,
+    level: str,
+    fault: PhantomError,
+    state: str,
+    is_over_wire: bool,
+) -> None:
+    def fail_second(_session: Session, _rows: object) -> None:
+        if next(fails, False):
+            raise copy(fault)
+
+    fails, text = iter([False, True]), text.format(f"ISOLATION LEVEL {level}")
+    monkeypatch.setattr(Session, "_check_deferred", fail_second)
+    if is_over_wire:
+        with (
+            wire.served(db) as port,
+            closing(psycopg.connect(f"postgresql://any@127.0.0.1:{port}/main", autocommit=True)) as client,
+            pytest.raises(psycopg.Error, match="has committed stays") as reported,
+        ):
+            client.execute(text.encode())
+        assert reported.value.sqlstate == state
+    else:
+        with db.session() as session, pytest.raises(type(fault), match="has committed stays") as raised:
+            session.sql(text)
+        assert (sqlstate_of(raised.value), raised.value.retry) == (state, False)
+    assert kept(db) == [1]
+
+
+def test_a_text_that_has_only_rolled_back_is_not_partly_committed(db: phantomdb.Database) -> None:
+    with db.session() as session, pytest.raises(UniqueViolation) as raised:
+        session.sql("INSERT INTO t VALUES (1); ROLLBACK; INSERT INTO t VALUES (1), (1)")
+    assert not raised.value.is_partly_committed
