@@ -175,7 +175,7 @@ class QueryExecutor:
             has_tried = not variant.is_for_vector
             if has_tried and (result := self._by_rows(prepared, rows, parameters, is_stored=is_stored)) is not None:
                 return prepared, parameters, result
-            if variant.distributed() is not None:
+            if variant.has_fragments:
                 prepared, parameters = self._after_fragments(variant, rows, parameters, is_stored=is_stored)
             elif has_tried:
                 return prepared, parameters, None
@@ -186,7 +186,7 @@ class QueryExecutor:
     ) -> tuple[PreparedQuery, Sequence[object]]:
         """Returns what is left to run at this node, with its parameters. That is the whole query if the groups decline,
         if the session has chosen an executor, or if a STABLE function hides some of the transaction's writes."""
-        distributed, rest = prepared.distributed(), None
+        distributed, rest = prepared.distributed(rows.transaction.core), None
         if distributed and not (self.session.settings.only_executor or self.session.call_stack.earlier_view):
             is_for_rows = bool(facts(prepared.query.plan).traits & (RECORD | EFFECTS))
             is_exact = is_for_rows or prepared.is_exact(is_stored=is_stored)

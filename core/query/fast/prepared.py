@@ -20,6 +20,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Hashable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.rows.plan_runs import PreparedRun
@@ -201,18 +202,30 @@ class PreparedQuery(PreparedRun):
             self._passed = self._to_pass = 0
         return row_plan
 
-    def distributed(self) -> DistributedQuery[PreparedQuery] | None:
+    def distributed(self, core: TransactionCore | None) -> DistributedQuery[PreparedQuery] | None:
         """The query as fragments, for a run that row_plan() does not serve. None: no part of it can run in groups."""
+        planned = self._planned_fragments()
+        return planned.for_run(core) if planned and (core := core or self._present(None)) else None
+
+    @property
+    def has_fragments(self) -> bool:
+        """Whether some runs that row_plan() does not serve have distributed()."""
+        return self._planned_fragments() is not None
+
+    def _planned_fragments(self) -> DistributedQuery[PreparedQuery] | None:
         if not (planned := self._distributed):
             planned = self._distributed = [self._as_fragments(None)]
         return planned[0]
 
-    def _as_fragments(self, rival: RowPlan | None) -> DistributedQuery[PreparedQuery] | None:
+    def _as_fragments(
+        self, rival: RowPlan | None, shared: frozenset[int] = frozenset()
+    ) -> DistributedQuery[PreparedQuery] | None:
         from phantomdb.core.query.fragments.asking import DistributedQuery, paying_cut
 
         try:
-            parts = paying_cut(self.query, self.catalog, self._engine, rival)
-            return None if parts is None else DistributedQuery(parts, self.catalog, self._engine, self._in_its_place)
+            parts = paying_cut(self.query, self.catalog, self._engine, rival, shared)
+            replan = partial(self._as_fragments, rival)
+            return parts and DistributedQuery(parts, self.catalog, self._engine, self._in_its_place, replan)
         except (InvalidArgument, QueryError, RecursionError):  # it cannot be sent, or is nested too deeply
             return None
 

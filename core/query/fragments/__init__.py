@@ -13,6 +13,7 @@ any other keys, and reports any error in its own words.
 
 planning.py     cuts a plan into fragments and the rest
 placement.py    which parts of a plan need only the rows of one group at a time
+families.py     the rows that lie together by a foreign key
 aggregates.py   an aggregation as a partial and a final one
 portable.py     a part of a plan in the form that needs no session and no catalog
 messages.py     requests and answers

@@ -6,6 +6,7 @@ sum(x), min(x), ...   s = sum(x)                             sum(s)
 avg(x)                s = sum(x), n = count(x)               sum(s) / sum(n)
 stddev(x), corr(y, x) p = its sums and squares               combine('stddev', p)
 f(DISTINCT x)         x is one more key                      f(DISTINCT x)
+count(DISTINCT x)     that count, if equal x lie together    coalesce(sum(n), 0)
 """
 
 from __future__ import annotations
@@ -23,10 +24,19 @@ from phantomdb.core.values import BIGINT, DOUBLE, INTERVAL, NUMERIC, TEXT, Kind,
 _OF_THEMSELVES = (Operation.SUM, Operation.MINIMUM, Operation.MAXIMUM)
 
 
-def split(node: plan.Aggregate) -> tuple[plan.Aggregate, Callable[[plan.Node], plan.Node]] | None:
+def split(
+    node: plan.Aggregate, lie_together: Callable[[tuple[plan.Expression, ...]], bool]
+) -> tuple[plan.Aggregate, Callable[[plan.Node], plan.Node]] | None:
     """Returns the partial aggregation, and a function that puts the final one on the rows of all groups. Returns None
-    if an aggregate needs all its values in one place."""
-    parts = _Parts()
+    if an aggregate needs all its values in one place. `lie_together`: whether the rows with equal values do."""
+    calls = [item.expression for item in node.aggregates if isinstance(item.expression, plan.AggregateCall)]
+    # A value must be counted in only one partial row of each final one, so there must be no further keys.
+    parts = _Parts(
+        counts_distinct=node.sets is None
+        and all(
+            call.operation is Operation.COUNT and lie_together(call.arguments) for call in calls if call.is_distinct
+        )
+    )
     keys = tuple([plan.Item(item.column, parts.key(item.expression)) for item in node.keys])
     results: dict[plan.Column, plan.Expression] = {}
     for item in node.aggregates:
@@ -47,7 +57,8 @@ def split(node: plan.Aggregate) -> tuple[plan.Aggregate, Callable[[plan.Node], p
 class _Parts:
     """The items of the two aggregations."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, counts_distinct: bool) -> None:
+        self._counts_distinct = counts_distinct
         self.keys: list[plan.Item] = []
         self.partial: list[plan.Item] = []
         self.final: list[plan.Item] = []
@@ -59,7 +70,7 @@ class _Parts:
         """Returns the value of the call in terms of the final aggregation's columns."""
         if call.order_by:
             return None
-        if call.is_distinct:
+        if call.is_distinct and not self._counts_distinct:
             arguments = [one if isinstance(one, plan.Literal) else self.key(one) for one in call.arguments]
             condition = None if call.condition is None else self.key(call.condition)
             return _column_of(self.final, replace(call, arguments=tuple(arguments), condition=condition))

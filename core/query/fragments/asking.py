@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import closing, suppress
+from functools import lru_cache
 from itertools import chain
 from typing import TYPE_CHECKING, Generic, TypeVar, cast
 
@@ -21,6 +22,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import LOCKS, MODIFIES, WRITES, facts
 from phantomdb.core.plans.rewrite import outputs, transform, walk
+from phantomdb.core.query.fragments.families import parents_in
 from phantomdb.core.query.fragments.messages import Answer, Declined, Next, Request, Session, Start, Stop
 from phantomdb.core.query.fragments.placement import hash_slots_of, narrows_hashed_columns, reads_tables
 from phantomdb.core.query.fragments.planning import Cut, Fragment, cut
@@ -33,8 +35,10 @@ from phantomdb.core.storage.sharding.pushdown import ShardedRanges, Share, add_r
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, HASH_SLOT_COUNT, HashSlotsMoved, NotNow
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.budgets import current_budget
+from phantomdb.core.tables.tenants.shared import SharedTenants
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.planning.slices import Part
     from phantomdb.core.query.rows.executor import RowPlan
@@ -51,34 +55,59 @@ _NOT_ENCODED = (TypeError, ValueError, OverflowError)
 _decode_answer = msgpack.Decoder(Answer).decode
 
 
-def paying_cut(query: plan.Query, catalog: Catalog, engine: QueryEngine, rival: RowPlan | None) -> Cut | None:
+def paying_cut(
+    query: plan.Query, catalog: Catalog, engine: QueryEngine, rival: RowPlan | None, shared: frozenset[int]
+) -> Cut | None:
     """Returns an optimized query as fragments and the rest, or None if it has no fragments, or they are no better than
-    the row executor's plan."""
+    the row executor's plan. `shared`: tables whose rows may lie apart from their children."""
     is_small = rival is not None and rival.cost <= (LEAST_COST if rival.asks_all_groups else MOST_COST)
     if facts(query.plan).traits & (LOCKS | MODIFIES | WRITES) or (rival and is_small and not rival.asks_all_groups):
         return None
     # A small query gains only if it then asks fewer groups, and so goes on while the others are down.
     if is_small and not narrows_hashed_columns(query.plan, catalog):
         return None
-    parts = cut(query, catalog, engine, is_large=rival is None)
-    if parts is None or (rival is not None and parts.cost > COST_FACTOR * rival.cost):
-        return None
+    parents = parents_in(query.plan, catalog, engine.tables.layouts) - shared
+    parts = cut(query, catalog, engine, parents, is_large=rival is None)
+    if parts is not None and parts.parents and not _pays(parts, rival, is_small=is_small):
+        parts = cut(query, catalog, engine, frozenset(), is_large=rival is None)
+    return parts if parts is not None and _pays(parts, rival, is_small=is_small) else None
+
+
+def _pays(parts: Cut, rival: RowPlan | None, *, is_small: bool) -> bool:
+    if rival is not None and parts.cost > COST_FACTOR * rival.cost:
+        return False
     if rival is not None and parts.cost <= LEAST_COST and reads_tables(parts.rest.plan):
         is_small = True  # most of the work stays here, where it would lose the estimates of the gathered tables
-    return None if is_small and any(fragment.choices is None for fragment in parts.fragments) else parts
+    return not (is_small and any(fragment.choices is None for fragment in parts.fragments))
 
 
 class DistributedQuery(Generic[P]):
     """A query as fragments and the rest. Any thread may run it. `prepare(rest, is_exact)` makes the rest ready to run.
-    Raises InvalidArgument if a fragment has a constant that cannot be sent."""
+    `replan(shared)` cuts the query anew for tables with shared tenants. Raises InvalidArgument if a fragment has a
+    constant that cannot be sent."""
 
     def __init__(
-        self, parts: Cut, catalog: Catalog, engine: QueryEngine, prepare: Callable[[plan.Query, bool], P]
+        self,
+        parts: Cut,
+        catalog: Catalog,
+        engine: QueryEngine,
+        prepare: Callable[[plan.Query, bool], P],
+        replan: Callable[[frozenset[int]], DistributedQuery[P] | None],
     ) -> None:
         self._parts, self._engine, self._prepare = parts, engine, prepare
         self.fragments = [PreparedFragment(fragment, catalog, engine) for fragment in parts.fragments]
         self._rests: Bounded[tuple[int, ...], P] = Bounded(SIZES)
         self._passed = self._to_pass = 0
+        self._marks = {table: SharedTenants(engine.tables.layouts.of(catalog.table(table))) for table in parts.parents}
+        self._replan = lru_cache(SIZES)(replan)
+
+    def for_run(self, core: TransactionCore) -> DistributedQuery[P] | None:
+        """Returns the fragments that are right for the shared tenants that the transaction sees. This counts among its
+        reads."""
+        shared = frozenset(
+            [table for table, marks in self._marks.items() if marks.may_lag(core) or marks.has_any(core)]
+        )
+        return self._replan(shared) if shared else self
 
     @property
     def group_count(self) -> int:

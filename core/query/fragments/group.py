@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import math
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from types import SimpleNamespace
@@ -23,7 +24,7 @@ from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.catalog import codec
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.keys import ROWS_PREFIX, id_range
+from phantomdb.core.catalog.keys import ID_BYTES, ROWS_PREFIX, id_range
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.storage import CatalogCache
 from phantomdb.core.errors import DatabaseClosed, PhantomError
@@ -34,6 +35,7 @@ from phantomdb.core.query.copies.manager import ColumnCopies
 from phantomdb.core.query.engine import QueryEngine
 from phantomdb.core.query.fast.prepared import PreparedQueries
 from phantomdb.core.query.fragments.messages import WRITES_BYTES, Answer, Declined, Start
+from phantomdb.core.query.fragments.placement import names_tenant
 from phantomdb.core.query.fragments.row_sets import RowCodec, RowSet
 from phantomdb.core.query.planning.statistics import StatisticsCache
 from phantomdb.core.query.query_executor import QueryExecutor
@@ -61,6 +63,8 @@ ENCODED_ROWS = 256  # of the row executor at a time
 MOST_ROWS = 500_000  # of the row executor, which has all rows of a result in memory before it gives the first
 UNUSED_S = 3600.0  # after which the copies of a table go, which may have been dropped
 FEW_WRITES = 20_000  # a group's log is read for so many, and for as many as the copy has rows
+FEW_READS = 256  # of a table or index, which always travel one by one
+READ_SHARE = 1 / 8  # of a table's rows; more lookups count as a read of all
 _ROWS = bytes((ROWS_PREFIX,))
 _decode_page = msgpack.Decoder(Page).decode
 
@@ -150,6 +154,8 @@ class GroupQueries(QueryEngine):
                     partial(self._stream, definition, request, rows, give),
                 )
             reads = reads_of(core)
+            if reads and not names_tenant(definition.query.plan, catalog):  # tenants must not conflict with others
+                reads = _widened(reads, definition.tables, request.row_counts)
         finally:
             core.rollback()
         give(replace(last, is_last=True, reads=reads))
@@ -178,6 +184,23 @@ class GroupQueries(QueryEngine):
         query = definition.limited if request.is_exact and not request.lease_s else definition.query
         executor = QueryExecutor(cast("SessionState", session), self._prepared)
         return executor.stream(query, rows, list(definition.parameters(request.parameters)), in_pieces)
+
+
+def _widened(reads: bytes, tables: Sequence[Table], row_counts: Sequence[float]) -> bytes:
+    """Returns the reads with one range for each table or index of which they name a large share, as if the plan had
+    scanned it. The keys of a join's lookups would be more than its result."""
+    ranges = [(int.from_bytes(key[1 : 1 + ID_BYTES]), key, stop or key + b"\0") for key, _, stop in decode(reads)]
+    counts = Counter([number for number, _, _ in ranges])
+    whole = {
+        number: id_range(number)
+        for table, row_count in zip(tables, row_counts, strict=True)
+        for number in (table.id, *[index.id for index in table.indexes])
+        if counts[number] > max(FEW_READS, READ_SHARE * row_count)
+    }
+    if not whole:
+        return reads
+    kept = [encode_range(start, stop) for number, start, stop in ranges if number not in whole]
+    return b"".join([*kept, *[encode_range(_ROWS + start, _ROWS + stop) for start, stop in whole.values()]])
 
 
 def _records(row_codec: RowCodec, result: RowStream, most_rows: float) -> Iterator[bytes]:

@@ -18,6 +18,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.facts import SUBQUERY, facts
 from phantomdb.core.plans.rewrite import reading_names, walk
+from phantomdb.core.query.fragments.families import Key, keys_of
 from phantomdb.core.query.planning.equalities import Pair, equal_pairs, hashed_columns, same_kinds, unconverted
 from phantomdb.core.query.planning.links import is_hashed
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS
@@ -31,18 +32,22 @@ Choices = Sequence[tuple[Kind, Sequence[plan.Expression]]]  # for each hashed co
 
 class Placement(Struct, frozen=True):
     """Says of a node that its rows are those that it gives in each group, taken together. A row comes from the group
-    to which its values of `hashed` belong. The columns in `nullable` may be NULL instead, after an outer join."""
+    to which its values of `hashed` belong, and that has the families which its `keys` name. The columns in `nullable`
+    may be NULL instead, as after an outer join."""
 
     hashed: Hashed
     nullable: frozenset[plan.Expression] = frozenset()
+    keys: frozenset[Key] = frozenset()
 
     def is_kept_together_by(self, keys: Iterable[plan.Expression]) -> bool:
         """Whether rows that are equal in these keys lie in one group."""
         certain = set(map(unconverted, keys)) - self.nullable
-        return all(columns & certain for columns in self.hashed)
+        return all(columns & certain for columns in self.hashed) or any(key in certain for _, key in self.keys)
 
     def meets(self, other: Placement, pairs: Sequence[Pair]) -> bool:
         """Whether rows of the two lie in one group if they are equal in these pairs of columns."""
+        if any((table, another) in other.keys for table, key in self.keys for one, another in pairs if one == key):
+            return True
         return len(self.hashed) == len(other.hashed) and all(
             any(one in ours and another in theirs for one, another in pairs)
             for ours, theirs in zip(self.hashed, other.hashed, strict=True)
@@ -54,7 +59,17 @@ class Placement(Struct, frozen=True):
         def renamed(columns: frozenset[plan.Expression]) -> frozenset[plan.Expression]:
             return frozenset([item.column for item in items if unconverted(item.expression) in columns])
 
-        return Placement(tuple(map(renamed, self.hashed)), renamed(self.nullable))
+        keys = frozenset([(table, column) for table, key in self.keys for column in renamed(frozenset([key]))])
+        return Placement(tuple(map(renamed, self.hashed)), renamed(self.nullable), keys)
+
+    def as_optional(self) -> Placement:
+        """The placement as a side of an outer join that may be missing."""
+        return Placement(self.hashed, self.nullable.union(*self.hashed, [key for _, key in self.keys]), self.keys)
+
+    def joined(self, other: Placement) -> Placement:
+        """The placement of pairs of rows that have met."""
+        hashed = tuple(map(frozenset.union, self.hashed, other.hashed))
+        return Placement(hashed, self.nullable | other.nullable, self.keys | other.keys)
 
 
 ANYWHERE = Placement((frozenset(),))
@@ -64,25 +79,30 @@ def reads_tables(part: plan.Part) -> bool:
     return any(isinstance(inner, plan.Scan) for inner in walk(part))
 
 
-def placement_of(node: plan.Node, catalog: Catalog) -> Placement | None:
-    """Returns None if the node needs the rows of several groups at once, or of none."""
+def placement_of(node: plan.Node, catalog: Catalog, parents: frozenset[int]) -> Placement | None:
+    """Returns None if the node needs the rows of several groups at once, or of none. `parents`: the tables whose rows
+    lie with all their children."""
     if isinstance(node, plan.Scan):
-        return Placement(_own(node, catalog))
+        return _of_scan(node, catalog, parents)
     if isinstance(node, plan.Join):
-        return _of_join(node, catalog)
+        return _of_join(node, catalog, parents)
     if isinstance(node, plan.SetOperation):
         is_appended = node.kind is plan.SetKind.UNION and node.is_all
         return (
-            ANYWHERE if is_appended and placement_of(node.left, catalog) and placement_of(node.right, catalog) else None
+            ANYWHERE
+            if is_appended and placement_of(node.left, catalog, parents) and placement_of(node.right, catalog, parents)
+            else None
         )
     source = getattr(node, "input", None)
-    if source is None or (below := placement_of(source, catalog)) is None:
+    if source is None or (below := placement_of(source, catalog, parents)) is None:
         return None
     if isinstance(node, plan.Filter):
-        is_local = all(_is_local_condition(condition, below, catalog) for condition in conjuncts(node.condition))
+        is_local = all(
+            _is_local_condition(condition, below, catalog, parents) for condition in conjuncts(node.condition)
+        )
         return below if is_local else None
     own = [getattr(node, name) for name in reading_names(node.__class__) if name != "input"]
-    if not all(is_in_group(inner, below.hashed, catalog) for inner in _subplans(tuple(own))):
+    if not all(is_in_group(inner, below, catalog) for inner in _subplans(tuple(own))):
         return None
     match node:
         case plan.Project():
@@ -101,38 +121,35 @@ def placement_of(node: plan.Node, catalog: Catalog) -> Placement | None:
     return None
 
 
-def _of_join(node: plan.Join, catalog: Catalog) -> Placement | None:
+def _of_join(node: plan.Join, catalog: Catalog, parents: frozenset[int]) -> Placement | None:
     """A side that reads no table is the same in all groups, so it may not keep its rows without a partner."""
     keeps_left = node.kind in (plan.JoinKind.LEFT, plan.JoinKind.FULL)
     keeps_right = node.kind in (plan.JoinKind.RIGHT, plan.JoinKind.FULL)
-    left = placement_of(node.left, catalog)
+    left = placement_of(node.left, catalog, parents)
     if node.is_lateral or not reads_tables(node.right):
-        placement = left if left and not keeps_right and is_in_group(node.right, left.hashed, catalog) else None
+        placement = left if left and not keeps_right and is_in_group(node.right, left, catalog) else None
     elif not reads_tables(node.left):
-        placement = None if keeps_left else placement_of(node.right, catalog)
+        placement = None if keeps_left else placement_of(node.right, catalog, parents)
     else:
-        right = placement_of(node.right, catalog)
+        right = placement_of(node.right, catalog, parents)
         if left is None or right is None or not left.meets(right, list(equal_pairs(conjuncts(node.condition)))):
             return None
-        optional = (*(right.hashed if keeps_left else ()), *(left.hashed if keeps_right else ()))
-        placement = Placement(
-            tuple(map(frozenset.union, left.hashed, right.hashed)), left.nullable.union(right.nullable, *optional)
-        )
+        placement = (left.as_optional() if keeps_right else left).joined(right.as_optional() if keeps_left else right)
     return None if node.condition is not None and reads_tables(node.condition) else placement
 
 
-def _is_local_condition(condition: plan.Expression, rows: Placement, catalog: Catalog) -> bool:
+def _is_local_condition(condition: plan.Expression, rows: Placement, catalog: Catalog, parents: frozenset[int]) -> bool:
     """Whether a group can tell by itself for which of its rows the condition is true."""
     if (
         isinstance(condition, plan.Subquery)
         and condition.kind is plan.SubqueryKind.ANY
         and condition.operator == "="
         and not any(map(reads_tables, condition.left))
-        and (inner := placement_of(condition.plan, catalog)) is not None
+        and (inner := placement_of(condition.plan, catalog, parents)) is not None
         and rows.meets(inner, list(same_kinds(zip(condition.left, condition.outputs, strict=True))))
     ):
         return True
-    return all(is_in_group(inner, rows.hashed, catalog) for inner in _subplans(condition))
+    return all(is_in_group(inner, rows, catalog) for inner in _subplans(condition))
 
 
 def _subplans(part: object) -> Iterator[plan.Node]:
@@ -174,19 +191,26 @@ def _equal_to_hashed(scan: plan.Scan, conditions: Sequence[plan.Expression], cat
     )
 
 
-def is_in_group(node: plan.Node, hashed: Hashed, catalog: Catalog) -> bool:
-    """Whether the node reads only rows whose hashed columns are equal to `hashed`, which are constants or columns of
-    an outer row."""
+def is_in_group(node: plan.Node, outer: Placement, catalog: Catalog) -> bool:
+    """Whether the node reads only rows that lie where `outer` says, in terms of constants or of an outer row."""
+    parents = frozenset([table for table, _ in outer.keys])
     for scan, conditions in _scans(node):
-        equal = _equal_to_hashed(scan, conditions, catalog)
-        if len(equal) != len(hashed) or not all(map(frozenset.intersection, equal, hashed)):
+        own = _of_scan(scan, catalog, parents)
+        if not own.meets(outer, list(equal_pairs(conditions))):
             return False
-        hashed = tuple(map(frozenset.union, hashed, _own(scan, catalog)))
+        outer = outer.joined(own)
     return True
 
 
-def _own(scan: plan.Scan, catalog: Catalog) -> Hashed:
-    return tuple([frozenset(filter(None, [column])) for column in _hashed_as_stored(scan, catalog)])
+def _of_scan(scan: plan.Scan, catalog: Catalog, parents: frozenset[int]) -> Placement:
+    keys = [(table, item) for table, item in keys_of(scan, catalog) if table in parents]
+    required = {column.id for column in catalog.table(scan.table).columns if not column.is_nullable}
+    hashed = _hashed_as_stored(scan, catalog)
+    return Placement(
+        tuple([frozenset(filter(None, [column])) for column in hashed]),
+        frozenset([item.column for _, item in keys if item.source not in required]),
+        frozenset([(table, item.column) for table, item in keys if is_hashed(item.column.type)]),
+    )
 
 
 def narrows_hashed_columns(node: plan.Node, catalog: Catalog) -> bool:
@@ -199,6 +223,15 @@ def narrows_hashed_columns(node: plan.Node, catalog: Catalog) -> bool:
     )
 
 
+def names_tenant(node: plan.Node, catalog: Catalog) -> bool:
+    """Whether some scan lists the values of a hashed column."""
+    return any(
+        column is not None and any(_listed(column, conditions))
+        for scan, conditions in _scans(node)
+        for column in hashed_columns(scan, catalog)
+    )
+
+
 def only_group(node: plan.Node, catalog: Catalog) -> Choices | None:
     """Returns the constants that all rows of the node's scans have in their hashed columns, or None."""
     for scan, conditions in _scans(node)[:1]:
@@ -206,7 +239,7 @@ def only_group(node: plan.Node, catalog: Catalog) -> Choices | None:
             [value for value in values if _is_constant(value)] for values in _equal_to_hashed(scan, conditions, catalog)
         ]
         for values in product(*constants):
-            if is_in_group(node, tuple([frozenset([value]) for value in values]), catalog):
+            if is_in_group(node, Placement(tuple([frozenset([value]) for value in values])), catalog):
                 return [(value.type.kind, [value]) for value in values]
     return None
 

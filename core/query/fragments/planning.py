@@ -33,6 +33,7 @@ from phantomdb.core.values import BIGINT
 SENT_ROWS = 10_000  # of a table of the root that a large query sends to the groups
 FEW_SENT_ROWS = 200  # ... and a query that the row executor could run
 PROJECTED_ROWS = 250_000  # of a fragment that only leaves out columns; more are streamed from the groups' stores
+FEW_PARTS = 500  # of the expressions that a fragment computes; more travel only for at least as many rows
 ASSUMED_ROWS = 1000  # of a fragment that the row executor cannot estimate
 
 
@@ -48,18 +49,22 @@ class Fragment(Struct, frozen=True):
 
 class Cut(Struct, frozen=True):
     """The rows of the fragments are the parameters of `rest` from `first_parameter` on. `cost` is that of all
-    fragments in the row executor."""
+    fragments in the row executor. The cut is right only while no tenant of the tables `parents` is shared."""
 
     rest: plan.Query
     fragments: list[Fragment]
     first_parameter: int
     cost: float
+    parents: frozenset[int]
 
 
-def cut(query: plan.Query, catalog: Catalog, engine: QueryEngine, *, is_large: bool) -> Cut | None:
-    """Returns None if the query has no fragments. `is_large`: it would otherwise read its tables as a whole."""
+def cut(
+    query: plan.Query, catalog: Catalog, engine: QueryEngine, parents: frozenset[int], *, is_large: bool
+) -> Cut | None:
+    """Returns None if the query has no fragments. `is_large`: it would otherwise read its tables as a whole.
+    `parents`: the tables whose rows it may take to lie with their children."""
     first = 1 + max([part.index for part in walk(query.plan) if isinstance(part, plan.Parameter)], default=-1)
-    cutter = _Cutter(catalog, engine, first, SENT_ROWS if is_large else FEW_SENT_ROWS, is_large=is_large)
+    cutter = _Cutter(catalog, engine, first, SENT_ROWS if is_large else FEW_SENT_ROWS, parents, is_large=is_large)
     rest = cutter.node(query.plan)
     if not cutter.taken:
         return None
@@ -77,13 +82,17 @@ def cut(query: plan.Query, catalog: Catalog, engine: QueryEngine, *, is_large: b
 
     pruned = optimize(replace(query, plan=rest))
     pruned = replace(pruned, plan=transform(pruned.plan, with_used_columns))
-    return Cut(pruned, fragments, first, cutter.cost) if fragments else None
+    return (
+        Cut(pruned, fragments, first, cutter.cost, parents if cutter.needs_parents else frozenset())
+        if fragments
+        else None
+    )
 
 
 def undivided(query: plan.Query, catalog: Catalog, engine: QueryEngine) -> Fragment | None:
     """Returns the whole query as one fragment, or None unless its rows are those that each group gives by itself. No
     estimate decides that, so all nodes agree."""
-    cutter = _Cutter(catalog, engine, 0, 0, is_large=True)
+    cutter = _Cutter(catalog, engine, 0, 0, frozenset(), is_large=True)
     return cutter.fragment(query) if cutter.is_divided(query.plan) else None
 
 
@@ -94,9 +103,16 @@ def gather_name(position: int) -> str:
 
 class _Cutter:
     def __init__(
-        self, catalog: Catalog, engine: QueryEngine, first_parameter: int, sent_rows: int, *, is_large: bool
+        self,
+        catalog: Catalog,
+        engine: QueryEngine,
+        first_parameter: int,
+        sent_rows: int,
+        parents: frozenset[int],
+        *,
+        is_large: bool,
     ) -> None:
-        self._is_large = is_large
+        self._is_large, self._parents, self.needs_parents = is_large, parents, False
         self._catalog, self._engine, self._sent_rows = catalog, engine, sent_rows
         self._first_parameter, self.cost = first_parameter, 0.0
         self.taken: list[plan.Node] = []
@@ -121,7 +137,17 @@ class _Cutter:
         """Whether each group can compute its share of the node's rows, and these expressions for them."""
         if expressions:
             node = plan.Project(node, tuple([plan.Item(plan.extra_column(one.type), one) for one in expressions]))
-        return (sent := self._portable(node)) is not None and placement_of(sent.node, self._catalog) is not None
+        if (sent := self._portable(node)) is None:
+            return False
+        if placement_of(sent.node, self._catalog, frozenset()) is not None:
+            return True
+        is_divided = bool(self._parents) and placement_of(sent.node, self._catalog, self._parents) is not None
+        self.needs_parents |= is_divided
+        return is_divided
+
+    def _lie_together(self, node: plan.Node, values: tuple[plan.Expression, ...]) -> bool:
+        """Whether the node's rows that are equal in these values lie in one group."""
+        return self.is_divided(plan.Distinct(node, outputs(node), values))
 
     def _is_in_one_group(self, node: plan.Node) -> bool:
         return (sent := self._portable(node)) is not None and only_group(sent.node, self._catalog) is not None
@@ -145,6 +171,9 @@ class _Cutter:
                 return replace(node, input=with_parts(sort, self._inside))
             case plan.Project():
                 return plan.Project(self.node(node.input, most), with_parts(node.items, self._inside))
+            case plan.SetOperation(is_all=False):
+                left, right = self._as_set(node.left, node.left_columns), self._as_set(node.right, node.right_columns)
+                return replace(node, left=left, right=right)
             case plan.Join() if self._is_large:
                 kept, left, right = None, node.left, node.right
                 if node.kind in (plan.JoinKind.INNER, plan.JoinKind.RIGHT):
@@ -156,6 +185,11 @@ class _Cutter:
                 kept = None
         changed: plan.Node = with_parts(node, lambda part: part if part is kept else self._inside(part))
         return changed
+
+    def _as_set(self, node: plan.Node, columns: tuple[plan.Column, ...]) -> plan.Node:
+        """Cuts a node whose repeated rows do not count, so that a group sends each row once."""
+        distinct = plan.Distinct(node, tuple(dict.fromkeys(columns)))
+        return (self._gathered(distinct) if columns and self.is_divided(node) else None) or self.node(node)
 
     def _partners(self, join: plan.Join, side: plan.Node, other: plan.Node) -> plan.Node:
         """Returns a side of the join under the comparisons that the other's imply, if these leave few rows to send."""
@@ -182,13 +216,20 @@ class _Cutter:
     def _in_part(self, node: plan.Node, most: plan.Expression | None) -> plan.Node | None:
         """Returns the node over what the groups can do of its work, or None."""
         match node:
-            case plan.Aggregate() if (halves := split(node)) is not None:
+            case plan.Aggregate() if (
+                halves := split(node, lambda values: self._lie_together(node.input, values))
+            ) is not None:
                 partial, final = halves
                 items = (*partial.keys, *partial.aggregates)
                 if self.is_divided(node.input, *[item.expression for item in items]):
                     return (gathered := self._gathered(partial)) and final(gathered)
             case plan.Sort() if most is not None and self.is_divided(node.input, *_of_keys(node.keys)):
                 return (gathered := self._gathered(plan.Limit(node, most))) and replace(node, input=gathered)
+            case plan.Sort(input=plan.Distinct(on=None) as distinct) if most is not None and self.is_divided(
+                distinct.input, *_of_keys(node.keys)
+            ):
+                gathered = self._gathered(plan.Limit(node, most))
+                return gathered and replace(node, input=replace(distinct, input=gathered))
             case plan.Distinct() if self.is_divided(node.input, *node.on or (), *_of_keys(node.order_by)):
                 partial_rows = node if node.on is None else replace(node, columns=outputs(node.input))
                 return (gathered := self._gathered(partial_rows)) and replace(node, input=gathered)
@@ -207,6 +248,8 @@ class _Cutter:
         columns = tuple(dict.fromkeys(outputs(node)))
         row_plan = self._estimate(node)
         rows = ASSUMED_ROWS if row_plan is None else round(row_plan.estimated_rows)
+        if _size_of_items(node) > max(rows, FEW_PARTS):  # such as a CASE with a branch for each row
+            return None
         if (row_plan is not None and self._loses_index(row_plan)) or not self._reduces(node, rows):
             return None
         self.cost += 0.0 if row_plan is None else row_plan.cost
@@ -243,6 +286,13 @@ class _Cutter:
         )
         only = only_group(sent.node, self._catalog)
         return Fragment(query.plan, own, sent.inputs, choices_of(sent.node, self._catalog) if only is None else [only])
+
+
+def _size_of_items(node: plan.Node) -> int:
+    """Returns how many parts the items of a Project have, if they can as well be computed from its gathered input."""
+    if not isinstance(node, plan.Project) or any(reads_tables(item.expression) for item in node.items):
+        return 0
+    return sum(1 for item in node.items if not isinstance(item.expression, plan.Column) for _ in walk(item.expression))
 
 
 def _met(node: plan.Node) -> list[plan.Expression]:

@@ -74,6 +74,14 @@ def _may_be_among(
         return True
 
 
+def has_marks(table: Table, layouts: LayoutCache) -> bool:
+    """Whether the children of the table's rows lie with these, unless SharedTenants says otherwise."""
+    prefix = table.shard_prefix
+    return bool(
+        prefix and prefix.shared and len(prefix.places) == len(table.spread_by) and not layouts.of(table).expiry
+    )
+
+
 def present(engine: Engine, version: bytes | None) -> TransactionCore | None:
     """A transaction for reading, which ends with its last reference. None: the catalog has not that version any
     more."""
@@ -126,8 +134,7 @@ class _KeyCarrier(Carrier):
         if scan.as_of is not None or not (tenant := self._named_tenant(scan, conditions)):
             return {}
         table = self.catalog.table(scan.table)
-        prefix = table.shard_prefix
-        if not (prefix and prefix.shared and len(prefix.places) == len(tenant)) or self._layouts.of(table).expiry:
+        if not has_marks(table, self._layouts):
             return {}
         if (parents := _Parents(table.id, tenant)) not in self._known:
             self._known.append(parents)

@@ -203,9 +203,10 @@ def _query(
     only, distributed = sql.session.settings.only_executor, None
     if measured is not None:
         has_fragments = any(isinstance(part, plan.GivenRows) for part in walk(measured.ran))
-        distributed = prepared.variant(values).distributed() if has_fragments else None
+        distributed = prepared.variant(values).distributed(core) if has_fragments else None
     elif prepared.may_have_fragments and only is None and (variant := prepared.variant(values)).is_for_vector:
-        distributed = variant.distributed()
+        distributed = variant.distributed(core)
+        prepared = variant.without_fragments() if distributed is None and variant.has_fragments else prepared
     if distributed is not None:
         prepared = distributed.rest()
     elif only is not None:
