@@ -224,8 +224,10 @@ class PreparedQuery(PreparedRun):
 
         try:
             parts = paying_cut(self.query, self.catalog, self._engine, rival, shared)
+            if parts is None:
+                return None
             replan = partial(self._as_fragments, rival)
-            return parts and DistributedQuery(parts, self.catalog, self._engine, self._in_its_place, replan)
+            return DistributedQuery(parts, self.catalog, self._engine, self._in_its_place, replan)
         except (InvalidArgument, QueryError, RecursionError):  # it cannot be sent, or is nested too deeply
             return None
 

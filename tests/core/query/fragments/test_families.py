@@ -78,7 +78,7 @@ def test_rows_that_may_lie_apart_are_combined(small: Twins, text: str) -> None:
 
 
 def test_a_case_with_a_branch_for_each_row_is_not_sent(large: Twins) -> None:
-    ids = tuple(range(4, 8000, 20))
+    ids = tuple(range(4, 8000, 10))
     branches = " ".join(f"WHEN id = {one} THEN 1" for one in ids)
     lines = large.sharded.sql(f"EXPLAIN UPDATE item SET kind = CASE {branches} END WHERE id IN {ids}").fetchall()
     assert "CASE" not in str(lines).partition("Gather")[2]
