@@ -93,7 +93,10 @@ def _for_column(domain: int, check: Check, column: Column) -> Check:
         )
 
     return Check(
-        f"{column.id} {check.name}", check.condition.changed(lambda bound: transform(bound, of_column)), domain
+        f"{column.id} {check.name}",
+        check.condition.changed(lambda bound: transform(bound, of_column)),
+        domain,
+        is_valid=check.is_valid,
     )
 
 
@@ -111,6 +114,7 @@ def add_check(catalog: Catalog, domain: Domain, check: Check, *, validates: bool
     """Adds a check constraint to a domain. `validates`: check existing rows, too. May raise DuplicateObject."""
     if any(other.name == check.name for other in domain.checks):
         raise DuplicateObject(f'constraint "{check.name}" for domain "{domain.name}" already exists')
+    check = replace(check, is_valid=validates)
     change = _with_columns_checked(catalog.with_object(replace(domain, checks=(*domain.checks, check))), domain, check)
     return change if validates else Change(change.catalog)
 
@@ -159,10 +163,8 @@ def _without_in_columns(catalog: Catalog, domain: Domain, name: str) -> Change:
 
 def validate(catalog: Catalog, domain: Domain, name: str) -> Change:
     """Checks the rows that are older than the condition. May raise UndefinedObject."""
-    if not any(check.name == name for check in domain.checks):
-        raise UndefinedObject(f'constraint "{name}" of domain "{domain.name}" does not exist')
-    work = [ValidateCheck(table.id, f"{column.id} {name}") for table, column in users(catalog, domain.id)]
-    return Change(catalog, (*work, *_tests_of_parts(catalog, domain)))
+    without = drop_check(catalog, domain, name).catalog
+    return add_check(without, without.domain(domain.id), next(check for check in domain.checks if check.name == name))
 
 
 def rename_check(catalog: Catalog, domain: Domain, name: str, new_name: str) -> Change:

@@ -200,12 +200,13 @@ class TableRules(RowRules):
             item for item in layout.generated if concerns(table.columns[item[0]].generated, is_due=item[0] in writes)
         ]
         writes.update(position for position, _ in generated)
-        # A stored row may break what is NOT VALID. Each update tests such a check; the database's own work does not.
+        # A stored row may break what is NOT VALID. Each update tests such a check, unless it is a domain's; the
+        # database's own work does not.
         tested = {check.name: check for check in table.checks if check.is_valid or self._fires_triggers}
         checks = [
             item
             for item in layout.checks
-            if (check := tested.get(item[0])) and concerns(check.condition, is_due=not check.is_valid)
+            if (check := tested.get(item[0])) and concerns(check.condition, is_due=not (check.is_valid or check.domain))
         ]
         moves = changing(layout.row_key_positions)
         parents = [key for key in self.parents if changing(key.child_positions) or (moves and key.is_deferrable)]

@@ -80,8 +80,9 @@ def expression_text(
 
 
 def _names_collation(stored: StoredExpression) -> bool:
-    """Whether the text has a COLLATE that matters. A plan has only the types that follow from it."""
-    return "collate" in stored.text.lower() and any(
+    """Whether the text has a COLLATE that matters, or an operator such as ~<~ that implies one. A plan has only the
+    types that follow from it."""
+    return any(word in stored.text.lower() for word in ("collate", "~<", "~>")) and any(
         isinstance(part, plan.Column | plan.Literal | plan.Cast) and part.type.innermost.collation is not None
         for part in walk(stored.bound)
     )

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from phantomdb.core.catalog import alteration
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.definition import without_null_default
 from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.domains import default_of, with_domain_checks, without_domain_checks
 from phantomdb.core.catalog.objects import Check, Column, Index, IndexColumn, StoredExpression, Table
@@ -168,6 +169,7 @@ def _for_any_path(catalog: Catalog, table: int, stored: StoredExpression) -> Wri
 def _with_type(builder: Builder, catalog: Catalog, column: Column, type_: Type) -> Column:
     """Returns the column with its new type. Its default no longer passes through the old type, which would cut now()
     to a date, for example. Only integers are tied to a sequence; other types get a default that calls it."""
+    column = without_null_default(column)  # earlier releases stored it
     if column.sequence is not None and not column.identity and type_.kind is not Kind.INT:
         column = replace(column, default=column.default or next_value(catalog, column.sequence), sequence=None)
 

@@ -41,7 +41,7 @@ class _Column(NamedTuple):
 
 def has_changed_columns(text: StoredText, tree: object) -> bool:
     """Whether with_old_columns() has anything to do in the text's own catalog."""
-    return any(_changed_columns(node, item, tree, text.catalog) for node, _, item in text.relations())
+    return any(_changed_columns(text, node, item, tree, text.catalog) for node, _, item in text.relations())
 
 
 def with_old_columns(text: StoredText, tree: object, now: Catalog) -> str:
@@ -49,11 +49,11 @@ def with_old_columns(text: StoredText, tree: object, now: Catalog) -> str:
     changed = [
         (node, span, item, columns)
         for node, span, item in text.relations()
-        if (columns := _changed_columns(node, item, tree, now))
+        if (columns := _changed_columns(text, node, item, tree, now))
     ]
     edits: list[Edit] = []
     sees_all = False  # whether something other than a name reaches the added columns
-    if any(column.old is None for *_, columns in changed for column in columns):
+    if any(_has_moved(item, now) or not all(old for _, old in columns) for _, _, item, columns in changed):
         edits, are_all = _star_edits(text, tree, [item for _, _, item, _ in changed])
         sees_all = not are_all or any("isNatural" in node.get("JoinExpr", ()) for node in text.nodes)
     words = {word.strip('"') if word.startswith('"') else word.lower() for word in text.statement.words()}
@@ -75,14 +75,26 @@ def _unused(name: str, words: set[str]) -> str:
     return name if name not in words else next(other for n in count(1) if (other := f"{name}_{n}") not in words)
 
 
-def _changed_columns(node: pg.RangeVar, item: SchemaObject, tree: object, now: Catalog) -> list[_Column]:
+def _changed_columns(
+    text: StoredText, node: pg.RangeVar, item: SchemaObject, tree: object, now: Catalog
+) -> list[_Column]:
     """Returns the columns of an item of FROM, or none if they are as they were."""
-    current = _names(now, now.get(item.id))
-    old = _old_names(now, item, tree)
-    if not old or old == current or type(item) is not type(now.get(item.id)):
+    old, current = _old_names(text.catalog, item, tree), _names(now, now.get(item.id))
+    if _has_moved(item, now):
+        numbers = {name: number for number, name in _names(text.catalog, item).items()}
+        current = {numbers[name]: name for name in current.values()}
+    if not old or list(old.items()) == list(current.items()):
         return []
     old.update(zip(old, names_of(node.get("alias", {}).get("colnames", [])), strict=False))
     return [_Column(name, old.get(number)) for number, name in current.items()]
+
+
+def _has_moved(item: SchemaObject, now: Catalog) -> bool:
+    """Whether the relation was attached or detached, which gives its columns other ids and may reorder them."""
+    before, after = (
+        one.partition.root if isinstance(one, View) and one.partition else 0 for one in (item, now.get(item.id))
+    )
+    return before != after
 
 
 def _table_of(catalog: Catalog, item: CatalogObject | None) -> Table | None:

@@ -6,7 +6,6 @@ from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import cached_property
-from itertools import pairwise
 from typing import TYPE_CHECKING
 
 from phantomdb.core import context
@@ -48,17 +47,22 @@ def _is_built_in(function: str) -> bool:
     return not ALWAYS_THERE.isdisjoint(owners) if owners else bool(overloads(function))
 
 
-def _as_selects(statement: Statement) -> Statement:
-    """Spells out TABLE name, which has no place for an alias or for columns."""
-    edits = [
-        (start, stop, "SELECT * FROM", next_start)
-        for (word, start, stop), (_, next_start, _) in pairwise(statement.tokens)
-        if word.upper() == "TABLE"
-    ]
-    if not edits:
+def _with_room_for_aliases(statement: Statement) -> Statement:
+    """Spells TABLE name as a SELECT, and ONLY (name) without its parentheses."""
+    tokens, edits = statement.tokens, list[Edit]()
+    words = [word.upper() for word, _, _ in tokens]
+    if "TABLE" not in words and "ONLY" not in words:
         return statement
-    relations = {node["RangeVar"]["location"] for node in nodes_in(statement.node) if "RangeVar" in node}
-    return Statement(statement.with_replaced(edit[:3] for edit in edits if edit[3] in relations))
+    starts = [start for _, start, _ in tokens]
+    for relation in (node["RangeVar"] for node in nodes_in(statement.node) if "RangeVar" in node):
+        before = bisect_left(starts, relation["location"]) - 1
+        if words[before - 1 : before + 1] == ["ONLY", "("]:
+            edits += [(*tokens[at][1:], " ") for at in (before, words.index(")", before))]
+            before -= 1
+        before -= words[before] == "ONLY"
+        if words[before] == "TABLE":
+            edits.append((*tokens[before][1:], "SELECT * FROM"))
+    return Statement(statement.with_replaced(edits))
 
 
 def _of_common_tables(nodes: Sequence[pg.Node]) -> Iterator[int]:
@@ -85,7 +89,7 @@ class StoredText:
     """A text of `owner`, and the objects of the catalog that its names mean."""
 
     def __init__(self, catalog: Catalog, owner: SchemaObject, text: str) -> None:
-        self.catalog, self.owner, self.statement = catalog, owner, _as_selects(Statement(text))
+        self.catalog, self.owner, self.statement = catalog, owner, _with_room_for_aliases(Statement(text))
         self.starts = [start for _, start, _ in self.statement.tokens]
         self.nodes = nodes = list(nodes_in(self.statement.node))
         self.tables = [node["RangeVar"] for node in nodes if "RangeVar" in node]
@@ -177,15 +181,22 @@ class StoredText:
                 if item := self._relation(parse_ident(name)):
                     yield self.span(location, 1), item
 
-    def qualifiers(self, relation: pg.RangeVar, alias: str) -> Iterator[Edit]:
-        """Takes the schema from columns that are written schema.table.column."""
+    def qualifiers(self, relation: pg.RangeVar, name: str) -> Iterator[Edit]:
+        """Puts `name` in the place of schema.table, where a column is written with both."""
+        item = self._relation(path_in(relation))
         for node in self.columns:
-            if names_of(node["fields"])[-3:-1] == [relation.get("schemaname", self.owner_schema), relation["relname"]]:
-                yield *self.span(node["location"], len(node["fields"]) - 1), quote_ident(alias)
+            if len(path := names_of(node["fields"])[:-1]) > 1 and self._relation(path) is item:
+                yield *self.span(node["location"], len(path)), name
 
-    @property
-    def owner_schema(self) -> str:
-        return self.schemas[0].name
+    def alias_for(self, relation: pg.RangeVar) -> str:
+        """Returns the name by which the text knows a relation. If only their schemas tell two apart, it includes
+        that."""
+        name = relation["relname"]
+        schemas = {
+            other.get("schemaname") for other in self.tables if other["relname"] == name and "alias" not in other
+        }
+        is_used_alone = any(names_of(node["fields"])[0] == name for node in self.columns)
+        return name if len(schemas) < 2 or is_used_alone else f"{relation.get('schemaname', '')}_{name}"
 
 
 def relation_edits(
@@ -199,8 +210,10 @@ def relation_edits(
     """Puts `name` in the place of a relation, which the rest of the text goes on calling as before."""
     listed = f"({', '.join(map(quote_ident, columns))})" if columns else ""
     if "alias" not in node:
-        yield *span, name + f" {quote_ident(node['relname'])}{listed}" * (needs_alias or bool(columns))
-        yield from text.qualifiers(node, node["relname"])
+        alias = quote_ident(text.alias_for(node)) if needs_alias or columns else ""
+        yield *span, f"{name} {alias}{listed}".rstrip()
+        if alias or name != quote_ident(node["relname"]):
+            yield from text.qualifiers(node, alias or name)
         return
     yield *span, name
     if columns:

@@ -152,6 +152,12 @@ def nodes_in(tree: object) -> Iterator[pg.Node]:
             waiting += reversed(item)
 
 
+def _joined(left: bytes, right: bytes) -> bytes:
+    """Joins two texts, with a blank if their words would run together, as when the `*` of `SELECT*FROM` is replaced."""
+    are_words = all(end.isalnum() or end == b"_" or not end.isascii() for end in (left[-1:], right[:1]))
+    return left + b" " * are_words + right
+
+
 def _is_node(item: object) -> TypeGuard[pg.Node]:
     """Kinds begin with a capital letter, and fields do not."""
     return isinstance(item, dict) and len(item) == 1 and next(iter(item))[0].isupper()
@@ -365,7 +371,7 @@ class Statement(Struct, dict=True):
         """Returns the user's text with some parts replaced: (start, stop, new text) of each, by locations."""
         data = self.text.encode()
         for start, stop, text in sorted(parts, reverse=True):
-            data = data[: self._written(start)] + text.encode() + data[self._written(stop) :]
+            data = _joined(data[: self._written(start)], _joined(text.encode(), data[self._written(stop) :]))
         return data.decode()
 
     def between(self, start: int, stop: int | None = None) -> str:

@@ -25,3 +25,4 @@ insert into checked values ('b');
 select id ~<~ 2 from r;
 select id from r order by id using ~<~;
 select n ~<~ 2 from r;
+select pg_get_constraintdef(oid) like '%~<~%' from pg_constraint where conname = 'checked_u_check';

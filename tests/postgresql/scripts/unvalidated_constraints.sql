@@ -52,3 +52,15 @@ INSERT INTO log VALUES (1, -1), (11, -1);
 ALTER TABLE low ADD CHECK (n > 0) NOT VALID;
 UPDATE log SET note = 'a' WHERE id = 1;
 UPDATE log SET note = 'a' WHERE id = 11;
+-- the catalog shows a domain's condition as NOT VALID, and a new primary key does not test it
+CREATE DOMAIN low_number AS int;
+CREATE TABLE crate (id int, size low_number);
+INSERT INTO crate VALUES (1, 100);
+ALTER DOMAIN low_number ADD CONSTRAINT is_low CHECK (VALUE < 10) NOT VALID;
+SELECT convalidated, pg_get_constraintdef(oid) FROM pg_constraint WHERE conname = 'is_low';
+ALTER TABLE crate ADD PRIMARY KEY (id);
+ALTER TABLE crate ADD other low_number DEFAULT 50;
+ALTER DOMAIN low_number VALIDATE CONSTRAINT is_low;
+UPDATE crate SET size = 1;
+ALTER DOMAIN low_number VALIDATE CONSTRAINT is_low;
+SELECT convalidated FROM pg_constraint WHERE conname = 'is_low';

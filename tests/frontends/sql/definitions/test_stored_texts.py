@@ -20,12 +20,20 @@ CREATE TABLE rest PARTITION OF log DEFAULT;
 INSERT INTO a VALUES (1, 10, 'ok', 'sad'), (2, 20, 'no', 'ok');
 INSERT INTO b VALUES (1, 1, 5, 'ok'), (7, 2, 6, 'failed');
 INSERT INTO log VALUES (1, 3);
+CREATE TABLE loose AS SELECT 4 AS x, 2 AS id;
+CREATE TABLE other.b AS SELECT 7 AS id;
 CREATE VIEW short AS SELECT id, x FROM a;
 CREATE VIEW unit AS SELECT 1 AS one;
 CREATE FUNCTION all_b() RETURNS SETOF b LANGUAGE sql AS 'SELECT * FROM public.b'
 """
 QUERIES = [
     "TABLE b",
+    "TABLE ONLY (b)",
+    'SELECT*FROM"b"',
+    "SELECT x FROM ONLY (a)",
+    "SELECT y FROM public.b WHERE EXISTS (SELECT FROM other.b WHERE other.b.id = public.b.id)",
+    "SELECT * FROM loose",
+    "SELECT first FROM loose AS renamed(first)",
     "SELECT * FROM short",
     "SELECT * FROM rest",
     "SELECT * FROM all_b()",
@@ -50,6 +58,9 @@ MIGRATIONS = [
     "ALTER TABLE a SET SCHEMA other",
     "ALTER TABLE log RENAME x TO z",
     "ALTER TABLE log ADD z int",
+    "ALTER TABLE log RENAME x TO z; ALTER TABLE log DETACH PARTITION rest",
+    "ALTER TABLE log ATTACH PARTITION loose FOR VALUES IN (2)",
+    "ALTER TABLE other.b RENAME id TO z; ALTER SCHEMA other RENAME TO far",
     "ALTER VIEW short RENAME x TO z",
     "CREATE OR REPLACE VIEW short AS SELECT id, x, 0 AS y FROM a",
     "ALTER TYPE mood RENAME VALUE 'ok' TO 'all right'",
