@@ -54,11 +54,10 @@ from phantomdb.core.errors.statements import (
     WrongObjectType,
 )
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.plans.rewrite import transform, walk
+from phantomdb.core.plans.declared_types import declared_type
+from phantomdb.core.plans.rewrite import transform
 from phantomdb.core.tables.collections import compile_validator, validator_document
-from phantomdb.core.values import RECORD, TEXT, Kind, Type, array
-from phantomdb.core.values.coercion import without_parameters
+from phantomdb.core.values import RECORD, TEXT, Type, array
 from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions import expressions as x
@@ -463,22 +462,4 @@ def _kept_type(catalog: Catalog, node: plan.Node, column: plan.Column) -> Type:
         raise InvalidDefinition(f'column "{column.name}" has pseudo-type record', column=column.name)
     if (composite := composite_of(column.type)) is not None and obstacle_to_storing(catalog, composite):
         return TEXT if column.type.element is None else array(TEXT)
-    if column.type.kind is not Kind.DECIMAL or _has_declared_digits(node, column):
-        return column.type
-    return without_parameters(column.type)
-
-
-def _has_declared_digits(node: plan.Node, column: plan.Column) -> bool:
-    """Returns whether the type of an output of `node` is that of a stored column or of a cast."""
-    parts = list(walk(node))
-    items = [item for part in parts if isinstance(part, plan.Project) for item in part.items]
-    items += [item for part in parts if isinstance(part, plan.Aggregate) for item in (*part.keys, *part.aggregates)]
-    origins = {item.column: item.expression for item in items if item.column != item.expression}
-    origin: plan.Expression = column
-    while isinstance(origin, plan.Column) and origin in origins:
-        origin = origins[origin]
-    if isinstance(origin, plan.Column):
-        return not any(origin in part.columns for part in parts if isinstance(part, plan.Values | plan.SetOperation))
-    if isinstance(origin, plan.Literal):  # a quoted one takes the type of its cast
-        return origin.type != Builder().literal(origin.value).type
-    return isinstance(origin, plan.Cast) and origin.is_explicit
+    return declared_type(node, column)

@@ -1,0 +1,69 @@
+"""The type that PostgreSQL gives an output of a query. Plans also know the digits of computed numerics; it does not."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from phantomdb.core.functions.properties import Operation
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.values import Kind, Type
+from phantomdb.core.values.coercion import without_parameters
+
+
+def declared_type(node: plan.Node, column: plan.Column) -> Type:
+    """Returns the type of an output of `node`. A numeric keeps its digits if they are a stored column's or a cast's."""
+    if column.type.kind is not Kind.DECIMAL or column.type.precision is None:
+        return column.type
+    origins, waiting = _origins(node), list[plan.Expression]([column])
+    while waiting:
+        value = waiting.pop()
+        sources = origins.pop(value.id, ()) if isinstance(value, plan.Column) else _sources(value)
+        if sources is None or value.type != column.type:
+            return without_parameters(column.type)
+        waiting += sources
+    return column.type
+
+
+def _origins(node: plan.Node) -> dict[int, Sequence[plan.Expression]]:
+    """Returns the expressions from which each column that is not stored takes its values."""
+    parts, origins, items = list(walk(node)), dict[int, Sequence[plan.Expression]](), list[plan.Item]()
+    common = {table.id: table.outputs for part in parts if isinstance(part, plan.With) for table in part.tables}
+
+    def add(columns: Sequence[plan.Column], *rows: Sequence[plan.Expression]) -> None:
+        origins.update({column.id: values for column, *values in zip(columns, *rows, strict=True)})
+
+    for part in parts:
+        match part:
+            case plan.Project():
+                items += part.items
+            case plan.Aggregate():
+                items += (*part.keys, *part.aggregates)
+            case plan.Window():
+                items += part.items
+            case plan.Values():
+                add(part.columns, *part.rows)
+            case plan.SetOperation():
+                add(part.columns, part.left_columns, part.right_columns)
+            case plan.CommonScan() if part.table in common:
+                add(part.columns, common[part.table])
+    return origins | {item.column.id: [item.expression] for item in items if item.column != item.expression}
+
+
+def _sources(value: plan.Expression) -> Sequence[plan.Expression] | None:
+    """Returns the expressions that this one chooses from, none if it declares its digits, or None if it computes."""
+    match value:
+        case plan.Cast(is_explicit=True):
+            return ()
+        case plan.Literal():  # a quoted one takes the type of its cast
+            return () if value.type != Builder().literal(value.value).type else None
+        case plan.Call(operation=Operation.COALESCE):
+            return value.arguments
+        case plan.Call(operation=Operation.NULL_IF):
+            return value.arguments[:1]
+        case plan.Case() if value.default != plan.Literal(value.type, None):
+            return (*[result for _, result in value.branches], value.default)
+        case plan.Subquery():
+            return value.outputs
+    return None

@@ -1,0 +1,14 @@
+-- only a stored column or a cast gives the column of a view or a new table its digits
+CREATE TABLE line (id int PRIMARY KEY, price numeric(10, 2), rate numeric(5, 3));
+CREATE VIEW totals AS SELECT price, sum(price), max(rate), price * rate AS product, rate::numeric(8, 1) AS rounded,
+    sum(price) OVER () AS running, 1.5 AS constant FROM line GROUP BY id;
+CREATE VIEW common AS WITH kept AS MATERIALIZED (SELECT price, price * 2 AS doubled FROM line) TABLE kept;
+CREATE VIEW joined AS SELECT price, rate FROM line UNION SELECT price, price FROM line;
+CREATE VIEW listed AS VALUES (1.5), (2.25);
+CREATE VIEW chosen AS SELECT coalesce(price, price) AS same, coalesce(price, 0) AS other, nullif(price, 0),
+    CASE WHEN id = 1 THEN price ELSE price END AS either, (SELECT rate FROM line LIMIT 1) FROM line;
+CREATE TABLE copied AS SELECT running, doubled FROM totals, common;
+SELECT relname || '.' || attname || ' ' || format_type(atttypid, atttypmod)
+    FROM pg_attribute JOIN pg_class c ON c.oid = attrelid
+    WHERE relnamespace = 'public'::regnamespace AND attnum > 0 AND atttypmod > 0 ORDER BY 1;
+SELECT column_name::text, numeric_precision::int FROM information_schema.columns WHERE table_name = 'totals';
