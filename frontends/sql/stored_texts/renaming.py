@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -13,11 +14,13 @@ from phantomdb.core.catalog.columns import column_named
 from phantomdb.core.catalog.dependencies import parts as parts_of
 from phantomdb.core.catalog.dependencies import with_parts_replaced
 from phantomdb.core.catalog.enumerations import LabelRenaming
+from phantomdb.core.catalog.kinds.dependencies import mentions
 from phantomdb.core.catalog.objects import (
     CatalogObject,
     Domain,
     Function,
     SchemaObject,
+    Sequence,
     StoredExpression,
     Table,
     Trigger,
@@ -88,18 +91,32 @@ def with_new_names(before: Catalog, after: Catalog) -> Catalog:
         return part if isinstance(part, Type) else None
 
     touched = set(after.objects.differences(before.objects))
-    changed = {
-        item.name
+    moved = {
+        item.id: item
         for item in before.objects.values()
         if isinstance(item, SchemaObject)
         and (item.id in touched or item.schema in touched)
         and whole_name(before, item) != whole_name(after, item)
     }
-    for item in list(after.objects.values()) if changed else ():
+    changed = {item.name for item in moved.values()}
+    for item in _possible_users(after, moved) if moved else ():
         if isinstance(item, Table | View | Domain | Function) and any(map(may_change, _texts_of(item))):
             new = with_parts_replaced(item, partial(replacement, item, isinstance(item, Table)))
             after = after if new == item else after.with_object(new)
     return after
+
+
+def _possible_users(catalog: Catalog, moved: Mapping[int, SchemaObject]) -> list[CatalogObject]:
+    """The objects whose texts may name one of these. A relation leaves its id in the tables that use it; a cast or an
+    inlined function may leave no trace."""
+    items = list(catalog.objects.values())
+    if not all(isinstance(item, Table | View | Sequence) for item in moved.values()):
+        return items
+    return [
+        item
+        for item, numbers in zip(items, mentions(catalog, items), strict=True)
+        if item.id in moved or isinstance(item, View) or not numbers.isdisjoint(moved)
+    ]
 
 
 def _texts_of(item: Table | View | Domain | Function) -> list[str]:
