@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import partial
-from typing import TYPE_CHECKING
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -38,9 +37,6 @@ from phantomdb.frontends.sql.stored_texts.columns import with_old_columns
 from phantomdb.frontends.sql.stored_texts.names import Edit, StoredText, bound_query, relation_edits
 from phantomdb.frontends.sql.stored_texts.resolving import qualified
 from phantomdb.frontends.sql.syntax.parse import Statement, names_of, nodes_in
-
-if TYPE_CHECKING:
-    pass
 
 
 def with_new_names(before: Catalog, after: Catalog) -> Catalog:
