@@ -43,6 +43,7 @@ class Shell(ShellState):
         if line.lstrip().startswith("\\") and not self.scanner.is_quoted:
             from phantomdb.cli.commands import run_command
 
+            self.end_grants()
             run_command(self, line.strip())
             return
         try:
@@ -59,6 +60,7 @@ class Shell(ShellState):
         self.scanner.clear()
         if self.collected is not None:
             self.end_data()
+        self.end_grants()
 
     def include(self, path: str) -> None:
         """Run the lines of a file."""

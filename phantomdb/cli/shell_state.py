@@ -32,6 +32,7 @@ from phantomdb.core.query.result.converted import as_stored
 
 if TYPE_CHECKING:
     from phantomdb.cli.catalog import Names
+    from phantomdb.cli.script_grants import GrantOrder
     from phantomdb.client.database import RemoteDatabase
 
 T = TypeVar("T")
@@ -80,6 +81,7 @@ class ShellState:
         self.last = ""  # statement, for \explain
         self.include_depth = 0
         self._grantor: str | None = None  # of a script's SET SESSION AUTHORIZATION
+        self._grants: GrantOrder | None = None  # while a script grants
         self.skipped_count = 0  # statements of a script that are not supported, and were passed over with a warning
         self.is_script = not is_interactive and data is None
         self.collected: Collected | None = None  # while a COPY FROM STDIN gets its lines
@@ -127,9 +129,32 @@ class ShellState:
             )
             return
         if self.is_script and (script_rights.RIGHTS.match(text) or script_rights.OWNER_TO.match(text)):
-            text = self._with_roles(text)
-        if self.is_script and _ENCODING.match(text):  # the script has been decoded already
+            from phantomdb.cli.script_grants import GrantOrder
+
+            grants, self._grants = self._grants or GrantOrder(), None  # none waits beyond an error
+            self._create_roles(text)
+            self._grant(grants.due_with(text, self._grantor))
+            self._grants = grants
             return
+        self.end_grants()
+        if not (self.is_script and _ENCODING.match(text)):  # the script has been decoded already
+            self._execute_now(text, data)
+
+    def end_grants(self) -> None:
+        """Runs the grants of a script that still wait for their grantors' options."""
+        grants, self._grants = self._grants, None
+        if grants is not None:
+            self._grant(grants.rest())
+
+    def _grant(self, due: Iterator[tuple[str, str | None]]) -> None:
+        for text, grantor in due:
+            as_run = text
+            with suppress(PhantomError):  # the statement itself reports what is wrong
+                if grantor is not None and self._has_role(grantor):
+                    as_run = script_rights.with_grantor(text, quote_ident(grantor))
+            self._execute_now(as_run)
+
+    def _execute_now(self, text: str, data: IO[bytes] | None = None) -> None:
         copy = standard_copy(text)
         files: list[Any] = []
         if copy is not None:
@@ -166,16 +191,13 @@ class ShellState:
         if self._names is not None and text.lstrip()[:8].upper().startswith(_DEFINING):
             self._names = None
 
-    def _with_roles(self, text: str) -> str:
-        """Creates the roles that a statement of a script names; returns the statement as it can run here."""
+    def _create_roles(self, text: str) -> None:
+        """Creates the roles that a statement of a script names."""
         with suppress(PhantomError):  # the statement itself reports what is wrong
             for name in script_rights.grantees_of(text):
                 if not self._has_role(name) and not name.startswith("pg_"):
                     self.run(partial(self.sql.execute, f"CREATE ROLE {quote_ident(name)}"))
                     self.complain(f'NOTICE:  role "{name}" is created; it has no password, key or token yet')
-            if self._grantor is not None and self._has_role(self._grantor):
-                return script_rights.with_grantor(text, quote_ident(self._grantor))
-        return text
 
     def _has_role(self, name: str) -> bool:
         return bool(self.query("SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = ?", [name]).rows)

@@ -622,3 +622,20 @@ def test_names_in_a_file_do_not_steer_the_terminal(command: Command, tmp_path: P
     for options in (["--dry-run"], []):
         assert command("import", tmp_path / "part.csv", *options) == 0
         assert "not yours" in command.output and "\x1b" not in command.output + command.errors
+
+
+@pytest.mark.parametrize("end", ["", "COMMIT;", "\\q"])
+def test_a_grant_before_its_grantors_option_keeps_its_grantor(command: Command, tmp_path: Path, end: str) -> None:
+    dump = f"""CREATE TABLE t (a int); CREATE TABLE u (); CREATE FUNCTION f(int) RETURNS int RETURN 1;
+        GRANT SELECT ON u TO bob WITH GRANT OPTION; {"BEGIN" if end == "COMMIT;" else "SELECT"};
+        SET SESSION AUTHORIZATION bob; GRANT ALL ON FUNCTION f(int) TO cy; RESET SESSION AUTHORIZATION;
+        GRANT ALL ON FUNCTION f(int) TO bob WITH GRANT OPTION; GRANT SELECT ON t TO bob WITH GRANT OPTION;
+        SET SESSION AUTHORIZATION bob; GRANT SELECT, INSERT ON t TO cy; GRANT SELECT ON u TO cy;
+        SET SESSION AUTHORIZATION ann; GRANT INSERT ON t TO bob WITH GRANT OPTION;
+        RESET SESSION AUTHORIZATION; GRANT ALL ON t TO ann WITH GRANT OPTION;
+        {end}"""
+    assert command("import", write(tmp_path / "dump.sql", dump)) == 0, command.errors
+    assert command.sql("""SELECT item FROM (SELECT relacl FROM pg_class UNION ALL SELECT proacl FROM pg_proc) acl,
+        unnest(relacl) item WHERE item NOT LIKE '%/phantomdb' ORDER BY 1""") == [
+        (item,) for item in ("bob=a*/ann", "cy=X/bob", "cy=ar/bob", "cy=r/bob")
+    ]
