@@ -10,6 +10,7 @@ MODULES = {
     "jsonpath": "jsonpath",
     "money": "money",
     "refcursor": "refcursor",
+    "cstring": "cstring",
     "polymorphic": """anyelement anynonarray anyenum anyarray anyrange anymultirange anycompatible anycompatiblenonarray
         anycompatiblearray anycompatiblerange anycompatiblemultirange""",
     "containers": "record int2vector oidvector",
@@ -26,6 +27,10 @@ MODULES = {
     "ranges.functions": """int4range int8range numrange daterange tsrange tstzrange int4multirange int8multirange
         nummultirange datemultirange tsmultirange tstzmultirange""",
 }
+
+# PostgreSQL's own types that take modifiers, and how many at most.
+WITH_MODIFIERS = dict.fromkeys("bpchar varchar time timetz timestamp timestamptz bit varbit".split(), 1)
+WITH_MODIFIERS |= {"interval": 2, "numeric": 2}
 
 # The data types that pg_type has no row of its own for, and that SQL cannot name: their modules and classes.
 UNLISTED = {

@@ -31,6 +31,7 @@ _MODULES = (
     "information.tables",
     "information.constraints",
     "information.routines",
+    "information.features",
     "access",
 )
 

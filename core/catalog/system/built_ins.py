@@ -110,7 +110,8 @@ def registered() -> dict[int, BuiltIn]:
     found, hashed = {}, HashedOids(lambda number: number in names_alone())
     for overload in all_overloads():
         name = _PREFIX_OPERATORS.get(overload.name, overload.name)
-        is_function = name.isidentifier() and name not in _SYNTAX
+        is_listed = name.endswith(("typmodin", "typmodout"))  # by names_alone(), since pg_type points to them
+        is_function = name.isidentifier() and name not in _SYNTAX and not is_listed
         if name != overload.name or (not overload.is_internal and (is_function or set(name) <= _OPERATOR_CHARACTERS)):
             arguments = list(map(_pattern_oid, overload.arguments))
             item = BuiltIn(name, arguments, _result_oid(overload), overload, overload.extension)

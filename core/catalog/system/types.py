@@ -10,7 +10,9 @@ from typing import NamedTuple, ParamSpec, TypeVar
 from phantomdb.core import values as v
 from phantomdb.core.catalog.objects import Domain, Table, View
 from phantomdb.core.catalog.system.oids import ARRAY, FIRST, TYPE, oid
+from phantomdb.core.support.pattern import pattern
 from phantomdb.core.types import UserRange, registry
+from phantomdb.core.types.index import WITH_MODIFIERS
 from phantomdb.core.values import Composite, Enumeration, Kind, Type
 
 P = ParamSpec("P")
@@ -62,7 +64,7 @@ TYPES = _Types()
 def _named_alone() -> Iterator[TypeRow]:
     for line in """tid 27 1010 6 U, cid 29 1012 4 U, xml 142 143 -1 U, pg_node_tree 194 0 -1 Z, point 600 1017 16 G,
         lseg 601 1018 32 G, path 602 1019 -1 G, box 603 1020 32 G, polygon 604 1027 -1 G, line 628 629 24 G,
-        circle 718 719 24 G, pg_lsn 3220 3221 8 U, cstring 2275 1263 -2 P, internal 2281 0 8 P,
+        circle 718 719 24 G, pg_lsn 3220 3221 8 U, internal 2281 0 8 P,
         event_trigger 3838 0 4 P, language_handler 2280 0 4 P, fdw_handler 3115 0 4 P, index_am_handler 325 0 4 P,
         table_am_handler 269 0 4 P, tsm_handler 3310 0 4 P""".split(","):
         name, number, array, length, category = line.split()
@@ -73,6 +75,9 @@ def _named_alone() -> Iterator[TypeRow]:
 
 # The words of the standard, which PostgreSQL's parser maps to its own names.
 _SPELLINGS = {"int": "int4", "decimal": "numeric", "char": "bpchar", "float": "float8"}
+_INTERVAL_FIELDS = pattern(
+    "interval (year|(year to )?month|day|(day to )?hour|((day|hour) to )?minute|((day|hour|minute) to )?second)"
+)
 ANY_OID, BOOL_OID, RECORD_OID, VOID_OID, TRIGGER_OID = 2276, 16, 2249, 2278, 2279
 
 
@@ -145,6 +150,8 @@ def oid_of_name(name: str) -> int | None:
         element = oid_of_name(text[:-2])
         return (element if LISTED_TYPES[element].element else LISTED_TYPES[element].array or None) if element else None
     text = text.removeprefix("pg_catalog.").removeprefix('"pg_catalog".')
+    if _INTERVAL_FIELDS.fullmatch(text):
+        text = "interval"
     own_name = _SPELLINGS.get(text, text.strip('"'))
     if (definition := registry.named(own_name)) is not None:
         return definition.oid
@@ -156,7 +163,6 @@ def oid_of_name(name: str) -> int | None:
 
 _STEMS = {"money": "cash_", "polygon": "poly_", "refcursor": "text"}
 _WITHOUT_BINARY_FORMAT = ("aclitem", "any", "trigger", "event_trigger", "internal")
-_WITH_MODIFIERS = "bpchar varchar time timetz timestamp timestamptz interval bit varbit numeric".split()
 
 
 def conversion_functions(row: TypeRow, typtype: str = "") -> tuple[str, ...]:
@@ -178,7 +184,7 @@ def conversion_functions(row: TypeRow, typtype: str = "") -> tuple[str, ...]:
         f"{stem}in",
         f"{stem}out",
         *(f"{stem}{direction}" * has_binary_format for direction in ("recv", "send")),
-        *(f"{sized}typmod{direction}" * (sized in _WITH_MODIFIERS) for direction in ("in", "out")),
+        *(f"{sized}typmod{direction}" * (sized in WITH_MODIFIERS) for direction in ("in", "out")),
     )
 
 

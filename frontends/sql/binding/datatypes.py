@@ -8,6 +8,7 @@ from phantomdb.core import values as v
 from phantomdb.core.catalog.objects import Domain, Table
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
+    InvalidDefinition,
     InvalidParameterValue,
     UndefinedColumn,
     UndefinedObject,
@@ -48,7 +49,7 @@ _SPELLINGS: dict[str, Type] = {
 _SERIALS = {"smallserial", "serial2", "serial", "serial4", "bigserial", "serial8"}
 _KNOWN_TO_POSTGRESQL = frozenset(
     """
-    aclitem box char circle cstring float line lseg path
+    aclitem box char circle float line lseg path
     pg_lsn point polygon xid xml sparsevec""".split()
 )
 # By name: the base type, and its modifiers. Tools copy PostgreSQL's views, which cast to these.
@@ -164,6 +165,8 @@ def stored_type(type_name: pg.TypeName, names: Names, *, tests_elements: bool = 
     type_ = inner = type_of(type_name, names, tests_elements=tests_elements)
     while inner.element is not None:
         inner = inner.element
+    if inner.name == "cstring":
+        raise InvalidDefinition("no column or domain has the pseudo-type cstring", position=type_name.get("location"))
     if inner.composite is not None:
         from phantomdb.core.catalog.composites import obstacle_to_storing
 

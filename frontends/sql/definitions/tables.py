@@ -458,8 +458,8 @@ def _with_domains(catalog: Catalog, schema: int, name: str, models: dict[int, Co
 def _kept_type(catalog: Catalog, node: plan.Node, column: plan.Column) -> Type:
     """Returns the type of a column of CREATE TABLE AS. A computed numeric gets no precision: later values may have more
     digits. A row of a type that no column can have is stored as its text."""
-    if column.type.innermost == RECORD:
-        raise InvalidDefinition(f'column "{column.name}" has pseudo-type record', column=column.name)
+    if column.type.innermost == RECORD or column.type.innermost.name == "cstring":
+        raise InvalidDefinition(f'column "{column.name}" has pseudo-type {column.type}', column=column.name)
     if (composite := composite_of(column.type)) is not None and obstacle_to_storing(catalog, composite):
         return TEXT if column.type.element is None else array(TEXT)
     return declared_type(node, column)

@@ -258,3 +258,19 @@ def test_xml_and_yaml_plans_equal_the_json_one(both: Both, shop: str) -> None:
         ElementTree.fromstring(xml).findtext("{*}Query/{*}Plan/{*}Plans/{*}Plan/{*}Node-Type")
         == (plan[0]["Plan"]["Plans"][0]["Node Type"])
     )
+
+
+def test_types_are_spelled_by_the_functions_for_their_modifiers_as_pgtap_does(both: Both) -> None:
+    calls = [
+        f"SELECT n, {name}typmodout(n)::text, {name}typmodout(-1)::text FROM {name}typmodin('{{{modifiers}}}') n"
+        for name in "bpchar varchar time timetz timestamp timestamptz bit varbit numeric interval".split()
+        for modifiers in ("4", "8,2", "0", "-1", "", "1,2,3", "x", "NULL")
+    ]
+    others = """
+DO $$DECLARE a cstring[]; BEGIN a := translate('(8,2)', '()', '{}'); ASSERT numerictypmodin(a) = 524294; END$$
+SELECT proname, proargtypes::text FROM pg_proc WHERE proname LIKE 'varchartypmod%'
+SELECT typname, typtype, typlen, typcategory, typinput::text FROM pg_type WHERE typname LIKE '%cstring'
+SELECT 'interval second(0)'::regtype::text, to_regtype('interval day to minute[]')::text
+CREATE TABLE t (a cstring[])
+CREATE TABLE t AS SELECT 'a'::cstring"""
+    both.compare(both.database(), "\n".join(calls) + others)
