@@ -88,6 +88,7 @@ _FIELDS_5 = {
     "ForeignKey": frozenset({"is_match_full", "set_on_delete"}),
     "Function": frozenset({"is_generic", "aggregate", "owned_by"}),
     "IndexColumn": frozenset({"exclusion"}),
+    "Partition": frozenset({"index_storage", "index_comments"}),
     "Index": frozenset(
         {"structure", "key_formats", "collation", "is_hidden", "is_prepared_unique", "options", "storage"}
     ),
@@ -142,11 +143,16 @@ def without_descriptions(value: T) -> T:
 
 
 def without_storage(item: T) -> T:
-    """An object without storage parameters. Releases before format 5 accept these, but cannot read them."""
+    """An object without storage parameters, and comments on inherited indexes. Releases before format 5 accept
+    these, but cannot read them."""
     if isinstance(item, Table):
         indexes = tuple([replace(index, storage=()) for index in item.indexes])
         return cast("T", replace(item, storage=(), primary_key_storage=(), indexes=indexes))
-    return cast("T", replace(item, storage=())) if isinstance(item, View) else item
+    if isinstance(item, View) and item.partition is not None:
+        return cast(
+            "T", replace(item, storage=(), partition=replace(item.partition, index_storage=(), index_comments=()))
+        )
+    return item
 
 
 def _name_of_family(value: Struct) -> dict[str, object]:

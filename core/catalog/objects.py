@@ -15,7 +15,7 @@ column changes no expression, and core needs no parser.
 from __future__ import annotations
 
 import datetime
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from enum import StrEnum
 
 from msgspec import field
@@ -353,6 +353,17 @@ class Partition(PublicStruct, frozen=True):
     bound: Bound
     partitioning: Partitioning | None = None
     index_names: tuple[tuple[int, str], ...] = ()  # of its parts of the root's indexes, by their ids; 0: the key
+    index_storage: tuple[tuple[int, StorageParameters], ...] = ()  # of those parts that have their own
+    index_comments: tuple[tuple[int, str], ...] = ()
+
+    def for_indexes(self, ids: Container[int]) -> Partition:
+        """Keeps only what it says of these indexes."""
+        return replace(
+            self,
+            index_names=tuple([pair for pair in self.index_names if pair[0] in ids]),
+            index_storage=tuple([pair for pair in self.index_storage if pair[0] in ids]),
+            index_comments=tuple([pair for pair in self.index_comments if pair[0] in ids]),
+        )
 
 
 class Cap(PublicStruct, frozen=True):

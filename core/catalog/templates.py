@@ -56,7 +56,11 @@ ID_FIELDS: Mapping[type, tuple[str, ...]] = {
     plan.RowLock: ("table",),
 }
 # The fields that hold a pair that begins with such an id, or a tuple of such pairs.
-PAIR_FIELDS: Mapping[type, str] = {objects.Partition: "index_names", objects.View: "reads", objects.Sequence: "owner"}
+PAIR_FIELDS: Mapping[type, tuple[str, ...]] = {
+    objects.Partition: ("index_names", "index_storage", "index_comments"),
+    objects.View: ("reads",),
+    objects.Sequence: ("owner",),
+}
 
 
 def copy_database(catalog: Catalog, name: str, template: str) -> Change:
@@ -116,8 +120,8 @@ class _Renumbering:
         id_fields = ID_FIELDS.get(type(part), ("id", "schema") if type(part) in KINDS else ())
         for name, value in fields.items():
             fields[name] = self._ids(value) if name in id_fields else self.applied(value)
-        if (name := PAIR_FIELDS.get(type(part), "")) and fields[name]:
-            fields[name] = self._pairs(fields[name])
+        for name in PAIR_FIELDS.get(type(part), ()):
+            fields[name] = fields[name] and self._pairs(fields[name])
         if isinstance(part, plan.Literal) and part.type.name == OID.name and isinstance(part.value, int):  # tableoid
             fields["value"] = self._oids.get(part.value, part.value)
         if plan.called_object(part) is not None:

@@ -37,8 +37,14 @@ SCRIPT = """CREATE SCHEMA kept; SET search_path = kept;
     ALTER TABLE p ATTACH PARTITION made FOR VALUES IN (1); ALTER TABLE p DETACH PARTITION made;
     CREATE TABLE h (a int PRIMARY KEY WITH (fillfactor = 60)) PARTITION BY RANGE (a);
     CREATE TABLE h1 PARTITION OF h DEFAULT;
+    ALTER TABLE i SET (fillfactor = 51); ALTER TABLE i RENAME TO j; ALTER TABLE p2_pkey RESET (fillfactor);
+    CREATE INDEX ON h (a DESC); CREATE INDEX ON h (a) WHERE a > 0; COMMENT ON INDEX h_a_idx1 IS 'above';
+    ALTER INDEX h1_a_idx RENAME TO own; ALTER TABLE own SET (fillfactor = 52); COMMENT ON INDEX own IS 'below';
+    ALTER INDEX h1_pkey SET (fillfactor = 53); ALTER TABLE h1 RENAME CONSTRAINT h1_pkey TO own_key;
+    ALTER INDEX p2_a_idx RESET (fillfactor); REINDEX INDEX own; ALTER INDEX own OWNER TO CURRENT_USER; TRUNCATE h;
+    ALTER TABLE h ADD b float DEFAULT random();
     RESET search_path"""
-SHOWN = """SELECT relname, reloptions, pg_get_indexdef(c.oid), pg_get_constraintdef(k.oid)
+SHOWN = """SELECT relname, reloptions, pg_get_indexdef(c.oid), pg_get_constraintdef(k.oid), obj_description(c.oid)
     FROM pg_class c LEFT JOIN pg_constraint k ON conindid = c.oid WHERE relnamespace = 'kept'::regnamespace"""
 
 

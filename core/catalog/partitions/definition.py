@@ -68,7 +68,6 @@ def in_step(catalog: Catalog, number: int, partitions: Iterable[int] | None = No
         if own.partitioning is not None:
             _require_key_columns(root, shown.as_table(catalog, view), own.partitioning)
         work += [DropRange(index.id) for _, index in taken_over if index.id]
-        named = dict(view.partition.index_names) | {above: index.name for above, index in taken_over}
         root = shown.with_own(root, own, condition)
         after = replace(
             view,
@@ -76,7 +75,7 @@ def in_step(catalog: Catalog, number: int, partitions: Iterable[int] | None = No
             column_types=tuple([column.type for column in root.columns]),
             query=_query(root, condition),
             grants=shown.grants_of_view(own, root),
-            partition=replace(view.partition, index_names=tuple(named.items())),
+            partition=_describing(view.partition, root, dict(taken_over)),
         )
         if after != view:
             views.append(after)
@@ -88,6 +87,24 @@ def in_step(catalog: Catalog, number: int, partitions: Iterable[int] | None = No
     for item in (root, *views):
         catalog = catalog if item == catalog.get(item.id) else catalog.with_object(item)
     return Change(catalog, tuple(work))
+
+
+def _describing(partition: Partition, root: Table, parts: Mapping[int, Index]) -> Partition:
+    """Returns the partition with the names, storage parameters and comments of `parts` for the indexes that it inherits
+    under these ids."""
+    if not (parts or partition.index_names):
+        return partition
+    above = {index.id: index for index in (*_primary_index(root), *root.indexes)}
+    partition = partition.for_indexes(above)
+    named = dict(partition.index_names) | {number: part.name for number, part in parts.items()}
+    storage = dict(partition.index_storage) | {number: part.storage for number, part in parts.items()}
+    comments = dict(partition.index_comments) | {number: part.comment for number, part in parts.items()}
+    return replace(
+        partition,
+        index_names=tuple(named.items()),
+        index_storage=tuple([(key, own) for key, own in storage.items() if key in above and own != above[key].storage]),
+        index_comments=tuple([(key, text) for key, text in comments.items() if text]),
+    )
 
 
 def _query(root: Table, condition: plan.Expression) -> plan.Query:
@@ -344,7 +361,7 @@ def attach(catalog: Catalog, parent: int, number: int, bound: Bound) -> Change:
         catalog = catalog.with_object(replace(sequence, owner=None))
     for table in tables:
         own = _with_new_indexes(catalog, _renumbered(table, root))
-        partition = replace(tree.partition_of(before, own.id) or Partition(root.id, parent, bound), index_names=())
+        partition = (tree.partition_of(before, own.id) or Partition(root.id, parent, bound)).for_indexes(())
         catalog, root = catalog.with_object(_view(own, root, partition)), _declaring(catalog, root, own)
     change = in_step(catalog := catalog.with_object(root), root.id, _concerned(catalog, parent, number))
     condition = bounds.condition_of(change.catalog, number)
@@ -411,7 +428,7 @@ def detach(catalog: Catalog, number: int) -> Change:
         view = before.view(own.id)
         assert view.partition is not None
         table = shown.with_own(table, own, plan.TRUE)
-        catalog = catalog.with_object(_view(own, table, replace(view.partition, index_names=()), view))
+        catalog = catalog.with_object(_view(own, table, view.partition.for_indexes(()), view))
     first = in_step(catalog.with_object(table), number)
     second = in_step(first.catalog, root.id, _concerned(first.catalog, parent))
     return Change(
@@ -454,6 +471,25 @@ def with_table_for(catalog: Catalog, number: int) -> Catalog:
     """The catalog in which the partition is a table with its own declarations."""
     root = shown.without_own(tree.root_of(catalog, number), (number,))
     return catalog.with_object(root).with_object(shown.own_table(catalog, number))
+
+
+def with_inheriting_table_for(catalog: Catalog, number: int) -> Catalog:
+    """The catalog in which the partition is a table with what it inherits, too."""
+    return with_table_for(catalog, number).with_object(shown.as_table(catalog, catalog.view(number)))
+
+
+def with_inherited_altered(catalog: Catalog, number: int, apply: Callable[[Catalog], Change]) -> Change:
+    """Applies to an index that a partition inherits what is written for a table's. Raises FeatureNotSupported if that
+    changes its expiry."""
+    view, before = catalog.view(number), with_inheriting_table_for(catalog, number)
+    old, new = before.table(number), apply(before).catalog.table(number)
+    if {(index.id, index.ttl_s) for index in old.indexes} != {(index.id, index.ttl_s) for index in new.indexes}:
+        raise FeatureNotSupported("a partition has no expiry of its own; alter the index of the partitioned table")
+    # All names are stored, or a generated one would move up to the one that has become free.
+    inherited = {index.id: index for index in (*_primary_index(new), *new.indexes) if index.partition != number}
+    assert view.partition is not None
+    partition = _describing(view.partition, tree.root_of(catalog, number), inherited)
+    return Change(catalog.with_object(replace(view, partition=partition)))
 
 
 def inherited_triggers(catalog: Catalog, number: int) -> list[str]:

@@ -174,7 +174,8 @@ def as_table(catalog: Catalog, item: Table | View) -> Table | View:
     root, named = catalog.table(item.partition.root), dict(item.partition.index_names)
     table = _like(item, _with_parts(root, (None, *ancestors(catalog, item.id))))
     table = replace(table, triggers=tuple([trigger for trigger in table.triggers if not trigger.for_statement]))
-    taken: set[str] = set()
+    storage, comments = dict(item.partition.index_storage), dict(item.partition.index_comments)
+    taken = set(named.values())
 
     def name_of(number: int, columns: list[str], label: str) -> str:
         name = named.get(number) or names.for_relation(catalog, table, columns, label, taken)
@@ -194,6 +195,8 @@ def as_table(catalog: Catalog, item: Table | View) -> Table | View:
                         [] if index.is_primary else names.index_columns(root, index.columns, catalog),
                         "pkey" if index.is_primary else "key" if index.is_constraint else "idx",
                     ),
+                    storage=storage.get(index.id, index.storage),
+                    comment=comments.get(index.id, ""),
                 )
                 for index in table.indexes
             ]
@@ -205,7 +208,7 @@ def as_table(catalog: Catalog, item: Table | View) -> Table | View:
         table,
         primary_key=root.primary_key,
         primary_key_name=name_of(0, [], "pkey"),
-        primary_key_storage=root.primary_key_storage,
+        primary_key_storage=storage.get(0, root.primary_key_storage),
     )
 
 

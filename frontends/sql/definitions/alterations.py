@@ -73,7 +73,7 @@ from phantomdb.frontends.sql.definitions.views import (
     with_view_column_renamed,
     without_views_grouped_by_key,
 )
-from phantomdb.frontends.sql.partitions.statements import bind_partition_command
+from phantomdb.frontends.sql.partitions.statements import bind_partition_command, find_shown_index
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -90,6 +90,8 @@ def bind_alter_table(ddl: DdlContext, node: pg.AlterTableStmt) -> None:
         alter_attributes(ddl, node)
         return
     name = QualifiedName.of(ddl.names, node["relation"])
+    if node["objtype"] == "OBJECT_TABLE" and is_index(ddl, name):
+        node = {**node, "objtype": "OBJECT_INDEX"}
     commands, owners = [], []
     for item in node["cmds"]:
         command = item["AlterTableCmd"]
@@ -110,6 +112,14 @@ def bind_alter_table(ddl: DdlContext, node: pg.AlterTableStmt) -> None:
 def _if_there(ddl: DdlContext, name: QualifiedName) -> Relation | None:
     has_schema = not name.schema or ddl.names.has_schema([name.schema, name.name])
     return ddl.names.find(name.name, name.schema) if has_schema else None
+
+
+def is_index(ddl: DdlContext, name: QualifiedName) -> bool:
+    """Whether the name means an index, which ALTER TABLE takes as ALTER INDEX does."""
+    if _if_there(ddl, name) is not None or (name.schema and not ddl.names.has_schema([name.schema, name.name])):
+        return False
+    stored = ddl.names.catalog.find_index(ddl.names.path(name.schema), name.name)
+    return bool(stored or find_shown_index(ddl.names, name))
 
 
 def _bind_commands(
@@ -500,6 +510,8 @@ def _rename_column(catalog: Catalog, table: int, old: str, new: str) -> Catalog:
 
 
 def _alter_index(ddl: DdlContext, name: QualifiedName, if_exists: bool, commands: list[pg.AlterTableCmd]) -> None:
+    if not commands and is_index(ddl, name):
+        return
     table = find_index(ddl, name, if_exists)
     for command in commands:
         if command["subtype"] not in ("AT_SetRelOptions", "AT_ResetRelOptions"):

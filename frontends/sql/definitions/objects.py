@@ -30,7 +30,7 @@ from phantomdb.core.errors.statements import (
     WrongObjectType,
 )
 from phantomdb.frontends.sql.access.owners import bind_owner_to
-from phantomdb.frontends.sql.definitions.alterations import bind_rename_part, find, find_index
+from phantomdb.frontends.sql.definitions.alterations import bind_rename_part, find, find_index, is_index
 from phantomdb.frontends.sql.definitions.extensions import forget_noted, move_extension
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import DdlContext
@@ -195,6 +195,8 @@ def bind_rename(ddl: DdlContext, node: pg.RenameStmt) -> None:
     classes = classes_of(object_type)
     if classes in ((), (Database,)):
         bind_rename_part(ddl, node)
+    elif object_type == "OBJECT_TABLE" and is_index(ddl, QualifiedName.of(ddl.names, node["relation"])):
+        bind_rename_part(ddl, {**node, "renameType": "OBJECT_INDEX"})
     elif (item := _named(ddl, object_type, node)) is not None:
         if not isinstance(item, classes) and object_type != "OBJECT_TABLE":  # which means any relation, as there
             word = object_type.removeprefix("OBJECT_").lower()

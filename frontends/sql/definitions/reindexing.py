@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.dependencies import parts as parts_of
 from phantomdb.core.catalog.objects import Index, Table
+from phantomdb.core.catalog.partitions.tree import root_of
 from phantomdb.core.errors.statements import UndefinedObject, UndefinedTable
 from phantomdb.core.indexes.formats import outdated, rebuilt
 from phantomdb.core.indexes.registry import method_of
@@ -14,6 +15,7 @@ from phantomdb.core.plans import plan
 from phantomdb.frontends.sql.definitions.alterations import find, find_index
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName
 from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.frontends.sql.partitions.statements import find_shown_index
 from phantomdb.frontends.sql.routines.replacing import reindexed
 
 if TYPE_CHECKING:
@@ -26,13 +28,8 @@ def bind_reindex(ddl: DdlContext, node: pg.ReindexStmt) -> None:
     of partitions, from which 0.2.0 could lose entries. Any other would come out the same."""
     ddl.definition.tag, catalog, number = "REINDEX", ddl.names.catalog, None
     if node["kind"] == "REINDEX_OBJECT_INDEX":
-        name = QualifiedName.of(ddl.names, node["relation"])
-        try:
-            find_index(ddl, name, False)
-        except UndefinedObject:
-            raise UndefinedTable(f'relation "{name}" does not exist', position=name.position) from None
-        table, index = catalog.find_index(ddl.names.path(name.schema), name.name) or (None, None)
-        relations, number = ([], None) if table is None else ([table.id], (index or table).id)
+        owner, number = _stored_index(ddl, QualifiedName.of(ddl.names, node["relation"]))
+        relations = [owner]
     elif node["kind"] == "REINDEX_OBJECT_TABLE":
         relation = find(ddl, QualifiedName.of(ddl.names, node["relation"]), False)
         relations = [] if relation is None else [relation.id]
@@ -62,6 +59,19 @@ def bind_reindex(ddl: DdlContext, node: pg.ReindexStmt) -> None:
         ddl.add(step)
     if not steps:
         ddl.notice("REINDEX has nothing to do: an index is never out of step with its table")
+
+
+def _stored_index(ddl: DdlContext, name: QualifiedName) -> tuple[int, int]:
+    """Returns the ids of an index's table and of its entries. A partition shares those of an inherited index."""
+    if (shown := find_shown_index(ddl.names, name)) is not None:
+        root = root_of(ddl.names.catalog, shown.table.id)
+        return root.id, shown.index.id or root.id
+    try:
+        table = find_index(ddl, name, False)
+    except UndefinedObject:
+        raise UndefinedTable(f'relation "{name}" does not exist', position=name.position) from None
+    assert table is not None
+    return table.id, (table.index(name.name) or table).id
 
 
 def _may_gain(index: Index, table: Table) -> bool:

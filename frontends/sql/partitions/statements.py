@@ -24,6 +24,8 @@ from phantomdb.core.catalog.partitions.definition import (
     detach,
     inherited_triggers,
     require_same_types,
+    with_inherited_altered,
+    with_inheriting_table_for,
     with_table_for,
 )
 from phantomdb.core.catalog.partitions.tree import partition_of, partitioning_of, root_of
@@ -33,6 +35,7 @@ from phantomdb.core.catalog.system.objects import directory
 from phantomdb.core.catalog.work import Change, TransferRows
 from phantomdb.core.errors.statements import (
     DependentObjects,
+    DuplicateTable,
     FeatureNotSupported,
     InvalidDefinition,
     InvalidObjectDefinition,
@@ -256,19 +259,35 @@ def _has_partitioned_tables(catalog: Catalog) -> bool:
     return any(isinstance(item, Table) and item.partitioning for item in catalog.objects.values())
 
 
-def _named_partition(names: Names, statement: pg.Node) -> int | None:
-    """Returns the id of the partition that the statement alters, or one of whose parts it alters."""
+def find_shown_index(names: Names, name: QualifiedName) -> IndexEntry | None:
+    """Finds an index as the system tables show it, if there are partitions. Theirs are stored in the root's schema, and
+    those that they inherit are not stored at all."""
+    if _has_partitioned_tables(names.catalog):
+        with suppress(UndefinedTable):
+            return _index(names, name)
+    return None
+
+
+def _named_partition(names: Names, statement: pg.Node) -> tuple[int | None, bool]:
+    """Returns the id of the partition that the statement alters, or one of whose parts it alters; and whether that part
+    is an inherited index or key."""
     what, path = _altered_relation(statement)
     if len(path) < 2 or (path[-2] and not names.has_schema(path[-2:])):
-        return None
-    if what == "OBJECT_INDEX":
+        return None, False
+    relation = None if what == "OBJECT_INDEX" else names.catalog.find(names.path(path[-2]), path[-1])
+    if relation is None:  # ALTER TABLE takes an index, too
         _, index = names.catalog.find_index(names.path(path[-2]), path[-1]) or (None, None)
-        if index is None and _has_partitioned_tables(names.catalog):
-            with suppress(UndefinedTable):  # it is stored in the root's schema, and shown in its own
-                index = _index(names, QualifiedName(path[-2], path[-1])).index
-        return None if index is None else index.partition
-    relation = names.catalog.find(names.path(path[-2]), path[-1])
-    return relation.id if relation and partition_of(names.catalog, relation.id) else None
+        if index is None and (entry := find_shown_index(names, QualifiedName(path[-2], path[-1]))):
+            return (entry.table.id, True) if entry.parent else (entry.index.partition, False)
+        return None if index is None else index.partition, False
+    if partition_of(names.catalog, relation.id) is None:
+        return None, False
+    if what != "OBJECT_TABCONSTRAINT":
+        return relation.id, False
+    rename = statement.get("RenameStmt")
+    name = rename["subname"] if rename else names_of(statement["CommentStmt"]["object"]["List"]["items"])[-1]
+    entries = directory(names.catalog, names.database.name).select([relation.id]).indexes
+    return relation.id, any(one.parent and one.index.is_constraint and one.index.name == name for one in entries)
 
 
 def bind_for_partition(ddl: DdlContext, bind: Callable[[], None]) -> None:
@@ -276,9 +295,14 @@ def bind_for_partition(ddl: DdlContext, bind: Callable[[], None]) -> None:
     statement = ddl.statement.node
     if "DropStmt" in statement:
         _require_not_inherited(ddl.names, statement["DropStmt"])
-    if (number := _named_partition(ddl.names, statement)) is None:
+    number, is_inherited = _named_partition(ddl.names, statement)
+    if number is None:
         bind()
         return
+    if is_inherited and (rename := statement.get("RenameStmt")):
+        schema = ddl.names.catalog.schema_by_id(ddl.names.catalog.view(number).schema)
+        if find_shown_index(ddl.names, QualifiedName(schema.name, rename["newname"])):
+            raise DuplicateTable(f'relation "{rename["newname"]}" already exists')
     for item in statement.get("AlterTableStmt", {}).get("cmds", ()):
         _require_own_triggers(ddl.names.catalog, number, item["AlterTableCmd"])
         _require_own_constraint(ddl.names, number, item["AlterTableCmd"])
@@ -286,10 +310,11 @@ def bind_for_partition(ddl: DdlContext, bind: Callable[[], None]) -> None:
             ddl.notice("the foreign keys of a partition are checked unless its partitioned table disables all triggers")
         if sharding_action(item["AlterTableCmd"]) is not None:
             ddl.notice("that has no effect: a partition is sharded as its partitioned table is; alter that table")
-    ddl.names = ddl.queries.names = ddl.names_in(with_table_for(ddl.names.catalog, number))
+    shown, alter = (with_inheriting_table_for, with_inherited_altered) if is_inherited else (with_table_for, altered)
+    ddl.names = ddl.queries.names = ddl.names_in(shown(ddl.names.catalog, number))
     bind()
     ddl.definition.steps = [
-        ChangeCatalog(partial(altered, number=number, apply=step.apply)) if isinstance(step, ChangeCatalog) else step
+        ChangeCatalog(partial(alter, number=number, apply=step.apply)) if isinstance(step, ChangeCatalog) else step
         for step in ddl.definition.steps
     ]
 
@@ -307,9 +332,9 @@ def _require_not_inherited(names: Names, drop: pg.DropStmt) -> None:
             relation = names.catalog.find(names.path(owner[0]), owner[1])
             if relation is not None and partition_of(names.catalog, relation.id):
                 is_inherited = name in inherited_triggers(names.catalog, relation.id)
-        elif names.catalog.find_index(names.path(owner[0]), name) is None and _has_partitioned_tables(names.catalog):
-            with suppress(UndefinedTable):
-                is_inherited = bool(_index(names, QualifiedName(owner[0], name)).parent)
+        elif names.catalog.find_index(names.path(owner[0]), name) is None:
+            entry = find_shown_index(names, QualifiedName(owner[0], name))
+            is_inherited = bool(entry and entry.parent)
         if is_inherited:
             what = kind.removeprefix("OBJECT_").lower()
             raise DependentObjects(f"cannot drop {what} {name} of a partition; drop that of the partitioned table")

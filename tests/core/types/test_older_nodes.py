@@ -53,6 +53,7 @@ def test_what_older_nodes_understand_is_allowed(db: phantomdb.Database) -> None:
     db.sql("CREATE VIEW v AS SELECT ip FROM day WHERE m IN ('ok', 'happy') ORDER BY at")
     db.sql("""CREATE TABLE p (a int PRIMARY KEY WITH (fillfactor = 70)) PARTITION BY LIST (a);
         CREATE TABLE rest PARTITION OF p DEFAULT WITH (fillfactor = 70); CREATE INDEX ON p (a) WITH (fillfactor = 70);
+        ALTER INDEX rest_a_idx SET (fillfactor = 71); COMMENT ON INDEX rest_a_idx IS 'own';
         ALTER TABLE day SET (fillfactor = 70)""")
     assert db.store.format <= 3
 

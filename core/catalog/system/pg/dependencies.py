@@ -263,10 +263,10 @@ def _comments_of(member: Member) -> Iterator[tuple[Address, str]]:
     elif isinstance(item, View):
         yield from ((_relation(item.id, number), text) for number, text in item.column_comments)
     for number, index in member.indexes.items():
-        if not index.index.is_constraint and not index.parent:
+        if not index.index.is_constraint:
             yield address("class", number), index.index.comment
     for number, constraint in member.constraints.items():
-        if not constraint.parent:
+        if not constraint.parent or constraint.kind in "pu":  # an inherited index has a comment of its own
             yield address("constraint", number), constraint.definition.comment
     for number, trigger in member.triggers.items():
         if not trigger.parent:

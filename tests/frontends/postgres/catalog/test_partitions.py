@@ -207,3 +207,39 @@ def test_unsupported_operations_on_partitions_are_refused(text: str) -> None:
         db.sql(script("partitions"))
         with pytest.raises(FeatureNotSupported):
             db.sql(text)
+
+
+def test_an_inherited_index_is_altered_in_its_partition_alone(both: Both) -> None:
+    shown = """SELECT relname, reloptions, obj_description(c.oid, 'pg_class'), obj_description(k.oid, 'pg_constraint')
+    FROM pg_class c LEFT JOIN pg_constraint k ON conindid = c.oid WHERE relname LIKE 'z%'"""
+    database = both.database("""CREATE SCHEMA s;
+        CREATE TABLE z (a int PRIMARY KEY, b int, UNIQUE (a, b)) PARTITION BY LIST (a); CREATE INDEX ON z (b);
+        CREATE TABLE z1 PARTITION OF z FOR VALUES IN (1); CREATE TABLE z2 PARTITION OF z DEFAULT PARTITION BY LIST (a);
+        CREATE INDEX ON z2 (b DESC, a); CREATE TABLE s.z3 PARTITION OF z2 DEFAULT; CREATE INDEX z_own ON s.z3 (b, b)""")
+    both.compare(
+        database,
+        f"""
+ALTER INDEX z1_b_idx RENAME TO z2_b_idx
+ALTER INDEX z1_b_idx RENAME TO z2
+ALTER TABLE z1_b_idx RENAME TO z_first
+ALTER TABLE z_first OWNER TO CURRENT_USER
+ALTER TABLE s.z_own OWNER TO CURRENT_USER
+ALTER TABLE IF EXISTS nowhere.z_first SET (fillfactor = 50)
+ALTER TABLE z_first SET (fillfactor = 50)
+ALTER INDEX z2_pkey RENAME TO z_key
+ALTER TABLE s.z3_b_a_idx SET (fillfactor = 51)
+ALTER TABLE s.z_own SET (fillfactor = 52)
+COMMENT ON CONSTRAINT z1_a_b_key ON z1 IS 'pair'
+COMMENT ON INDEX z_first IS 'first'
+REINDEX INDEX s.z3_pkey
+DROP INDEX z_first
+{shown}
+ALTER TABLE z DROP CONSTRAINT z_pkey
+ALTER TABLE z ADD PRIMARY KEY (a)
+ALTER TABLE z DETACH PARTITION z1
+{shown}
+ALTER TABLE z ATTACH PARTITION z1 FOR VALUES IN (1)
+{shown}
+BEGIN; CREATE ROLE stranger; SET ROLE stranger; ALTER INDEX z_first RENAME TO z_mine
+ROLLBACK""",
+    )

@@ -129,6 +129,6 @@ def test_each_number_in_a_definition_is_renumbered_or_known_to_be_no_id() -> Non
         if kind.__module__ == objects.__name__
         for name, annotation in get_annotations(kind).items()
         if re.search(r"\bint\b", annotation)
-        and name not in (*ID_FIELDS.get(kind, ("id", "schema") if kind in KINDS else ()), PAIR_FIELDS.get(kind))
+        and name not in (*ID_FIELDS.get(kind, ("id", "schema") if kind in KINDS else ()), *PAIR_FIELDS.get(kind, ()))
     }
     assert others == set(no_ids.split())
