@@ -98,8 +98,15 @@ def _has_role(rights: Rights, role: int | str, text: str) -> bool:
 # -------------------------------------------------------------------- objects
 
 
+def _schema_oid(name: str) -> int:
+    """The name is meant as it stands. One that no schema has is read as SQL, which earlier releases always did."""
+    return next(map(oids.oid, lookup.path(lookup.catalog(), [name])), None) or lookup.schema_oid(name)
+
+
 def _database_oid(name: str) -> int:
-    if (database := lookup.catalog().database(parse_ident(name)[-1])) is None:
+    """Reads the name as _schema_oid() does."""
+    catalog = lookup.catalog()
+    if (database := catalog.database_meant(name) or catalog.database(parse_ident(name)[-1])) is None:
         raise UndefinedObject(f'database "{name}" does not exist')
     return oids.oid(database.id)
 
@@ -174,7 +181,7 @@ for _kind, _find in (
     ("table", lookup.relation_oid),
     ("sequence", lookup.relation_oid),
     ("function", function_oid),
-    ("schema", lookup.schema_oid),
+    ("schema", _schema_oid),
     ("database", _database_oid),
 ):
     _define(f"has_{_kind}_privilege", partial(_has, _kind, _find, lambda _item: []))

@@ -72,9 +72,16 @@ def name_of(specification: pg.RoleSpec) -> str:
 
 
 def role_in(ddl: DdlContext, specification: pg.RoleSpec) -> str:
-    """Returns name_of() a role, except that "postgres" is the admin unless a role has that name."""
+    """Returns name_of() a role, except that "postgres" is the admin unless a role has that name. So is an admin's own
+    current_user, which the system tables show it as owner and grantee."""
     name = name_of(specification)
-    return OWNER if name == "postgres" and ddl.names.catalog.role(name) is None else name
+    is_admin = (name == "postgres" and ddl.names.catalog.role(name) is None) or _is_admins_own(ddl, name)
+    return OWNER if is_admin else name
+
+
+def _is_admins_own(ddl: DdlContext, name: str) -> bool:
+    is_role = name == PUBLIC or name in PREDEFINED or role_exists(ddl.names.catalog, name)
+    return ddl.rights is None and name == context.current().user and not is_role
 
 
 def owner_named(ddl: DdlContext, name: str, clause: str) -> str | None:
@@ -85,7 +92,7 @@ def owner_named(ddl: DdlContext, name: str, clause: str) -> str | None:
     if name == "pg_database_owner":
         return ddl.names.database.owned_by or OWNER
     role = catalog.role(name)
-    if name in ADMINS or (name == "postgres" and not (role and role.can_log_in)):
+    if name in ADMINS or _is_admins_own(ddl, name) or (name == "postgres" and not (role and role.can_log_in)):
         return OWNER
     if role is not None and name not in BUILT_IN:
         return name

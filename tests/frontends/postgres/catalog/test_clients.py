@@ -274,3 +274,18 @@ SELECT 'interval second(0)'::regtype::text, to_regtype('interval day to minute[]
 CREATE TABLE t (a cstring[])
 CREATE TABLE t AS SELECT 'a'::cstring"""
     both.compare(both.database(), "\n".join(calls) + others)
+
+
+def test_names_from_the_system_tables_serve_in_grants_and_questions_about_them(both: Both) -> None:
+    both.compare(
+        both.database('CREATE SCHEMA "Big"; CREATE SCHEMA "a b"; CREATE DATABASE "My-shop"; CREATE TABLE t ()'),
+        """
+SELECT has_schema_privilege(nspname, 'usage') FROM pg_namespace WHERE nspname IN ('Big', 'a b', 'pg_catalog')
+SELECT has_database_privilege('My-shop', 'connect')
+DROP DATABASE "My-shop"
+DO $$BEGIN EXECUTE format('GRANT ALL ON t TO %1$I; CREATE SCHEMA s AUTHORIZATION %1$I', current_user); END$$
+BEGIN; CREATE ROLE other; ALTER TABLE t OWNER TO other
+DO $$BEGIN EXECUTE format('ALTER TABLE t OWNER TO %I', current_user); END$$
+SELECT tableowner = current_user FROM pg_tables WHERE tablename = 't'
+ROLLBACK""",
+    )
