@@ -14,6 +14,10 @@ CREATE TABLE item (id int PRIMARY KEY WITH (fillfactor = 61), size int) WITH (fi
 CREATE INDEX by_size ON item (size) WITH (fillfactor = 63);
 CREATE TABLE day (number int) PARTITION BY LIST (number);
 CREATE TABLE rest PARTITION OF day DEFAULT WITH (fillfactor = 64);
+CREATE INDEX ON day (number);
+ALTER INDEX rest_number_idx RENAME TO part;
+ALTER INDEX part SET (fillfactor = 65);
+COMMENT ON INDEX part IS 'own';
 INSERT INTO item VALUES (1, 5), (2, 6);
 CREATE FUNCTION is_odd(n int) RETURNS bool IMMUTABLE RETURN n % 2 = 1;
 CREATE FUNCTION plus(a int, b int) RETURNS int IMMUTABLE RETURN a + b;

@@ -69,8 +69,10 @@ def test_stored_operators_rights_and_storage_parameters_still_apply(tmp_path: Pa
         with pytest.raises(phantomdb.PhantomError, match="depend"):
             db.sql("DROP OPERATOR ## (NONE, int)")
         assert db.sql("SELECT relname, unnest(reloptions) FROM pg_class ORDER BY 2").fetchall() == [
-            (name, f"fillfactor={number}") for number, name in enumerate(["item_pkey", "item", "by_size", "rest"], 61)
+            (name, f"fillfactor={number}")
+            for number, name in enumerate(["item_pkey", "item", "by_size", "rest", "part"], 61)
         ]
+        assert db.sql("SELECT obj_description('part'::regclass)").scalar() == "own"
         assert db.sql("SELECT relacl[2:] FROM pg_class WHERE relname = 'item'").scalar() == [
             "boss=r*/phantomdb",
             "clerk=r/boss",
