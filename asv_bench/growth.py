@@ -200,6 +200,17 @@ def schemas(db: Database, count: int) -> Work:
 
 
 @kind
+def functions(db: Database, count: int) -> Work:
+    """SQL: so many CREATE FUNCTION (a tenth)."""
+
+    def work() -> None:
+        for number in range(max(count // 10, 1)):
+            db.sql(f"CREATE OR REPLACE FUNCTION f{number}(a int) RETURNS int LANGUAGE sql AS 'SELECT abs(a)'")
+
+    return work
+
+
+@kind
 def documents(db: Database, count: int) -> Work:
     """Documents: insert_many, and update_many of all."""
     things = db.collection("thing")

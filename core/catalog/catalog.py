@@ -80,6 +80,7 @@ class Catalog:
 
     __slots__ = (
         "_extensions",
+        "_function_count",
         "_functions",
         "_has_roles",
         "_listed",
@@ -99,8 +100,7 @@ class Catalog:
         self, objects: Iterable[CatalogObject] = IMPLIED.values(), version: int = 0, new_id: Callable[[], int] = _no_ids
     ) -> None:
         self.version, self.stored_version, self.new_id = version, version, new_id
-        self._functions: dict[_Name, list[Function]] | None = None  # made on first use
-        self._extensions: dict[int, dict[str, Extension]] | None = None  # by database; likewise
+        self._extensions: dict[int, dict[str, Extension]] | None = None  # by database; made on first use
         self._listed: dict[int, list[CatalogObject]] = {}  # the databases, roles and schemas, by scope; likewise
         self.rights: dict[object, Any] = {}  # by role: core/access/rights.py
         self.mentions: PersistentMap[int, frozenset[int]] = PersistentMap()  # by object: kinds/dependencies.py
@@ -111,6 +111,10 @@ class Catalog:
         names: dict[_Name, int] = {}
         users: dict[int, frozenset[int]] = {}
         scopes: dict[int, list[int]] = {}
+        functions: dict[_Name, list[Function]] = {}
+        for function in sorted((item for item in items if isinstance(item, Function)), key=lambda one: one.id):
+            functions.setdefault((function.schema, function.name), []).append(function)
+        self._functions, self._function_count = PersistentMap(functions.items()), sum(map(len, functions.values()))
         for item in items:
             scopes.setdefault(scope_of(item), []).append(item.id)
             for name in names_of(item):
@@ -299,20 +303,11 @@ class Catalog:
         """The functions of one name, or all."""
         if not name:
             return [item for item in self._members(schema) if isinstance(item, Function)]
-        return list(self._named_functions().get((schema, name), ()))
+        return list(self._functions.get((schema, name), ()))
 
     @property
     def has_functions(self) -> bool:
-        return bool(self._named_functions())
-
-    def _named_functions(self) -> dict[_Name, list[Function]]:
-        if self._functions is None:  # each call of a built-in function asks, too
-            functions: dict[_Name, list[Function]] = {}
-            for item in self.objects.values():
-                if isinstance(item, Function):
-                    functions.setdefault((item.schema, item.name), []).append(item)
-            self._functions = functions
-        return self._functions
+        return self._function_count > 0
 
     def operators(self, schema: int, name: str) -> list[Operator]:
         return [item for item in self._operators if item.name == name and item.schema == schema]
@@ -431,7 +426,11 @@ class Catalog:
         if isinstance(item or old, Operator):
             after._operators = [one for one in self._operators if one.id != number]
             after._operators += [item] if isinstance(item, Operator) else []
-        after._functions = None if isinstance(item or old, Function) else self._functions
+        after._functions, after._function_count = self._functions, self._function_count
+        if isinstance(old, Function):
+            after._set_overloads(old, [one for one in self.functions(old.schema, old.name) if one.id != number])
+        if isinstance(item, Function):
+            after._set_overloads(item, sorted([*after.functions(item.schema, item.name), item], key=lambda one: one.id))
         after._extensions = None if isinstance(item or old, Extension) else self._extensions
         after._listed = {} if isinstance(item or old, Database | RoleDefinition | Schema) else self._listed
         after.version = after.stored_version = next_version(self.version)
@@ -458,6 +457,12 @@ class Catalog:
             after._users = after._users.changed((), [(of, after._users.get(of, frozenset()) | {number}) for of in used])
         after.objects = self.objects.changed(() if item else (number,), ((number, item),) if item else ())
         return after
+
+    def _set_overloads(self, like: Function, overloads: list[Function]) -> None:
+        """Sets the functions of one name, while this catalog is being made."""
+        name = like.schema, like.name
+        self._function_count += len(overloads) - len(self._functions.get(name, ()))
+        self._functions = self._functions.changed(() if overloads else (name,), [(name, overloads)] * bool(overloads))
 
 
 def next_version(version: int) -> int:

@@ -6,7 +6,8 @@ lock alike, and definitions of unrelated objects do not meet.
     a name that is taken or given up   alone
     the schema or database around it   shared; alone for one that is dropped
     an object that changes             its definition, where tables are sharded
-    types, functions and roles         shared by all definitions; alone for one that takes away what others may use
+    types, functions and roles         shared by all definitions; alone for one that takes away what others may use.
+                                       Types and functions concern only their own database
 """
 
 from __future__ import annotations
@@ -117,11 +118,17 @@ def _may_rely_on(before: Catalog, after: Catalog, changed: list[int], others: li
 
 
 def _all_locks(before: Catalog, after: Catalog, changed: list[int]) -> dict[tuple[Target, Mode], None]:
-    locks = [lock for number in changed for lock in _locks_of(before, before.get(number), after.get(number))]
+    locks = [lock for number in changed for lock in _locks_of(before, after, number)]
     return dict.fromkeys([*locks, *_locks_on_parents(before, after, changed)])
 
 
-def _locks_of(before: Catalog, old: CatalogObject | None, new: CatalogObject | None) -> Iterator[tuple[Target, Mode]]:
+def _used_in(database: int) -> Target:
+    """The lock on what the definitions of a database may use; for 0, on what those of all may use."""
+    return ("catalog", b"types and functions of %d" % database) if database else _ALL_USED
+
+
+def _locks_of(before: Catalog, after: Catalog, changed: int) -> Iterator[tuple[Target, Mode]]:
+    old, new = before.get(changed), after.get(changed)
     for scope, name in set(names_of(old)) ^ set(names_of(new)):
         yield ("catalog", f"{scope} {name}".encode()), Mode.EXCLUSIVE
     for number in used_by(new) - used_by(old):
@@ -130,6 +137,7 @@ def _locks_of(before: Catalog, old: CatalogObject | None, new: CatalogObject | N
     if new is not None:
         yield ("catalog", b"%d" % scope_of(new)), Mode.SHARE
         yield _ALL_USED, Mode.SHARE
+        yield _used_in(after.database_of(new)), Mode.SHARE
     if isinstance(old, Table | View | Sequence):
         if (mode := _mode_of_change(old, new)) is not None:
             yield ("relation", old.id), mode
@@ -139,7 +147,7 @@ def _locks_of(before: Catalog, old: CatalogObject | None, new: CatalogObject | N
     elif isinstance(old, PipelineView):  # no definition depends on it
         yield ("catalog", f"{old.schema} {old.name}".encode()), Mode.EXCLUSIVE
     elif old is not None and (new is None or not isinstance(old, Function | RoleDefinition)):
-        yield _ALL_USED, Mode.EXCLUSIVE
+        yield _used_in(before.database_of(old)), Mode.EXCLUSIVE
     elif isinstance(old, RoleDefinition) and new is not None and new.name != old.name:
         yield _ALL_USED, Mode.EXCLUSIVE  # a grant to the old name would go to the next role that takes it
     if isinstance(new, Operator):  # another one for the same types may have another function

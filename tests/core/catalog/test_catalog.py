@@ -24,6 +24,7 @@ from phantomdb.core.catalog.definition import (
 )
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, VERSION_KEY, counter_key, object_key, statistics_key
 from phantomdb.core.catalog.kinds.released import drop_relations, drop_schema, rename_relation, rename_schema
+from phantomdb.core.catalog.maps import PersistentMap
 from phantomdb.core.catalog.objects import (
     Column,
     ColumnStatistics,
@@ -482,3 +483,38 @@ def test_concurrent_readers_see_only_whole_changes(db: phantomdb.Database) -> No
         thread.join()
     assert not errors
     assert len(names(cache_of(db).at(db.transaction()))) == 16
+
+
+def test_functions_are_found_after_a_change_without_reading_all_objects(monkeypatch: pytest.MonkeyPatch) -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("""CREATE FUNCTION f(int) RETURNS int RETURN 1; CREATE FUNCTION g(text) RETURNS int RETURN 2;
+            ALTER FUNCTION g RENAME TO f""")
+        catalog = db.session().run(lambda rows: rows.catalog)
+    monkeypatch.delattr(PersistentMap, "values")
+    monkeypatch.setattr(PersistentMap, "__iter__", None)
+    first, second = catalog.functions(PUBLIC_ID, "f")
+    assert not catalog.functions(PUBLIC_ID, "g")
+    fewer = catalog.without(first.id)
+    assert fewer.functions(PUBLIC_ID, "f") == [second] and fewer.has_functions
+    assert fewer.with_object(first).functions(PUBLIC_ID, "f") == [first, second]
+    assert not fewer.without(second.id).has_functions
+
+
+def test_dropping_a_function_or_type_waits_only_for_definitions_in_its_database() -> None:
+    objects = "CREATE FUNCTION f() RETURNS int RETURN 1; CREATE TYPE e AS ENUM (); CREATE DOMAIN d int"
+    waiting = "SET lock_timeout = 1; SET default_transaction_isolation = 'read committed'"
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE DATABASE other")
+        db.sql("CREATE ROLE ann")
+        here, there, migration = db.session(), db.session(database="other"), db.session()
+        for session in (here, there):
+            session.sql(f"{waiting}; {objects}")
+        migration.sql("BEGIN ISOLATION LEVEL READ COMMITTED; CREATE TABLE t (a int DEFAULT f(), b e)")
+        for session, text in ((here, "DROP FUNCTION f"), (here, "DROP TYPE e"), (there, "DROP ROLE ann")):
+            with pytest.raises(phantomdb.PhantomError, match="lock timeout"):
+                session.sql(text)
+        there.sql("DROP FUNCTION f; DROP TYPE e")
+        there.close()
+        here.sql("DROP DATABASE other")
+        migration.sql("COMMIT")
+        assert db.sql("INSERT INTO t DEFAULT VALUES RETURNING a").scalar() == 1
