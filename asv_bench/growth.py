@@ -204,8 +204,10 @@ def functions(db: Database, count: int) -> Work:
     """SQL: so many CREATE FUNCTION (a tenth)."""
 
     def work() -> None:
-        for number in range(max(count // 10, 1)):
-            db.sql(f"CREATE OR REPLACE FUNCTION f{number}(a int) RETURNS int LANGUAGE sql AS 'SELECT abs(a)'")
+        with db.transaction() as txn:
+            for number in range(max(count // 10, 1)):
+                txn.sql(f"CREATE FUNCTION f{number}(a int) RETURNS int LANGUAGE sql AS 'SELECT abs(a)'")
+            txn.rollback()
 
     return work
 
