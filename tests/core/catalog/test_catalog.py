@@ -506,7 +506,7 @@ def test_dropping_a_function_or_type_waits_only_for_definitions_in_its_database(
     with phantomdb.open(":memory:") as db:
         db.sql("CREATE DATABASE other")
         db.sql("CREATE ROLE ann")
-        here, there, migration = db.session(), db.session(database="other"), db.session()
+        here, there, migration = db.session(), db.session("other"), db.session()
         for session in (here, there):
             session.sql(f"{waiting}; {objects}")
         migration.sql("BEGIN ISOLATION LEVEL READ COMMITTED; CREATE TABLE t (a int DEFAULT f(), b e)")
