@@ -231,7 +231,7 @@ class _Compiler:
         if not values:
             items = self.items or [plan.Item(plan.extra_column(BYTES), _NO_RECORD)]
             columns = tuple([item.column for item in items])
-            query = plan.Query(plan.Project(self.source, tuple(items)), ("",) * len(columns), columns)
+            query = plan.Query(_projected(self.source, items), ("",) * len(columns), columns)
         cells = tuple([tuple([over_row(cell, subqueries=self.subqueries) for cell in row]) for row in values])
         checks = statement.checks if isinstance(statement, plan.Insert | plan.Update) else ()
         conditions = self.over([check.condition for check in checks], self.positions, self.width)
@@ -386,7 +386,14 @@ def _with_choice(merge: plan.Merge) -> plan.Merge:
         clauses.append(replace(clause, condition=is_chosen, assignments=tuple(assignments)))
     items = [plan.Item(column, column) for column in outputs(merge.source)]
     items.append(plan.Item(chosen, plan.Case(INT, tuple(branches), plan.Literal(INT, None))))
-    return replace(merge, source=plan.Project(merge.source, tuple(items)), clauses=tuple(clauses))
+    return replace(merge, source=_projected(merge.source, items), clauses=tuple(clauses))
+
+
+def _projected(source: plan.Node, items: Sequence[plan.Item]) -> plan.Node:
+    """The items for each row of the source. They go inside its WITH, whose tables their subqueries may read."""
+    if isinstance(source, plan.With):
+        return replace(source, input=plan.Project(source.input, tuple(items)))
+    return plan.Project(source, tuple(items))
 
 
 def _only_if(condition: plan.Expression, value: plan.Expression) -> plan.Expression:

@@ -131,6 +131,7 @@ class CommonTables:
         """The query of the table with the columns of the scan, if it replaces this, its only scan."""
         if (table := self._inline.get(node.table)) is None:
             return None
+        assert len(node.columns) == len(table.outputs)
         return plan.Project(table.plan, tuple(map(plan.Item, node.columns, table.outputs)))
 
     def scan(self, node: plan.CommonScan) -> PhysicalNode:
@@ -138,6 +139,7 @@ class CommonTables:
         if node.table not in self._kept:
             raise NotForRows
         kept = self._kept[node.table]
+        assert len(node.columns) == len(kept.table.outputs)
         first, step = kept.first, kept.step
         if node.table in self._latest:
             return PhysicalNode(

@@ -61,3 +61,8 @@ select * from c order by id;
 create function total() returns bigint stable language sql as 'select sum(n)::bigint from c';
 alter table c alter n set default total();
 update c set n = default where id < 4 returning n;
+-- columns that nothing reads keep their effects
+CREATE SEQUENCE unread;
+WITH w AS (SELECT id, nextval('unread') FROM generate_series(1, 3) id) SELECT count(*) FROM w;
+SELECT count(*) FROM (SELECT id, nextval('unread') FROM generate_series(1, 3) id UNION ALL SELECT 1, nextval('unread')) AS u;
+SELECT nextval('unread');

@@ -6,13 +6,15 @@ For each kind of node, a function takes the node and the ids of the columns that
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from itertools import compress
 from typing import Any
 
 from msgspec.structs import replace
 
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import EFFECTS, facts
-from phantomdb.core.query.planning.optimizer.walks import with_plan
+from phantomdb.core.plans.facts import COMMON, EFFECTS, LOCKS, VOLATILE, facts
+from phantomdb.core.plans.rewrite import references, walk
+from phantomdb.core.query.planning.optimizer.walks import transform_where, with_plan
 
 Read = frozenset[int]
 _NONE: Read = frozenset()
@@ -110,13 +112,66 @@ def _distinct(node: plan.Distinct, read: Read) -> plan.Node:
     return node if is_same else replace(node, input=source, columns=columns)
 
 
-def _set_operation(node: plan.SetOperation, _read: Read) -> plan.Node:
+def _set_operation(node: plan.SetOperation, read: Read) -> plan.Node:
+    """Only UNION ALL compares no rows, and so may lose columns."""
+    are_read = [column.id in read for column in node.columns]
+    if node.kind is plan.SetKind.UNION and node.is_all and not all(are_read):
+        node = replace(
+            node,
+            columns=tuple(compress(node.columns, are_read)),
+            left_columns=tuple(compress(node.left_columns, are_read)),
+            right_columns=tuple(compress(node.right_columns, are_read)),
+        )
     left, right = _pruned(node.left, _ids(node.left_columns)), _pruned(node.right, _ids(node.right_columns))
     return node if left is node.left and right is node.right else replace(node, left=left, right=right)
 
 
 def _with(node: plan.With, read: Read) -> plan.Node:
-    return plan.With(tuple(map(_common_table, node.tables)), _pruned(node.input, read))
+    """A table loses the outputs that none of its scans needs. The last goes first, since it may scan the others."""
+    body, tables, readers = _pruned(node.input, read), list[plan.CommonTable](), _Readers(read)
+    readers.add(body)
+    narrowed: dict[int, list[bool]] = {}
+    for table in reversed(node.tables):
+        if _may_lose_outputs(table) and not all(are_read := readers.of_outputs(table)):
+            narrowed[table.id], table = are_read, replace(table, outputs=tuple(compress(table.outputs, are_read)))
+        tables.append(_common_table(table))
+        readers.add(tables[-1])
+
+    def narrow(part: plan.Part) -> plan.Part:
+        if isinstance(part, plan.CommonScan) and part.table in narrowed:
+            return replace(part, columns=tuple(compress(part.columns, narrowed[part.table])))
+        return part
+
+    pruned = plan.With(tuple(reversed(tables)), body)
+    return transform_where(COMMON, pruned, narrow) if narrowed else pruned
+
+
+class _Readers:
+    """What the parts of a WITH read of the tables before them."""
+
+    def __init__(self, read: Read) -> None:
+        self._read, self._are_known = set(read), True
+        self._scans: dict[int, list[plan.CommonScan]] = {}
+
+    def add(self, tree: plan.Node | plan.CommonTable) -> None:
+        self._read |= references(tree)
+        for part in walk(tree):
+            if isinstance(part, plan.CommonScan):
+                self._scans.setdefault(part.table, []).append(part)
+            elif isinstance(part, plan.Values) and not part.rows:  # it may stand for a change: apart_from_changes()
+                self._are_known = False
+
+    def of_outputs(self, table: plan.CommonTable) -> list[bool]:
+        """Whether each output of the table is needed."""
+        if not (self._are_known and (scans := self._scans.get(table.id))):
+            return [True] * len(table.outputs)
+        return [any(scan.columns[at].id in self._read for scan in scans) for at in range(len(table.outputs))]
+
+
+def _may_lose_outputs(table: plan.CommonTable) -> bool:
+    """What is volatile or MATERIALIZED is computed whole, as in PostgreSQL. Values would gain nothing."""
+    is_kept_whole = table.recursive is not None or table.is_materialized or isinstance(table.plan, plan.Values)
+    return not (is_kept_whole or facts(table.plan).traits & (VOLATILE | EFFECTS | LOCKS))
 
 
 def _common_table(table: plan.CommonTable) -> plan.CommonTable:

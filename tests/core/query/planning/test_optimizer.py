@@ -191,6 +191,23 @@ def test_prune_columns_keeps_what_a_lateral_side_reads() -> None:
     assert prune_columns(query(before, B)).plan == replace(before, left=scan(A, B), right=Filter(scan(X), A_IS_X))
 
 
+def test_prune_columns_narrows_union_all_but_no_operation_that_compares_rows() -> None:
+    both = plan.SetOperation(plan.SetKind.UNION, True, scan(A, B), scan(X, Y), (P, Q), (A, B), (X, Y))
+    narrow = plan.SetOperation(plan.SetKind.UNION, True, scan(B), scan(Y), (Q,), (B,), (Y,))
+    assert prune_columns(query(both, Q)).plan == narrow
+    for comparing in (replace(both, is_all=False), replace(both, kind=plan.SetKind.EXCEPT)):
+        assert prune_columns(query(comparing, Q)).plan == comparing
+
+
+def test_prune_columns_narrows_a_chain_of_common_tables() -> None:
+    def chain(*columns: tuple[plan.Column, plan.Column, plan.Column]) -> plan.With:
+        stored, passed, shown = zip(*columns, strict=True)
+        tables = plan.CommonTable(1, scan(*stored), stored), plan.CommonTable(2, plan.CommonScan(1, passed), passed)
+        return plan.With(tables, plan.CommonScan(2, shown))
+
+    assert prune_columns(query(chain((A, X, P), (B, Y, Q)), Q)).plan == chain((B, Y, Q))
+
+
 def test_prune_columns_drops_a_window_that_nobody_reads() -> None:
     call = plan.WindowCall(INT, plan.AggregateCall(INT, "max", (B,)))
     assert prune_columns(query(plan.Window(LEFT, (Item(P, call),)), A)).plan == scan(A)
