@@ -127,6 +127,8 @@ class Backend(BackendFields):
                 self._level_after_commit = ""
                 self._handlers[letter](body)
         except Exception as error:  # noqa: BLE001 - the host has logged it, if it is a fault of ours
+            if self._level_after_commit and isinstance(error, PhantomError):
+                note_partial_commit(error, self._level_after_commit)
             self._fail(error)
             if self._is_simple or letter == _SYNC:
                 self.ready()
@@ -140,8 +142,6 @@ class Backend(BackendFields):
 
     def _fail(self, error: Exception) -> None:
         """Reports the error of a message, or raises it if the connection must end."""
-        if self._level_after_commit and isinstance(error, PhantomError):
-            note_partial_commit(error, self._level_after_commit)
         if isinstance(error, _FATAL) or getattr(error, "code", "") == "unauthorized":
             raise error
         self._drop_copy()

@@ -161,3 +161,24 @@ def test_a_text_that_has_only_rolled_back_is_not_partly_committed(db: phantomdb.
     with db.session() as session, pytest.raises(UniqueViolation) as raised:
         session.sql("INSERT INTO t VALUES (1); ROLLBACK; INSERT INTO t VALUES (1), (1)")
     assert not raised.value.is_partly_committed
+
+
+def test_a_commit_in_an_earlier_query_leaves_a_conflict_its_state(db: phantomdb.Database) -> None:
+    db.sql("CREATE TABLE tally (id int PRIMARY KEY, n int); INSERT INTO tally VALUES (1, 0)")
+    add = "UPDATE tally SET n = n + 1 WHERE id = 1"
+    with (
+        wire.served(db) as port,
+        closing(
+            psycopg.connect(f"postgresql://any@127.0.0.1:{port}/main", autocommit=True, prepare_threshold=None)
+        ) as client,
+    ):
+        for _ in range(4):  # in later rounds the server has cached all statements of the transaction
+            client.execute("BEGIN; COMMIT")
+            client.execute("BEGIN ISOLATION LEVEL SERIALIZABLE")
+            client.execute(add)
+            client.execute("COMMIT")
+            client.execute("BEGIN ISOLATION LEVEL SERIALIZABLE")
+            client.execute(add)
+            db.sql(add)
+            with pytest.raises(psycopg.errors.SerializationFailure):
+                client.execute("COMMIT")
