@@ -21,7 +21,8 @@ def output_name(node: pg.Node) -> str:
 def _name(node: pg.Node) -> tuple[str, bool]:
     """Returns (name or "", whether it stays below a cast or a CASE)."""
     if "ColumnRef" in node:
-        return [name for name in names_of(node["ColumnRef"]["fields"]) if name != "*"][-1], True
+        names = [name for name in names_of(node["ColumnRef"]["fields"]) if name != "*"]
+        return (names[-1], True) if names else ("", False)
     if "A_Indirection" in node:
         fields = [text_of(item) for item in node["A_Indirection"]["indirection"] if "String" in item]
         return (fields[-1], True) if fields else _name(node["A_Indirection"]["arg"])

@@ -14,7 +14,7 @@ from phantomdb.core.values import Type, array
 from phantomdb.core.values.coercion import unlimited
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.datatypes import STANDARD_DOMAINS, name_of_type, type_of
-from phantomdb.frontends.sql.binding.output_names import output_name
+from phantomdb.frontends.sql.binding.output_names import UNNAMED, output_name
 from phantomdb.frontends.sql.binding.rows import RowBinder
 from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation
 from phantomdb.frontends.sql.syntax.parse import names_of, text_of
@@ -48,7 +48,8 @@ def select_item(target: pg.Node, binder: BaseExpressionBinder) -> NamedColumns:
             for name, field in zip(row.type.composite.names, binder.builder.parts(row).fields, strict=True)
         ]
     if not fields or "A_Star" not in fields[-1]:
-        return [(body["name"] if "name" in body else output_name(node), binder.bind(node))]
+        value = binder.bind(node)
+        return [(body["name"] if "name" in body else _name_of(node, value), value)]
     position = node["ColumnRef"].get("location")
     binder.queries.names.fields.are_decisive = True
     if len(fields) == 1:
@@ -61,6 +62,19 @@ def select_item(target: pg.Node, binder: BaseExpressionBinder) -> NamedColumns:
     if relation is None:
         raise UndefinedTable(f'missing FROM-clause entry for table "{alias}"', position=position)
     return _starred(binder, position, [relation], relation.columns)
+
+
+def _name_of(node: pg.Node, value: plan.Expression) -> str:
+    """The name of an item without AS. Only binding tells that of (SELECT * FROM ...)."""
+    name = output_name(node)
+    if (
+        name == UNNAMED
+        and isinstance(value, plan.Subquery)
+        and value.kind is plan.SubqueryKind.SCALAR
+        and "SubLink" in node
+    ):
+        return value.outputs[0].name or name
+    return name
 
 
 def _starred(

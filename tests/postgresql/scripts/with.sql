@@ -39,3 +39,6 @@ with c as (insert into log1 values (1, 2) returning id) insert into log2 select 
 insert into log2 with c as (select id from log1) select id + 1 from c returning id;
 select mode(id) from log1;
 select id from log1 order by null;
+-- a subquery of all columns has the name of its only one
+WITH n(own) AS (SELECT 1) SELECT (TABLE n), (SELECT * FROM (SELECT 2 AS two) AS s), (SELECT 1), (VALUES (1)),
+    (SELECT own + 1 FROM n), (SELECT count(*) + 1 FROM n), (SELECT 1 UNION SELECT 1), (SELECT 'a');
