@@ -66,3 +66,7 @@ CREATE SEQUENCE unread;
 WITH w AS (SELECT id, nextval('unread') FROM generate_series(1, 3) id) SELECT count(*) FROM w;
 SELECT count(*) FROM (SELECT id, nextval('unread') FROM generate_series(1, 3) id UNION ALL SELECT 1, nextval('unread')) AS u;
 SELECT nextval('unread');
+-- a table with two scans is computed whole
+WITH n AS (SELECT nextval('unread')), w AS (SELECT 1, (TABLE n)) SELECT count(*) FROM w, w AS again;
+SELECT nextval('unread');
+WITH w AS (SELECT 1 / (id - 1) FROM generate_series(1, 2) id) SELECT count(*) FROM w, w AS again;

@@ -127,7 +127,7 @@ def _set_operation(node: plan.SetOperation, read: Read) -> plan.Node:
 
 
 def _with(node: plan.With, read: Read) -> plan.Node:
-    """A table loses the outputs that none of its scans needs. The last goes first, since it may scan the others."""
+    """A table loses the outputs that its only scan does not need. The last goes first, since it may scan the others."""
     body, tables, readers = _pruned(node.input, read), list[plan.CommonTable](), _Readers(read)
     readers.add(body)
     narrowed: dict[int, list[bool]] = {}
@@ -162,10 +162,11 @@ class _Readers:
                 self._are_known = False
 
     def of_outputs(self, table: plan.CommonTable) -> list[bool]:
-        """Whether each output of the table is needed."""
-        if not (self._are_known and (scans := self._scans.get(table.id))):
+        """Whether each output of the table is needed. PostgreSQL computes all for several scans, and a statement may
+        rely on their errors."""
+        if not self._are_known or len(scans := self._scans.get(table.id, [])) != 1:
             return [True] * len(table.outputs)
-        return [any(scan.columns[at].id in self._read for scan in scans) for at in range(len(table.outputs))]
+        return [column.id in self._read for column in scans[0].columns]
 
 
 def _may_lose_outputs(table: plan.CommonTable) -> bool:
