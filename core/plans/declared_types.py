@@ -12,15 +12,19 @@ from phantomdb.core.values import Kind, Type
 from phantomdb.core.values.coercion import without_parameters
 
 
-def declared_type(node: plan.Node, column: plan.Column) -> Type:
-    """Returns the type of an output of `node`. A numeric keeps its digits if they are a stored column's or a cast's."""
+def declared_type(node: plan.Node, column: plan.Column, *, must_be_certain: bool = False) -> Type:
+    """Returns the type of an output of `node`. A numeric keeps its digits if they are a stored column's or a cast's.
+
+    A plan does not show a cast that only lifts the digits, nor whether a NULL had a cast. Values that a UNION or an
+    expression chooses from often have these, so with `must_be_certain` such a choice has no digits."""
     if column.type.kind is not Kind.DECIMAL or column.type.precision is None:
         return column.type
     origins, waiting = _origins(node), list[plan.Expression]([column])
     while waiting:
         value = waiting.pop()
         sources = origins.pop(value.id, ()) if isinstance(value, plan.Column) else _sources(value)
-        if sources is None or value.type != column.type:
+        is_choice = sources and (len(sources) > 1 or not isinstance(value, plan.Column))
+        if sources is None or value.type != column.type or (must_be_certain and is_choice):
             return without_parameters(column.type)
         waiting += sources
     return column.type
@@ -58,7 +62,7 @@ def _sources(value: plan.Expression) -> Sequence[plan.Expression] | None:
             return ()
         case plan.Literal():  # a quoted one takes the type of its cast
             return () if value.type != Builder().literal(value.value).type else None
-        case plan.Call(operation=Operation.COALESCE):
+        case plan.Call(operation=Operation.COALESCE | Operation.EXTREME):
             return value.arguments
         case plan.Call(operation=Operation.NULL_IF):
             return value.arguments[:1]

@@ -462,4 +462,4 @@ def _kept_type(catalog: Catalog, node: plan.Node, column: plan.Column) -> Type:
         raise InvalidDefinition(f'column "{column.name}" has pseudo-type {column.type}', column=column.name)
     if (composite := composite_of(column.type)) is not None and obstacle_to_storing(catalog, composite):
         return TEXT if column.type.element is None else array(TEXT)
-    return declared_type(node, column)
+    return declared_type(node, column, must_be_certain=True)

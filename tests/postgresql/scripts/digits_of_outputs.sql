@@ -6,9 +6,13 @@ CREATE VIEW common AS WITH kept AS MATERIALIZED (SELECT price, price * 2 AS doub
 CREATE VIEW joined AS SELECT price, rate FROM line UNION SELECT price, price FROM line;
 CREATE VIEW listed AS VALUES (1.5), (2.25);
 CREATE VIEW chosen AS SELECT coalesce(price, price) AS same, coalesce(price, 0) AS other, nullif(price, 0),
+    greatest(price, price),
     CASE WHEN id = 1 THEN price ELSE price END AS either, (SELECT rate FROM line LIMIT 1) FROM line;
 CREATE TABLE copied AS SELECT running, doubled FROM totals, common;
 SELECT relname || '.' || attname || ' ' || format_type(atttypid, atttypmod)
     FROM pg_attribute JOIN pg_class c ON c.oid = attrelid
     WHERE relnamespace = 'public'::regnamespace AND attnum > 0 AND atttypmod > 0 ORDER BY 1;
 SELECT column_name::text, numeric_precision::int FROM information_schema.columns WHERE table_name = 'totals';
+-- a table that is made of choices rounds nothing
+CREATE TABLE loose AS SELECT price, coalesce(rate::numeric, rate) FROM line UNION ALL SELECT NULL, rate FROM line;
+INSERT INTO loose VALUES (1.23456, 1.23456) RETURNING *;
