@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable
 from functools import partial
 from itertools import islice
@@ -216,12 +217,24 @@ def view_definition(
         name,
         shown,
         tuple(column.type for column in query.columns),
-        text,
+        _unambiguous(names, text, tables_of(query) | set(views)),
         plan.Query(query.plan, shown, query.columns),
         views,
         is_invoker=is_invoker,
         reads=reads,
     )
+
+
+def _unambiguous(names: Names, text: str, used: set[int]) -> str:
+    """Returns the text of a view with the schemas of those names that several of its relations have. Any other name
+    can be told later without the search path of today."""
+    counts = Counter([item.name for item in map(names.catalog.get, used) if item is not None])
+    meant = [names.catalog.find(names.path(""), name) for name, count in counts.items() if count > 1]
+    if not any(meant):
+        return text
+    from phantomdb.frontends.sql.stored_texts.names import with_schemas_of
+
+    return with_schemas_of(text, {one.name: names.catalog.schema_by_id(one.schema).name for one in meant if one})
 
 
 def _only(query: plan.Query, names: list[str]) -> plan.Query:

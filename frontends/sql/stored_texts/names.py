@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
 from typing import TYPE_CHECKING
@@ -85,6 +85,18 @@ def _of_common_tables(nodes: Sequence[pg.Node]) -> Iterator[int]:
             )
 
 
+def with_schemas_of(written: str, relations: Mapping[str, str]) -> str:
+    """Returns a query in which the relations with these names, if they stand alone, have these schemas."""
+    statement = Statement(written)
+    nodes = list(nodes_in(statement.node))
+    common = set(_of_common_tables(nodes))
+    return statement.with_replaced(
+        (one["location"], one["location"], f"{quote_ident(relations[one['relname']])}.")
+        for one in (node["RangeVar"] for node in nodes if "RangeVar" in node)
+        if one["relname"] in relations and "schemaname" not in one and one["location"] not in common
+    )
+
+
 class StoredText:
     """A text of `owner`, and the objects of the catalog that its names mean."""
 
@@ -99,7 +111,8 @@ class StoredText:
         self.types = [cast["typeName"] for cast in self.casts]
         self.types += [node["ColumnDef"]["typeName"] for node in nodes if "ColumnDef" in node]
         own = catalog.schema_by_id(owner.schema)
-        self.schemas = sorted(catalog.schemas(own.database), key=lambda item: (item != own, item.name != "public"))
+        likely = [own.name, *context.current().search_path, "public"]
+        self.schemas = sorted(catalog.schemas(own.database), key=lambda item: [*likely, item.name].index(item.name))
         self.used = (
             set(owner.depends_on) | set(map(plan.called_routine, parts_of(owner.query)))
             if isinstance(owner, View)

@@ -414,7 +414,17 @@ def test_a_role_does_not_bend_the_view_of_another(db: phantomdb.Database, app: A
     app.sql("CREATE VIEW mine AS SELECT 1 AS one")
     db.sql("CREATE SCHEMA api; CREATE TABLE t (a integer); CREATE VIEW api.v AS SELECT a FROM t, mine")
     app.sql("CREATE OR REPLACE VIEW mine AS SELECT 2 AS one; SET search_path = closed, public")
-    refused(app, "CREATE OR REPLACE VIEW public.mine AS SELECT 3 AS one", "must be owner of view v")
+    app.sql("CREATE OR REPLACE VIEW public.mine AS SELECT 3 AS one")
+    db.sql("INSERT INTO t VALUES (1); INSERT INTO closed.t VALUES (2)")
+    assert rows(db, "TABLE api.v") == [(1,)]
+
+
+def test_a_role_does_not_slip_its_function_into_the_view_of_another(db: phantomdb.Database, app: Any) -> None:
+    app.sql("CREATE VIEW mine AS SELECT 1 AS one")
+    db.sql("CREATE FUNCTION f(bigint) RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 1; END'")
+    db.sql("CREATE VIEW v AS SELECT f(one) FROM mine")
+    app.sql("CREATE FUNCTION f(int) RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 2; END'")
+    refused(app, "CREATE OR REPLACE VIEW mine AS SELECT 2 AS one", "must be owner of view v")
 
 
 def test_owners_pass_policies_unless_forced(app: Any) -> None:

@@ -169,3 +169,16 @@ def test_the_shown_policy_follows_the_columns_of_a_view(sql: SqlSession, migrati
     run(sql, f"CREATE POLICY own ON b USING (EXISTS (SELECT * FROM short WHERE x = y * 2)); {migration}")
     shown = text_of(sql, "SELECT qual FROM pg_policies")
     assert sql.execute(f"SELECT id FROM b WHERE {shown}").fetchall() == [(1,)], shown
+
+
+def test_a_name_that_two_relations_of_a_view_have_means_what_its_search_path_found(sql: SqlSession) -> None:
+    run(
+        sql,
+        """CREATE VIEW other.a AS SELECT x FROM a WHERE id = 1;
+        SET search_path = other, public;
+        CREATE VIEW public.narrow AS SELECT x FROM a, unit;
+        RESET search_path""",
+    )
+    assert sql.execute(text_of(sql, "SELECT pg_get_viewdef('narrow')")).fetchall() == [(10,)]
+    sql.execute("CREATE OR REPLACE VIEW unit AS SELECT 2 AS one")
+    assert sql.execute("TABLE narrow").fetchall() == [(10,)]
