@@ -3,10 +3,12 @@ them with a program's own texts."""
 
 from __future__ import annotations
 
-from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Column, IndexColumn, Table
-from phantomdb.core.catalog.system import definitions
-from phantomdb.core.catalog.system.expressions import next_value_text
+from phantomdb.core import context
+from phantomdb.core.catalog.catalog import Catalog, relation_named
+from phantomdb.core.catalog.objects import Column, IndexColumn, StoredExpression, Table
+from phantomdb.core.catalog.relation_names import relation_texts
+from phantomdb.core.catalog.system import definitions, lookup
+from phantomdb.core.catalog.system.expressions import next_value_text, string_text
 from phantomdb.core.plans import plan
 from phantomdb.core.support.pattern import pattern
 
@@ -16,10 +18,19 @@ _NEXTVAL = pattern(r"^(nextval\('[^']+')\)$")
 def default_of(catalog: Catalog, column: Column) -> str | None:
     """An expression, or nextval(...) for a serial column. None for identity columns."""
     if column.default is not None:
-        return _NEXTVAL.sub(r"\1::regclass)", column.default.text)  # the form that clients look for
+        return _NEXTVAL.sub(r"\1::regclass)", _with_short_names(catalog, column.default))  # as clients expect it
     if column.sequence is not None and not column.identity:
         return next_value_text(catalog, catalog.sequence(column.sequence))
     return None
+
+
+def _with_short_names(catalog: Catalog, stored: StoredExpression) -> str:
+    """The text, in which nextval() and its kin name a schema only if the search path needs it."""
+    text, database = stored.text, catalog.database(context.current().database)
+    for name in relation_texts(stored.bound):
+        if database is not None and (relation := relation_named(catalog, database.id, (), name)):
+            text = text.replace(string_text(name), string_text(lookup.name_of(catalog, relation)))
+    return text
 
 
 def index_part(catalog: Catalog, table: Table, part: IndexColumn) -> str:
