@@ -16,7 +16,7 @@ TWENTY = "(VALUES " + ", ".join(f"({number})" for number in range(20)) + ")"
         "SELECT count(*) FROM (SELECT generate_series(1, 2000000000), generate_series(1, 3)) s",
         "SELECT count(*) FROM (SELECT generate_series(1, generate_series(1, 200000))) s",
         "SELECT count(*) FROM " + ", ".join(f"{TWENTY} v{number}" for number in range(8)),
-        "SELECT max(g) OVER (ORDER BY g ROWS BETWEEN CURRENT ROW AND 50000 FOLLOWING) FROM generate_series(1, 50000) g",
+        "SELECT bit_or(g) OVER (ROWS BETWEEN CURRENT ROW AND 50000 FOLLOWING) FROM generate_series(1, 50000) g",
         "SELECT count(*) OVER (ORDER BY g ROWS UNBOUNDED PRECEDING EXCLUDE TIES) FROM generate_series(1, 50000) g",
     ],
     ids=["functions side by side", "nested functions", "joins of values", "moving frames", "frames with EXCLUDE"],
