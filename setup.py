@@ -25,7 +25,8 @@ from setuptools import Extension, setup
 from setuptools.command.build_ext import build_ext
 
 # Through the links, as Python sees them.
-SOURCES = tuple(Path("phantomdb", package, "_ext") for package in ("core", "cluster", "protocol", "frontends/postgres"))
+PACKAGES = "core", "cluster", "protocol", "frontends/postgres", "frontends/sql"
+SOURCES = tuple(Path("phantomdb", package, "_ext") for package in PACKAGES)
 PROBES = "phantomdb.core._ext.storage.probes."  # for tests: built in place and in the checked builds only
 SHARED = "phantomdb._cython"  # Cython's support code, once for all extensions
 JOBS = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1

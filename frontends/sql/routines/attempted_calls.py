@@ -7,20 +7,19 @@ further calls run in it. It only reads. When a body needs more, that call starts
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
 from phantomdb.core import context
 from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
 from phantomdb.core.query.fast.statements import FALLBACK_ERRORS
-from phantomdb.frontends.sql.routines.run import entered, prepared_call
+from phantomdb.frontends.sql._ext.function_runs import CallAttempts
+from phantomdb.frontends.sql.routines.run import Programs, entered
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Function
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.roles import AnyRole
     from phantomdb.core.tables.rows import RowTransaction
-    from phantomdb.core.values import Type
     from phantomdb.frontends.sql.base_session import BaseSqlSession
 
 MOST_PASSED = 1023  # calls that go to the session after an attempt has given up
@@ -64,49 +63,20 @@ class CallAttempt(Attempt):
         return self.caller.configuration.show(name)
 
 
-class AttemptedCalls:
+class AttemptedCalls(CallAttempts):
     """Makes the calls of one function for one statement."""
 
-    __slots__ = ("_attempt", "_call", "_function", "_outside", "_passed", "_rows", "_session", "_sql", "_to_pass")
+    __slots__ = ("_function", "_passed")
+    FALLBACK_ERRORS = FALLBACK_ERRORS
 
     def __init__(self, sql: BaseSqlSession, function: Function, rows: RowTransaction) -> None:
-        self._sql, self._session, self._rows, self._function = sql, sql.session, rows, function
-        self._outside: tuple[object, ...] = None, None, None  # what the attempt was made from
-        self._passed = self._to_pass = 0
+        super().__init__(sql, rows, context)
+        self._function, self._passed = function, 0
 
-    def call(self, arguments: Sequence[object], may_write: bool, columns: Sequence[Type] | None) -> object:
-        """Returns the function's value or rows; or this object, if the session has to make the call. Each time that an
-        attempt gives up, twice as many of the next calls are not tried."""
-        session, rows = self._session, self._rows
-        if self._to_pass:
-            self._to_pass -= 1
-            return self
-        call_stack = session.call_stack
-        if (
-            call_stack.earlier_view is not None
-            or ((start := call_stack.statement_start) and start.has_writes_to_hide(rows))
-            or (may_write and not call_stack.is_enclosed and (rows.awaits_snapshot or rows.transaction.is_pessimistic))
-        ):  # the body does not see the rows that the statement's transaction has now
-            return self
-        if session.cancellation is not None:
-            session.cancellation.check()
-        try:
-            scope, policy_values, catalog = self._outside  # each change of a setting makes new `policy_values`
-            if (
-                session.identity.policy_values is not policy_values
-                or session.scope is not scope
-                or rows.catalog is not catalog
-            ):
-                self._begin()
-            token = context.enter(self._attempt)
-            try:
-                return self._call(arguments, columns)
-            finally:
-                context.leave(token)
-        except FALLBACK_ERRORS:
-            session.engine.shortcuts.missed("function_gave_up")
-            self._to_pass, self._passed = self._passed, min(2 * self._passed + 1, MOST_PASSED)
-            return self
+    def _give_up(self) -> None:
+        """Each time that an attempt gives up, twice as many of the next calls are not tried."""
+        self._session.engine.shortcuts.missed("function_gave_up")
+        self._to_pass, self._passed = self._passed, min(2 * self._passed + 1, MOST_PASSED)
 
     def _begin(self) -> None:
         session, rows, function = self._session, self._rows, self._function
@@ -121,9 +91,8 @@ class AttemptedCalls:
                     raise NeedsSession
                 return CallAttempt(session, rows, is_like_caller=session.identity.policy_values is policy_values)
 
-        attempt = session.nested(rows, inside, is_enclosed=True)
-        self._attempt = cast("context.StatementContext", attempt)
-        self._call = prepared_call(self._sql, function, attempt)
+        self._attempt = session.nested(rows, inside, is_enclosed=True)
+        self._entry = session.engine.shared(Programs).of(function, rows.catalog)
         self._outside = session.scope, session.identity.policy_values, rows.catalog
 
 

@@ -21,6 +21,7 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.query.result import Result, Row
 from phantomdb.core.types.refcursor import REFCURSOR
 from phantomdb.core.values import BYTES, Type
+from phantomdb.frontends.sql._ext.frames import RowDestination
 from phantomdb.frontends.sql.routines.embedded import EmbeddedStatement, embedded
 from phantomdb.frontends.sql.routines.frame import Frame, Namespace, Target, Variable
 from phantomdb.frontends.sql.syntax.parse import Statement, change_in
@@ -78,11 +79,12 @@ class BoundCursor(NamedTuple):
     def opener(self, arguments: EmbeddedStatement | None) -> Callable[[Frame], Opened]:
         """Returns a function that assigns the cursor's arguments and runs its query. `arguments`: a query for their
         values."""
+        destination = RowDestination(map(Target, self.arguments))
 
         def run(frame: Frame) -> Opened:
             if arguments is not None:
                 result, row = arguments.run(frame)
-                frame.assign_row(list(map(Target, self.arguments)), result.fetchall()[0], row)
+                destination.assign(frame, result.fetchall()[0], row)
             return self.query.run(frame)
 
         return run

@@ -12,7 +12,8 @@ from phantomdb.core.errors.statements import (
     UndefinedColumn,
     UndefinedTable,
 )
-from phantomdb.core.values import TEXT, Type, array, composed
+from phantomdb.core.values import Type, array, composed
+from phantomdb.frontends.sql._ext.steps import Declare
 from phantomdb.frontends.sql.binding.datatypes import column_type, name_of_type, variable_type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression
@@ -25,43 +26,33 @@ if TYPE_CHECKING:
 
 Declared = tuple[Type | None, int | None]  # a type, and its domain; None: a record
 _Resolve = Callable[[Names], Declared]
+_Find = Callable[[Frame], Declared]
 
 
 def is_record(declaration: Declaration) -> bool:
     return declaration.type.lower() == "record"
 
 
-def declaring(
-    declaration: Declaration, variable: Variable, namespace: Namespace, checked: list[_Resolve]
-) -> Callable[[Frame], None]:
+def declaring(declaration: Declaration, variable: Variable, namespace: Namespace, checked: list[_Resolve]) -> Declare:
     """Returns what entering its block does for a variable. Adds the look-up of its type to `checked`. Raises
     SyntaxFailure or NullValueNotAllowed."""
     if declaration.is_required and not declaration.default:
         raise NullValueNotAllowed(f'variable "{variable.name}" is declared NOT NULL, so it needs a default value')
     default = EmbeddedExpression(declaration.default, namespace) if declaration.default else None
-    find_type, slot, target = _type(declaration, namespace, checked), variable.slot, Target(variable)
-
-    def declare(frame: Frame) -> None:
-        frame.values[slot], (frame.types[slot], domain) = None, find_type(frame)
-        frame.guard(slot, domain)
-        if default is not None:
-            frame.assign(target, *default.value(frame))
-        elif domain is not None:
-            frame.assign(target, None, TEXT)
-
-    return declare
+    return Declare(Target(variable), *_type(declaration, namespace, checked), default)
 
 
-def _type(declaration: Declaration, namespace: Namespace, checked: list[_Resolve]) -> Callable[[Frame], Declared]:
+def _type(declaration: Declaration, namespace: Namespace, checked: list[_Resolve]) -> tuple[_Find, bool]:
+    """Returns what finds the declared type, and whether that needs nothing but the catalog."""
     if is_record(declaration):
-        return lambda _frame: (None, None)
+        return lambda _frame: (None, None), True
     written, _, mark = declaration.type.partition("%")
     is_array, mark = mark.endswith("]"), mark.partition("[")[0].strip().lower()
     if not mark:
         type_name = _value(f"CAST(NULL AS {written})", "TypeCast")["TypeCast"]["typeName"]
         if name_of_type(type_name) == "record":
             raise FeatureNotSupported(f'variable "{declaration.name}" has pseudo-type record[]')
-        return _cached(lambda names: variable_type(type_name, names), checked)
+        return _in_catalog(lambda names: variable_type(type_name, names), checked)
     is_numbered = written.strip()[:1] == "$"
     path = [written.strip()] if is_numbered else names_of(_value(written, "ColumnRef")["ColumnRef"]["fields"])
     if mark not in ("type", "rowtype"):
@@ -69,21 +60,20 @@ def _type(declaration: Declaration, namespace: Namespace, checked: list[_Resolve
     other = namespace.find(path) if mark == "type" else None
     if other is not None and (len(path) == 1 or other.field is None):
         slot = other.variable.slot
-        return lambda frame: _listed((frame.types[slot], frame.domains.get(slot)), is_array)
+        return lambda frame: _listed((frame.types[slot], frame.domains.get(slot)), is_array), False
     if other is not None:
         variable, field = other.variable, path[-1]
-        of_table = _cached(lambda names: _listed(column_type(names, path), is_array), [])
 
         def of_field(frame: Frame) -> Declared:
             if frame.types[variable.slot] is None or not frame.is_row(variable):
-                return of_table(frame)
+                return _listed(column_type(frame.sql.names(), path), is_array)
             row, position = frame.field(variable, field)
             return _listed((row.types[position], None), is_array)
 
-        return of_field
+        return of_field, False
     if mark == "type" and len(path) == 1:
         raise UndefinedColumn(f'variable "{path[0]}" does not exist')
-    return _cached(
+    return _in_catalog(
         lambda names: _listed(column_type(names, path) if mark == "type" else _row(names, path), is_array), checked
     )
 
@@ -107,16 +97,6 @@ def _listed(declared: Declared, is_array: bool) -> Declared:
     return (array(declared[0]), None) if is_array and declared[0] is not None else declared
 
 
-def _cached(resolve: _Resolve, checked: list[_Resolve]) -> Callable[[Frame], Declared]:
-    """Looks the type up once for a catalog and a search path."""
+def _in_catalog(resolve: _Resolve, checked: list[_Resolve]) -> tuple[_Find, bool]:
     checked.append(resolve)
-    cached: tuple[object, Declared] = None, (None, None)
-
-    def find(frame: Frame) -> Declared:
-        nonlocal cached
-        key, last = (frame.rows.catalog.version, frame.session.scope), cached
-        if last[0] != key:
-            last = cached = key, resolve(frame.sql.names())
-        return last[1]
-
-    return find
+    return lambda frame: resolve(frame.sql.names()), True

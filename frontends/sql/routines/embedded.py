@@ -8,18 +8,16 @@ path or the type of a record has changed. An expression that reads no table is e
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from copy import deepcopy
 from functools import partial
-from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
 from phantomdb.core import context
 from phantomdb.core._ext.rows.routine_values import IS_NULL, WHOLE, Arguments
-from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core._ext.rows.row_expressions import ColumnValue, EvaluationContext, RowExpression, RowFunction
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Function
@@ -38,18 +36,18 @@ from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import CONTEXT, SUBQUERY, VOLATILE, WRITES, facts, traits_of
 from phantomdb.core.plans.rewrite import substitute, walk
-from phantomdb.core.query.fast.attempts import NeedsSession, needs_session
+from phantomdb.core.query.fast.attempts import needs_session
 from phantomdb.core.query.planning.routes import FunctionBodies
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.session import StalePlan
 from phantomdb.core.values import BIGINT, BOOL, TEXT, Composite, Type, record
+from phantomdb.frontends.sql._ext.embedded_runs import ExpressionRuns, PlanFields, StatementRuns
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Scope, Variables
 from phantomdb.frontends.sql.binding.subscripts import with_subscripts
-from phantomdb.frontends.sql.plan_cache import BoundStatement
-from phantomdb.frontends.sql.routines.array_changes import Evaluate, in_place
+from phantomdb.frontends.sql.routines.array_changes import in_place
 from phantomdb.frontends.sql.routines.calls import bind_procedure
 from phantomdb.frontends.sql.routines.frame import FOUND, Frame, Namespace, Target, converted, held_value
 from phantomdb.frontends.sql.routines.inlining import inlined
@@ -63,6 +61,7 @@ KEPT_PLANS = 4  # of one statement: for other search paths, or records of other 
 _OF_STEP = FOUND, IS_NULL  # holds the place of a parameter whose value a step gives
 _NO_TABLE = plan.Values((), ((),))
 _Input = tuple[int, int]  # (slot, field)
+_Mismatches = Mapping[tuple[str, ...], int]  # how often a field of a collection has had another type
 
 
 class FrameVariables(Variables):
@@ -114,43 +113,26 @@ class FrameVariables(Variables):
         return plan.Parameter(type_, self.inputs.index(source))
 
 
-class Plan:
-    """One binding of a statement. `row`: the type of its rows. `evaluate`: computes an expression from the values of a
-    frame; None: `bound` has to run."""
+class Plan(PlanFields):
+    """One binding of a statement."""
 
-    __slots__ = (
-        "arguments",
-        "bound",
-        "evaluate",
-        "invocation",
-        "is_volatile",
-        "needs_context",
-        "needs_session",
-        "row",
-        "scope",
-        "type",
-        "types",
-        "version",
-        "writes_beside_calls",
-    )
-    arguments: Arguments
-    bound: BoundStatement
+    __slots__ = ("invocation", "writes_beside_calls")
     invocation: Invocation
 
     def __init__(self, frame: Frame) -> None:
-        self.version, self.scope = frame.rows.catalog.version, frame.session.scope
-        self.types: list[tuple[int, Type | None]] = []
-        self.evaluate: Evaluate | None = None
-        self.needs_context = self.needs_session = self.is_volatile = self.writes_beside_calls = False
+        super().__init__(frame)
         self.row = self.type = TEXT
+        self.writes_beside_calls = False
 
     def replaces(self, other: Plan) -> bool:
         return (self.version, self.scope, self.types) == (other.version, other.scope, other.types)
 
 
-class EmbeddedStatement:
+class EmbeddedStatement(StatementRuns):
     """A statement of a body. `most_rows`: those of a query that are wanted. May raise SyntaxFailure or
     FeatureNotSupported."""
+
+    REBINDING = StalePlan, FieldMismatch  # after which a run binds the statement again
 
     def __init__(self, text: str | Statement, namespace: Namespace, most_rows: int | None = None) -> None:
         self.statement = Statement(text) if isinstance(text, str) else text
@@ -166,13 +148,9 @@ class EmbeddedStatement:
         self._is_planned = (kind == "SelectStmt" and not self.statement.is_select_into) or (
             kind in CHANGES and change_at_cursor(node) is None
         )
-        self._plans: list[Plan] = []
+        self._plans = []
 
-    def run(self, frame: Frame) -> tuple[Result, Type]:
-        """Runs the statement. Returns its result, and the type of its rows."""
-        if self._is_planned:
-            result, planned = self._run(frame, self._plan(frame))
-            return result, planned.row
+    def _run_unplanned(self, frame: Frame) -> tuple[Result, Type]:
         if self.statement.kind in ("CreateTableAsStmt", "SelectStmt"):
             result = frame.sql.define(
                 self.statement, partial(FrameVariables, frame=frame, namespace=self.namespace, statement=self.statement)
@@ -187,60 +165,20 @@ class EmbeddedStatement:
         """Raises the errors of planning a query, without running it."""
         self._plan(frame)
 
-    def _run(self, frame: Frame, planned: Plan) -> tuple[Result, Plan]:
-        if frame.attempt is not None:
-            bound = planned.bound
-            result = (
-                None
-                if bound.fast is None or bound.fields
-                else bound.fast.run_in(frame.attempt, planned.arguments(frame.values))
-            )
-            if result is None:
-                raise NeedsSession
-            return result, planned
-        session, mismatches = frame.session, None
-        while True:
-            bound, arguments = planned.bound, planned.arguments(frame.values)
-            if planned.is_volatile:
-                session.call_stack.volatile_steps += 1
-            if session.call_stack.read_relations is not None:
-                session.call_stack.read_relations.update(bound.used)
-            try:
-                if bound.fields and not frame.sql.has_known_fields(bound):
-                    raise StalePlan
-                result = (
-                    None if bound.fast is None or session.settings.only_executor else bound.fast.run(session, arguments)
-                )
-                if result is None:
-                    result = session.execute(bound.statement, arguments, bound.tag, bound.used, bound.version)
-                return result, planned
-            except StalePlan:
-                pass
-            except FieldMismatch as error:
-                mismatches = mismatches or Counter[tuple[str, ...]]()
-                mismatches[error.label] += 1
-            planned = self._new_plan(frame, mismatches)
+    def _counted(self, error: Exception, mismatches: _Mismatches | None) -> _Mismatches | None:
+        if not isinstance(error, FieldMismatch):
+            return mismatches
+        return {**(mismatches or {}), error.label: (mismatches or {}).get(error.label, 0) + 1}
 
-    def _plan(self, frame: Frame) -> Plan:
-        version, scope, types = frame.rows.catalog.version, frame.session.scope, frame.types
-        for planned in self._plans:
-            if planned.version == version and planned.scope == scope:
-                for slot, type_ in planned.types:
-                    if types[slot] is not type_ and types[slot] != type_:
-                        break
-                else:
-                    return planned
-        return self._new_plan(frame, None)
-
-    def _new_plan(self, frame: Frame, mismatches: Counter[tuple[str, ...]] | None) -> Plan:
+    def _new_plan(self, frame: Frame, mismatches: _Mismatches | None) -> Plan:
         queries, planned = frame.sql.binder(self.statement, [], mismatches), Plan(frame)
         queries.names.routine = frame.function
         variables = queries.variables = FrameVariables(queries.builder, frame, self.namespace, self.statement)
         with frame.sql.binding(queries.names):
             self._bind(frame, queries, planned)
         planned.arguments = Arguments(variables.inputs)
-        planned.types += variables.types.items()
-        if frame.function is not None and hasattr(planned, "bound") and frame.session.engine.store.is_sharded:
+        planned.types.extend(variables.types.items())
+        if frame.function is not None and planned.evaluate is None and frame.session.engine.store.is_sharded:
             _note_for_routes(frame, frame.function, self.statement.text, planned.bound.statement, variables.inputs)
         self._plans = [planned, *[other for other in self._plans if not planned.replaces(other)][: KEPT_PLANS - 1]]
         return planned
@@ -289,7 +227,7 @@ def _is_short(node: plan.Node, catalog: Catalog) -> bool:
     return isinstance(node, plan.Limit) or below == _NO_TABLE or (isinstance(below, plan.Aggregate) and not below.keys)
 
 
-class EmbeddedExpression(EmbeddedStatement):
+class EmbeddedExpression(EmbeddedStatement, ExpressionRuns):
     """An expression of a body, which is the rest of a SELECT."""
 
     def __init__(self, text: str, namespace: Namespace) -> None:
@@ -304,48 +242,40 @@ class EmbeddedExpression(EmbeddedStatement):
         )
         self._names = names_of(only["ColumnRef"]["fields"]) if "ColumnRef" in only else []
         target = namespace.find(self._names) if len(self._names) == 1 else None
-        self.slot = None if target is None else target.variable.slot  # a variable alone needs no plan
-        self.is_null = "isnull" in only.get("A_Const", ())  # nor does NULL
+        self._slot = -1 if target is None else target.variable.slot
+        self._is_null, self._unknown = "isnull" in only.get("A_Const", ()), TEXT
         self.assigned_slot: int | None = None  # of the variable that always takes its value
-
-    def value(self, frame: Frame) -> tuple[Any, Type]:
-        """Returns (its value as a variable holds it, its type). May raise CardinalityViolation."""
-        if (slot := self.slot) is not None:
-            return frame.values[slot], frame.types[slot] or TEXT
-        if self.is_null:
-            return None, TEXT
-        planned = self._plan(frame)
-        if planned.evaluate is None:
-            result, planned = self._run(frame, planned)
-            rows = result.fetchall()
-            if len(rows) > 1:
-                raise CardinalityViolation("query returned more than one row")
-            return held_value(rows[0][0] if rows else None, planned.type), planned.type
-        if frame.attempt is not None:
-            if planned.needs_session or (planned.is_volatile and frame.attempt.is_of_call):
-                raise NeedsSession
-        elif planned.needs_context:
-            if planned.is_volatile:
-                frame.session.call_stack.volatile_steps += 1
-            if planned.writes_beside_calls:
-                return frame.session.computed(frame.rows, partial(planned.evaluate, frame.values)), planned.type
-            if not _is_current(context.current(), frame):
-                with frame.session.context(frame.rows):
-                    return planned.evaluate(frame.values), planned.type
-        return planned.evaluate(frame.values), planned.type
 
     def value_as(self, frame: Frame, type_: Type) -> Any:
         return converted(*self.value(frame), type_)
 
-    def holds(self, frame: Frame) -> bool:
-        value, type_ = self.value(frame)
-        return (value if type_ is BOOL else converted(value, type_, BOOL)) is True
+    def _as_boolean(self, value: object, type_: Type) -> object:
+        return converted(value, type_, BOOL)
+
+    def _value_of_query(self, frame: Frame, planned: Plan) -> tuple[object, Type]:
+        result, planned = self._run(frame, planned)
+        rows = result.fetchall()
+        if len(rows) > 1:
+            raise CardinalityViolation("query returned more than one row")
+        return held_value(rows[0][0] if rows else None, planned.type), planned.type
+
+    def _value_in_context(self, frame: Frame, planned: Plan) -> object:
+        evaluate = planned.evaluate
+        assert evaluate is not None
+        if planned.is_volatile:
+            frame.session.call_stack.volatile_steps += 1
+        if planned.writes_beside_calls:
+            return frame.session.computed(frame.rows, partial(evaluate, frame.values))
+        if _is_current(context.current(), frame):
+            return evaluate(frame.values)
+        with frame.session.context(frame.rows):
+            return evaluate(frame.values)
 
     def _bind(self, frame: Frame, queries: BaseQueryBinder, planned: Plan) -> None:
         target = self.namespace.find(self._names, frame.is_row) if self._names else None
         if target and target.field is None:  # label.variable
             slot = target.variable.slot
-            planned.evaluate, planned.type = itemgetter(slot), frame.types[slot] or TEXT
+            planned.evaluate, planned.type = ColumnValue(slot), frame.types[slot] or TEXT
             planned.types.append((slot, frame.types[slot]))
             return
         query = self._query(queries)
@@ -375,14 +305,16 @@ class EmbeddedExpression(EmbeddedStatement):
             bool(facts(value).traits & WRITES) and len([*filter(plan.called_routine, walk(value))]) > 1
         )
 
-    def _in_place(self, frame: Frame, value: plan.Expression, inputs: Sequence[_Input]) -> tuple[Evaluate, Type] | None:
+    def _in_place(
+        self, frame: Frame, value: plan.Expression, inputs: Sequence[_Input]
+    ) -> tuple[RowExpression, Type] | None:
         """A variable with a domain is left out: it must keep its value if the check fails."""
         slot = self.assigned_slot
         if slot is None or (slot, WHOLE) not in inputs or slot in frame.domains:
             return None
         variable = plan.Parameter(frame.types[slot] or TEXT, inputs.index((slot, WHOLE)))
         evaluate = in_place(value, variable, slot, partial(_compiled, inputs=inputs))
-        return None if evaluate is None else (evaluate, variable.type)
+        return None if evaluate is None else (RowFunction(evaluate), variable.type)
 
     def _query(self, queries: BaseQueryBinder) -> plan.Query:
         return queries.resolve_types(queries.bind(self.statement.node))
@@ -398,7 +330,7 @@ def _is_current(running: context.StatementContext, frame: Frame) -> bool:
     )
 
 
-def _compiled(value: plan.Expression, inputs: Sequence[_Input]) -> Evaluate:
+def _compiled(value: plan.Expression, inputs: Sequence[_Input]) -> RowExpression:
     """Parameters become columns, since threads share the compiled expression."""
     value = substitute(
         value, lambda part, _: plan.Column(part.type, part.index) if isinstance(part, plan.Parameter) else None
@@ -410,7 +342,7 @@ def _compiled(value: plan.Expression, inputs: Sequence[_Input]) -> Evaluate:
     evaluate = Arguments(
         inputs, compile_expression(value, {index: index for index in range(len(inputs))}, EvaluationContext())
     )
-    return evaluate if type_.composite is None else lambda values: held_value(evaluate(values), type_)
+    return evaluate if type_.composite is None else RowFunction(lambda values: held_value(evaluate(values), type_))
 
 
 class ChangedElement(EmbeddedExpression):

@@ -5,30 +5,32 @@ A variable of a composite type holds a tuple. SQL has such a value as a text, wh
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from functools import lru_cache
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, NoReturn
 
 from phantomdb.core.catalog.domain_values import has_domains_inside, require_domains
-from phantomdb.core.catalog.objects import Domain, Function
+from phantomdb.core.catalog.objects import Domain
 from phantomdb.core.errors.statements import (
     DatatypeMismatch,
     FeatureNotSupported,
+    NoDataFound,
     NotInThatState,
     NullValueNotAllowed,
-    QueryError,
+    SyntaxFailure,
+    TooManyRows,
     UndefinedColumn,
 )
-from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
-from phantomdb.core.tables.rows import RowTransaction
-from phantomdb.core.values import RECORD, TEXT, VOID, Composite, Type, array, composed
-from phantomdb.core.values.casts import caster, fields_of, output_text, record_of
+from phantomdb.core.query.fast.attempts import NeedsSession
+from phantomdb.core.query.result import Result, Row
+from phantomdb.core.values import RECORD, TEXT, Composite, Type, array, composed
+from phantomdb.core.values.casts import caster, fields_of, keeps_values, output_text, record_of
 from phantomdb.core.values.coercion import Context as CastContext
 from phantomdb.core.values.coercion import can_cast
-from phantomdb.frontends.sql.base_session import BaseSqlSession
+from phantomdb.frontends.sql._ext.frames import FrameFields
 
 FOUND = 0  # the slot of that variable
-_NO_TABLES: Mapping[str, tuple[bool, Composite]] = {}
+Conversion = Callable[[Any], object]  # of a value that is not NULL
 
 
 class Variable(NamedTuple):
@@ -71,59 +73,17 @@ class Namespace(NamedTuple):
         return None
 
 
-class Frame:
-    """One call. `types`: of the variables; None for a record without a row. `result`: the type to return; `returned`:
-    the values of RETURN and RETURN NEXT. An `attempt` stands for the session and its rows. `place`: the running
-    statement of PL/pgSQL, as "line 3 at RAISE"."""
+class Frame(FrameFields):
+    """One call. The compiled steps (frontends/sql/_ext/) leave to its methods what is rare, and what raises an
+    error."""
 
-    __slots__ = (
-        "attempt",
-        "domains",
-        "errors",
-        "function",
-        "place",
-        "result",
-        "returned",
-        "row_count",
-        "rows",
-        "session",
-        "sql",
-        "tables",
-        "types",
-        "values",
-    )
+    __slots__ = ()
 
-    def __init__(
-        self,
-        sql: BaseSqlSession,
-        values: list[Any],
-        types: list[Type | None],
-        result: Type = VOID,
-        attempt: Attempt | None = None,
-    ) -> None:
-        self.values, self.types, self.result, self.attempt = values, types, result, attempt
-        if attempt is None:
-            assert sql.session.transaction_state.rows is not None
-            self.sql, self.session = sql, sql.session
-            self.rows: RowTransaction = sql.session.transaction_state.rows
-        else:
-            stand_in: Any = attempt
-            self.sql = self.session = self.rows = stand_in
-        self.function: Function | None = None  # None: DO
-        self.place = ""
-        self.domains: dict[int, int | None] = {}  # by slot
-        self.returned: list[Any] = []
-        self.tables: Mapping[str, tuple[bool, Composite]] = _NO_TABLES  # of REFERENCING, as Variables.table() has them
-        self.row_count = 0  # of the last statement
-        self.errors: list[QueryError] = []  # those that are being handled
+    def pause(self) -> None:
+        """Does nothing. Compiled loops call it, since only Python's own code lets other threads and signals in."""
 
-    def turn(self) -> None:
-        """Called before each iteration of a loop. Raises StatementCancelled, StatementTimeout or
-        MemoryBudgetExceeded."""
-        if self.attempt is not None:  # it could not be cancelled
-            raise NeedsSession
-        if self.session.cancellation is not None:
-            self.session.cancellation.check()
+    def need_session(self) -> NoReturn:
+        raise NeedsSession
 
     def is_row(self, variable: Variable) -> bool:
         type_ = self.types[variable.slot]
@@ -145,7 +105,7 @@ class Frame:
         if field is not None:
             row, position = self.field(variable, field)
             values = list(self.values[slot] or (None,) * len(row.types))
-            values[position] = None if value is None else field_converter(source, row.types[position])(value)
+            values[position] = None if value is None else _field_converter(source, row.types[position])(value)
             if slot in self.domains:
                 self.require_domains(tuple(values), composed(row), self.domains[slot])
             self.values[slot] = tuple(values)
@@ -172,23 +132,44 @@ class Frame:
             self.require_domains(value, type_, self.domains[slot])
         self.values[slot] = value
 
-    def assign_row(self, targets: Sequence[Target], row: Sequence[object] | None, type_: Type) -> None:
-        """Assigns a row of a query, or NULLs, to one variable for rows or to one variable for each column."""
-        assert type_.composite is not None
-        types = type_.composite.types
-        values = (None,) * len(types) if row is None else tuple(row)
-        first, own = targets[0], self.types[targets[0].variable.slot]
-        if (
-            len(targets) == 1
-            and first.field is None
-            and self.is_row(first.variable)
-            and (first.variable.is_record or types != (own,))
-        ):
-            self.assign(first, values, type_)
-            return
-        for position, target in enumerate(targets):
-            source = types[position] if position < len(types) else TEXT
-            self.assign(target, held_value(values[position], source) if position < len(types) else None, source)
+    def conversion(self, target: Target, source: Type) -> tuple[int, Conversion | None]:
+        """Returns how assign() has just converted a value: the position of the field, and the function or None."""
+        variable, field = target
+        if field is not None:
+            row, position = self.field(variable, field)
+            return position, _needed(_field_converter(source, row.types[position]))
+        type_ = self.types[variable.slot]
+        assert type_ is not None
+        return 0, None if source is type_ else _needed(_converter(source, type_))
+
+    def assign_column(self, target: Target, row: Row, types: Sequence[Type], position: int) -> None:
+        """Assigns a value of a query's row, or NULL if the row is shorter."""
+        if position < len(types):
+            self.assign(target, held_value(row[position], types[position]), types[position])
+        else:
+            self.assign(target, None, TEXT)
+
+    def first_rows(self, result: Result) -> list[Row]:
+        """Returns the rows by which INTO decides. May raise SyntaxFailure."""
+        if not result.has_rows:
+            raise SyntaxFailure("INTO used with a command that cannot return data")
+        return result.fetchmany(2)
+
+    def refuse_row_count(self, count: int) -> NoReturn:
+        raise TooManyRows if count else NoDataFound
+
+    def refuse_rows(self) -> NoReturn:
+        raise SyntaxFailure("query has no destination for result data; use PERFORM instead")
+
+    def result_conversion(self, source: Type) -> Conversion | None:
+        """Returns what makes the routine's result of a value, or None if it stays. May raise DatatypeMismatch."""
+        result = self.result
+        if result.name == RECORD.name:
+            if source.name != RECORD.name:
+                raise DatatypeMismatch("cannot return non-composite value from function returning composite type")
+            if source.composite and result.composite and len(source.composite.types) != len(result.composite.types):
+                raise DatatypeMismatch("returned record type does not match expected record type")
+        return _needed(_converter(source, result))
 
     def guard(self, slot: int, domain: int | None) -> None:
         """Has assignments to a variable tested against its domain, and against those of its fields."""
@@ -235,7 +216,11 @@ def converted(value: object, source: Type, target: Type) -> object:
     return value if value is None or source is target else _converter(source, target)(value)
 
 
-def field_converter(source: Type, target: Type) -> Callable[[Any], object]:
+def _needed(convert: Conversion) -> Conversion | None:
+    return None if keeps_values(convert) else convert
+
+
+def _field_converter(source: Type, target: Type) -> Conversion:
     """Returns a function that makes a field of a row of a held value that is not NULL."""
     if target.composite is None:
         return caster(source, target) if source is target else _converter(source, target)
@@ -243,7 +228,7 @@ def field_converter(source: Type, target: Type) -> Callable[[Any], object]:
 
 
 @lru_cache(maxsize=1024)
-def _converter(source: Type, target: Type) -> Callable[[Any], object]:
+def _converter(source: Type, target: Type) -> Conversion:
     if 0 < dimensions(target) < dimensions(source):  # a cast would make texts of the inner arrays
         raise FeatureNotSupported(
             f"an array of {dimensions(source)} dimensions is not of type {target}; declare {source}"

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from functools import partial
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -31,6 +30,7 @@ from phantomdb.core.roles import Role
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.types.polymorphic import is_polymorphic
 from phantomdb.core.values import BOOL, INT, OID, RECORD, TEXT, VOID, Composite, Type, Value, array, composed
+from phantomdb.frontends.sql._ext.function_runs import FunctionRuns
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -45,7 +45,7 @@ from phantomdb.frontends.sql.routines.frame import FOUND, Frame, Namespace, Vari
 from phantomdb.frontends.sql.routines.inlining import result_types
 from phantomdb.frontends.sql.routines.origins import calls_at
 from phantomdb.frontends.sql.routines.parse import parse_body
-from phantomdb.frontends.sql.routines.statements import RETURN, Compiler, Jump, Returns, Run, outputs_of
+from phantomdb.frontends.sql.routines.statements import Compiler, Returns, Run, outputs_of
 from phantomdb.frontends.sql.settings import overridden
 from phantomdb.frontends.sql.syntax.parse import Statement, split
 
@@ -79,25 +79,82 @@ class Program(NamedTuple):
     types: Sequence[Callable[[Names], Declared]] = ()
 
 
-class _Entry(NamedTuple):
-    function: Function
-    version: int  # of the catalog that `signature` is from
-    signature: Signature
-    program: Program
-    guarded: tuple[int, ...]  # the slots of the parameters that have domains
-    is_result_guarded: bool
-    types: list[Type | None]  # with which a frame begins
-    declared: list[None] | None  # the values of a frame after the arguments; None: these are not held as they come
+class Entry(FunctionRuns):
+    """What all calls of a function with one catalog have in common."""
+
+    __slots__ = ("_guarded", "function", "program", "signature", "version")
+
+    def __init__(self, function: Function, catalog: Catalog, signature: Signature, program: Program) -> None:
+        self.function, self.version, self.signature, self.program = function, catalog.version, signature, program
+        parameters, result = signature.parameters, signature.result
+        self._frame_class, self._body, self._result = Frame, program.run, result
+        self._is_strict, self._is_set, self._is_scalar = function.is_strict, function.is_set, result.composite is None
+        self._declared = [None] * (program.width - 1 - len(parameters))
+        self._types = [BOOL, *[item.type for item in parameters], *self._declared]
+        if function.is_generic:
+            self._types[1 + len(parameters)] = result
+        self._takes_as_passed = all(
+            item.passed == place and item.type.composite is None for place, item in enumerate(parameters)
+        )
+        self._guarded = [
+            (slot, item)
+            for slot, item in enumerate(parameters, 1)
+            if item.domain is not None or has_domains_inside(catalog, item.type)
+        ]
+        self._has_domains = (
+            bool(self._guarded) or signature.result_domain is not None or has_domains_inside(catalog, result)
+        )
+
+    def _held(self, arguments: Sequence[object]) -> list[object]:
+        """Returns the first values of the parameters."""
+        return [
+            None if item.passed is None else held_value(arguments[item.passed], item.type)
+            for item in self.signature.parameters
+        ]
+
+    def _guard(self, frame: Frame) -> None:
+        for slot, parameter in self._guarded:
+            frame.guard(slot, parameter.domain)
+            if parameter.passed is not None:
+                frame.require_domains(frame.values[slot], parameter.type, parameter.domain)
+
+    def _run(self, frame: Frame) -> None:
+        _run(self.function, self.program, frame)
+
+    def _complete(self, frame: Frame) -> None:
+        """Makes the result of a body that has returned none, and tests its domains. May raise NoReturn."""
+        signature, outputs = self.signature, self.program.outputs
+        if not self._is_set and not frame.returned:
+            if not outputs and signature.result != VOID:
+                raise NoReturn
+            frame.returned.append(outputs_of(frame, outputs) if outputs else "")
+        if self._has_domains:
+            for value in frame.returned:
+                frame.require_domains(value, signature.result, signature.result_domain)
+
+    def _shaped(self, values: list[Any], columns: Sequence[Type] | None) -> object:
+        """Returns the results of a call as one value of SQL, or as rows of these columns."""
+        result = self._result
+        if columns is None:
+            return sql_value(values[0], result)
+        if result.composite is None:
+            return [(value,) for value in values]
+        count = len(columns)  # a view keeps the columns that a table had
+        if [type_.kind for type_ in result.composite.types[:count]] != [type_.kind for type_ in columns]:
+            raise DatatypeMismatch(
+                f"the rows of function {self.function.name} have other columns now; create the view again"
+            )
+        return [(None,) * count if value is None else value[:count] for value in values]
 
 
-class Programs(Bounded[Hashable, _Entry]):
+class Programs(Bounded[Hashable, Entry]):
     """By function, and by what else the plans in a program are made for: a trigger's table and the names of its
     transition tables, or the types of a generic function's call."""
 
     def __init__(self) -> None:
         super().__init__(CACHED_PROGRAMS)
 
-    def of(self, function: Function, catalog: Catalog, table: int = 0, transition: tuple[str, ...] = ()) -> _Entry:
+    def of(self, function: Function, catalog: Catalog, table: int = 0, transition: tuple[str, ...] = ()) -> Entry:
         # the entry keeps the instance of a generic function alive, and a block that has no id
         key = id(function) if function.is_generic or not function.id else (function.id, table, transition)
         entry = self.get(key)
@@ -108,29 +165,7 @@ class Programs(Bounded[Hashable, _Entry]):
             signature = signature._replace(result=composed(row))
         is_same = entry is not None and (entry.function, entry.signature) == (function, signature)
         program = entry.program if entry is not None and is_same else compiled(function, signature)
-        guarded = [
-            slot
-            for slot, parameter in enumerate(signature.parameters, 1)
-            if parameter.domain is not None or has_domains_inside(catalog, parameter.type)
-        ]
-        is_result_guarded = signature.result_domain is not None or has_domains_inside(catalog, signature.result)
-        parameters = signature.parameters
-        declared = [None] * (program.width - 1 - len(parameters))
-        types: list[Type | None] = [BOOL, *[item.type for item in parameters], *declared]
-        if function.is_generic:
-            types[1 + len(parameters)] = signature.result
-        is_plain = all(item.passed == place and item.type.composite is None for place, item in enumerate(parameters))
-        entry = _Entry(
-            function,
-            catalog.version,
-            signature,
-            program,
-            tuple(guarded),
-            is_result_guarded,
-            types,
-            declared if is_plain else None,
-        )
-        return self.put(key, entry)
+        return self.put(key, Entry(function, catalog, signature, program))
 
 
 def compiled(function: Function, signature: Signature) -> Program:
@@ -188,19 +223,18 @@ def _of_sql(function: Function, signature: Signature, text: str) -> Program:
     statements = [embedded(item.text, namespace, most_rows if item is texts[-1] else None) for item in texts]
     fitting: tuple[Type | None, Callable[[Row], object]] = None, tuple
 
-    def run(frame: Frame) -> Jump:
+    def run(frame: Frame) -> None:
         nonlocal fitting
         result, row = _NO_RESULT
         for statement in statements:
             result, row = statement.run(frame)
         if not has_result:
             frame.returned = [] if function.is_set or function.is_procedure else [None]  # as in PostgreSQL
-            return RETURN
+            return
         if (cached := fitting)[0] is not row:
             cached = fitting = row, _result_of_row(function, signature, result, row)
         rows, convert = result.fetchall(), cached[1]
         frame.returned = list(map(convert, rows)) if function.is_set else [convert(rows[0]) if rows else None]
-        return RETURN
 
     return Program(run, 1 + len(signature.parameters) + function.is_generic)
 
@@ -288,64 +322,7 @@ def call(
         return fold(sql, function, arguments, attempt)
     rows = sql.session.transaction_state.rows if attempt is None else attempt
     assert rows is not None
-    return _called(sql, sql.session.engine.shared(Programs).of(function, rows.catalog), attempt, arguments, columns)
-
-
-def prepared_call(
-    sql: BaseSqlSession, function: Function, attempt: Attempt
-) -> Callable[[Sequence[object], Sequence[Type] | None], object]:
-    """Returns call() for an attempt that has the function's rights and settings already."""
-    return partial(_called, sql, sql.session.engine.shared(Programs).of(function, attempt.catalog), attempt)
-
-
-def _called(
-    sql: BaseSqlSession,
-    entry: _Entry,
-    attempt: Attempt | None,
-    arguments: Sequence[object],
-    columns: Sequence[Type] | None,
-) -> Any:
-    function, result = entry.function, entry.signature.result
-    if function.is_strict and any(argument is None for argument in arguments):
-        values: list[Any] = [] if function.is_set else [None]
-    else:
-        values = _results(sql, entry, arguments, attempt)
-    if result.composite is None:
-        return values[0] if columns is None else [(value,) for value in values]
-    if columns is None:
-        return sql_value(values[0], result)
-    count = len(columns)  # a view keeps the columns that a table had
-    if [type_.kind for type_ in result.composite.types[:count]] != [type_.kind for type_ in columns]:
-        raise DatatypeMismatch(f"the rows of function {function.name} have other columns now; create the view again")
-    return [(None,) * count if value is None else value[:count] for value in values]
-
-
-def _results(sql: BaseSqlSession, entry: _Entry, arguments: Sequence[object], attempt: Attempt | None) -> list[object]:
-    function, _, signature, program, guarded, is_result_guarded, types, declared = entry
-    parameters = signature.parameters
-    if declared is None:
-        arguments = [
-            None if item.passed is None else held_value(arguments[item.passed], item.type) for item in parameters
-        ]
-        declared = [None] * (program.width - 1 - len(parameters))
-    frame = Frame(sql, [False, *arguments, *declared], types.copy(), signature.result, attempt)
-    for slot in guarded:
-        parameter = parameters[slot - 1]
-        frame.guard(slot, parameter.domain)
-        if parameter.passed is not None:
-            frame.require_domains(frame.values[slot], parameter.type, parameter.domain)
-    if attempt is not None and attempt.is_of_call:  # nobody sees its errors
-        program.run(frame)
-    else:
-        _run(function, program, frame)
-    if not function.is_set and not frame.returned:
-        if not program.outputs and signature.result != VOID:
-            raise NoReturn
-        frame.returned.append(outputs_of(frame, program.outputs) if program.outputs else "")
-    if is_result_guarded:
-        for value in frame.returned:
-            frame.require_domains(value, signature.result, signature.result_domain)
-    return frame.returned
+    return sql.session.engine.shared(Programs).of(function, rows.catalog).call(sql, attempt, arguments, columns)
 
 
 def call_procedure(sql: BaseSqlSession, procedure: Function, arguments: Sequence[object]) -> Sequence[object]:
@@ -375,7 +352,7 @@ def run_block(sql: BaseSqlSession, text: str) -> None:
     def work() -> None:
         program = compiled(function, _NOTHING)
         declared = [None] * (program.width - 1)
-        _run(function, program, Frame(sql, [False, *declared], [BOOL, *declared]))
+        _run(function, program, Frame(sql, [False, *declared], [BOOL, *declared], VOID))
 
     sql.session.run_routine(work)
 
@@ -407,8 +384,9 @@ def _fired(programs: Programs, catalog: Catalog, table: Table, trigger: Trigger,
     function = catalog.get(trigger.function)
     if not isinstance(function, Function):
         raise UndefinedFunction(f"the function of trigger {trigger.name} does not exist")
-    _, _, signature, program, *_ = programs.of(function, catalog, table.id, (trigger.old_table, trigger.new_table))
-    row, declared = signature.result, [None] * (program.width - 3 - len(_OF_TRIGGERS))
+    entry = programs.of(function, catalog, table.id, (trigger.old_table, trigger.new_table))
+    program, row = entry.program, entry.signature.result
+    declared = [None] * (program.width - 3 - len(_OF_TRIGGERS))
     fields, names = row.composite, ((trigger.old_table, False), (trigger.new_table, True))
     assert fields is not None
     return _Fired(

@@ -1,15 +1,16 @@
-"""Makes a tree of closures of a body in PL/pgSQL; each runs one statement.
+"""Makes a tree of steps of a body in PL/pgSQL; each runs one statement.
 
     FOR t IN SELECT tablename FROM pg_tables WHERE schemaname = 'old' LOOP
         EXECUTE format('DROP TABLE old.%I', t.tablename);
     END LOOP;
 
-A closure returns None, or the Jump with which it leaves the statements around it.
+The frequent steps are compiled (frontends/sql/_ext/steps.pyx), and the others are closures. Each returns None, or the
+Jump with which it leaves the statements around it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -21,15 +22,16 @@ from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidCursorDefinition,
     InvalidParameterValue,
-    NoDataFound,
     NullValueNotAllowed,
     SyntaxFailure,
-    TooManyRows,
     UndefinedObject,
 )
 from phantomdb.core.query.result import Result
 from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.values import BOOL, INT, RECORD, TEXT, Type
+from phantomdb.core.values import BOOL, INT, RECORD, TEXT, VOID, Type
+from phantomdb.frontends.sql._ext import steps
+from phantomdb.frontends.sql._ext.frames import RowDestination
+from phantomdb.frontends.sql._ext.steps import Jump
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.routines import cursors, exceptions, transactions
 from phantomdb.frontends.sql.routines.declarations import Declared, declaring, is_record
@@ -48,7 +50,6 @@ from phantomdb.frontends.sql.routines.frame import (
     Variable,
     converted,
     dimensions,
-    field_converter,
     held_value,
     sql_value,
 )
@@ -63,14 +64,6 @@ if TYPE_CHECKING:
 DYNAMIC_TEXTS = 16  # of one EXECUTE, whose plans are kept
 
 
-class Jump(NamedTuple):
-    """EXIT, CONTINUE or RETURN. `label`: of the loop or block; "": the innermost loop."""
-
-    word: str
-    label: str = ""
-
-
-RETURN = Jump("return")
 Run = Callable[[Frame], Jump | None]
 _Rows = Callable[[Frame], tuple[Result, Type]]
 
@@ -102,31 +95,17 @@ class Compiler:
         """Compiles the whole body. Raises as statements()."""
         return self._block(self.body.statements[0]["PLpgSQL_stmt_block"], names)
 
-    def statements(self, nodes: Sequence[pl.Node], names: Namespace) -> Run:
+    def statements(self, nodes: Sequence[pl.Node], names: Namespace) -> steps.Sequence:
         """Compiles them. Raises SyntaxFailure, FeatureNotSupported or DatatypeMismatch for one that cannot run."""
-        steps = self._steps(nodes, names)
-
-        def run(frame: Frame) -> Jump | None:
-            outer, jump = frame.place, None
-            for frame.place, step in steps:
-                if (jump := step(frame)) is not None:
-                    break
-            frame.place = outer  # not after an error, which is to tell its place
-            return jump
-
-        return run
-
-    def _steps(self, nodes: Sequence[pl.Node], names: Namespace) -> list[tuple[str, Run]]:
-        """Compiles each statement, and gives it with its place."""
-        steps: list[tuple[str, Run]] = []
+        placed: list[tuple[str, Run]] = []
         node: Any  # of one of many kinds
         for kind, node in map(part, nodes):
             word = kind.removeprefix("PLpgSQL_stmt_")
             if word not in _STATEMENTS:
                 raise FeatureNotSupported(f"{word.upper()} in a block of PL/pgSQL is not supported")
             place = f"line {self.body.lines[node['lineno']]} at {_shown_kind(word, node)}"
-            steps.append((place, _STATEMENTS[word](self, node, names)))
-        return steps
+            placed.append((place, _STATEMENTS[word](self, node, names)))
+        return steps.Sequence(placed)
 
     # ---------------------------------------------------------------- parts
 
@@ -161,7 +140,7 @@ class Compiler:
     # ---------------------------------------------------------------- blocks and variables
 
     def _block(self, node: pl.StmtBlock, names: Namespace) -> Run:
-        label, declarations = node.get("label", ""), list[Callable[[Frame], None]]()
+        label, declarations = node.get("label", ""), list[Run]()
         names = names.inner(label)
         for declaration in self.body.declarations.get(node.get("lineno", 0), ()):
             if declaration.alias:
@@ -179,7 +158,7 @@ class Compiler:
                 if declaration.query:
                     declarations += self._bound_cursor(declaration, variable, names)
             names = names._replace(variables={**names.variables, declaration.name: variable})
-        body = self.statements(node.get("body", ()), names)
+        body: Run = self.statements(node.get("body", ()), names)
         if "exceptions" in node:
             state, message = (self._variable(name, is_constant=True) for name in ("sqlstate", "sqlerrm"))
             handlers = [item["PLpgSQL_exception"] for item in node["exceptions"]["PLpgSQL_exception_block"]["exc_list"]]
@@ -197,32 +176,23 @@ class Compiler:
             )
         if not declarations and not label:
             return body
-        leaving = Jump("exit", label) if label else None
         place = f"line {self.body.lines[node['lineno']]} during statement block local variable initialization"
-
-        def run(frame: Frame) -> Jump | None:
-            frame.place = place
-            for declare in declarations:
-                declare(frame)
-            jump = body(frame)
-            return None if jump == leaving else jump
-
-        return run
+        return steps.Block(label, place, declarations, body)
 
     def _assign(self, node: pl.StmtAssign, names: Namespace) -> Run:
         written, text = split_assignment(_text(node["expr"]))
         statement = Statement(f"SELECT {written}")
         place = statement.node["SelectStmt"]["targetList"][0]["ResTarget"]["val"]
-        steps = place["A_Indirection"]["indirection"] if "A_Indirection" in place else []
-        path = _path(place["A_Indirection"]["arg"] if steps else place, statement) or []
-        has_subscripts = any("A_Indices" in step for step in steps)
+        parts = place["A_Indirection"]["indirection"] if "A_Indirection" in place else []
+        path = _path(place["A_Indirection"]["arg"] if parts else place, statement) or []
+        has_subscripts = any("A_Indices" in item for item in parts)
         # the names after those of a variable or its field are of parts of that value
         name_count = next((count for count in range(len(path), 1, -1) if names.find(path[:count])), len(path))
         if has_subscripts or name_count < len(path):
             return _assigning(
                 self._target(path[:name_count], names), ChangedElement(f"{written}, {text}", names, name_count)
             )
-        return _assigning(self._target([*path, *names_of(steps)], names), EmbeddedExpression(text, names))
+        return _assigning(self._target([*path, *names_of(parts)], names), EmbeddedExpression(text, names))
 
     def _getdiag(self, node: pl.StmtGetdiag, names: Namespace) -> Run:
         items = [
@@ -263,22 +233,9 @@ class Compiler:
             return partial(transactions.set_modes, statement.run)
         if change_at_cursor(statement.statement.node) is not None:
             statement = cursors.ChangeAtCursor(statement.statement, names, self._variable(cursors.CURRENT_ROW))
-        targets = self._targets(node["target"], names) if "into" in node else None
         is_change = statement.statement.kind != "SelectStmt"
-        sets_found = not is_change or statement.statement.kind in CHANGES
-
-        def run(frame: Frame) -> None:
-            result, row = statement.run(frame)
-            if targets is not None:
-                _into(frame, targets, result, row, is_strict=is_strict, is_single=is_change)
-            elif result.has_rows:
-                raise SyntaxFailure("query has no destination for result data; use PERFORM instead")
-            else:
-                frame.row_count = result.row_count if result.row_count > 0 else 0
-            if sets_found:
-                frame.values[FOUND] = frame.row_count > 0
-
-        return run
+        into = steps.Into(self._targets(node["target"], names), is_strict, is_change) if "into" in node else None
+        return steps.SqlStatement(statement, into, not is_change or statement.statement.kind in CHANGES)
 
     def _perform(self, node: pl.StmtPerform, names: Namespace) -> Run:
         statement = EmbeddedStatement(_text(node["expr"]), names)
@@ -320,13 +277,13 @@ class Compiler:
         return partial(transactions.end_transaction, commits=False, is_chained="chain" in node)
 
     def _dynexecute(self, node: pl.StmtDynexecute, names: Namespace) -> Run:
-        execute, is_strict = _dynamic(node["query"], node, names), "strict" in node
-        targets = self._targets(node["target"], names) if "into" in node else None
+        execute = _dynamic(node["query"], node, names)
+        into = steps.Into(self._targets(node["target"], names), "strict" in node, False) if "into" in node else None
 
         def run(frame: Frame) -> None:
             result, row = execute(frame)
-            if targets is not None:
-                _into(frame, targets, result, row, is_strict=is_strict, is_single=False)
+            if into is not None:
+                into.assign(frame, result, row)
             frame.row_count = len(result) if result.has_rows else max(0, result.row_count)
 
         return run
@@ -338,29 +295,13 @@ class Compiler:
         if "expr" not in node:
             if not (is_set or outputs or nothing):
                 raise SyntaxFailure('missing expression at or near ";"')
-            return lambda _frame: RETURN
+            return steps.Return()
         if is_set or outputs or nothing:
             why = "function returning set" if is_set else nothing or "function with OUT parameters"
             raise (SyntaxFailure if nothing == "a procedure" else DatatypeMismatch)(
                 f"RETURN cannot have a parameter in {why}"
             )
-        value = _expression(node["expr"], names)
-        slot, is_null = value.slot, value.is_null  # most triggers end with one of these
-
-        def run(frame: Frame) -> Jump:
-            held, type_ = (
-                (None, TEXT)
-                if is_null
-                else value.value(frame)
-                if slot is None
-                else (frame.values[slot], frame.types[slot] or TEXT)
-            )
-            frame.returned.append(
-                held if held is None or type_ is frame.result else _as_result(held, type_, frame.result)
-            )
-            return RETURN
-
-        return run
+        return steps.Return(_expression(node["expr"], names))
 
     def _return_next(self, node: pl.StmtReturnNext, names: Namespace) -> Run:
         self._require_set("NEXT")
@@ -373,8 +314,7 @@ class Compiler:
             )
         if outputs:
             return lambda frame: frame.returned.append(outputs_of(frame, outputs))
-        value = _expression(node["expr"], names)
-        return lambda frame: frame.returned.append(_as_result(*value.value(frame), frame.result))
+        return steps.Return(_expression(node["expr"], names), is_next=True)
 
     def _return_query(self, node: pl.StmtReturnQuery, names: Namespace) -> Run:
         self._require_set("QUERY")
@@ -440,47 +380,18 @@ class Compiler:
 
     def _first_true(self, nodes: Sequence[tuple[pl.Node, Sequence[pl.Node]]], otherwise: Run, names: Namespace) -> Run:
         branches = [(_expression(condition, names), self.statements(body, names)) for condition, body in nodes]
-
-        def run(frame: Frame) -> Jump | None:
-            for condition, body in branches:
-                if condition.holds(frame):
-                    return body(frame)
-            return otherwise(frame)
-
-        return run
+        return steps.Branches(branches, otherwise)
 
     # ---------------------------------------------------------------- loops
 
-    def _repeated(
-        self, node: pl.AnyLoop, names: Namespace, turns: Callable[[Frame], Iterable[object]], *, sets_found: bool = True
-    ) -> Run:
-        """Compiles a loop. `turns` yields before each iteration, for which it has set the variables."""
-        label, steps = node.get("label", ""), self._steps(node.get("body", ()), names)
-
-        def run(frame: Frame) -> Jump | None:
-            found, leaving, jump, place = False, None, None, frame.place
-            for _ in turns(frame):
-                found = True
-                frame.turn()
-                for frame.place, step in steps:  # as in statements(), but without a call for each iteration
-                    if (jump := step(frame)) is not None:
-                        break
-                frame.place = place
-                if jump is not None:
-                    is_own = jump is not RETURN and jump.label in ("", label)
-                    if not is_own or jump.word == "exit":
-                        leaving = None if is_own else jump
-                        break
-            if sets_found:
-                frame.values[FOUND] = found
-            return leaving
-
-        return run
+    def _loop_body(self, node: pl.AnyLoop, names: Namespace) -> tuple[str, steps.Sequence]:
+        """Returns the label of a loop, and its statements."""
+        return node.get("label", ""), self.statements(node.get("body", ()), names)
 
     def _loop(self, node: pl.StmtLoop | pl.StmtWhile, names: Namespace) -> Run:
         """Compiles LOOP and WHILE."""
-        holds = _expression(node["cond"], names).holds if "cond" in node else bool
-        return self._repeated(node, names, lambda frame: iter(partial(holds, frame), False), sets_found=False)
+        condition = _expression(node["cond"], names) if "cond" in node else None
+        return steps.WhileLoop(*self._loop_body(node, names), condition)
 
     def _fori(self, node: pl.StmtFori, names: Namespace) -> Run:
         variable, sign = self._variable(self._paths(node["var"])[0][0]), -1 if "reverse" in node else 1
@@ -493,20 +404,19 @@ class Compiler:
             )
             if bound is not None
         ]
+        loop = steps.ValueLoop(*self._loop_body(node, names.inner(node.get("label", ""), variable)), Target(variable))
 
-        def turns(frame: Frame) -> Iterator[None]:
+        def run(frame: Frame) -> Jump | None:
             values = [bound.value_as(frame, INT) for _, bound in bounds]
             if None in values:
                 raise NullValueNotAllowed(f"{bounds[values.index(None)][0]} of FOR loop cannot be null")
             first, last, step = (*values, 1)[:3]
             if step <= 0:
                 raise InvalidParameterValue("BY value of FOR loop must be greater than zero")
-            numbers = range(first, last + sign, sign * step)
             frame.types[variable.slot] = INT
-            for frame.values[variable.slot] in numbers:
-                yield
+            return loop.over(frame, range(first, last + sign, sign * step), INT)
 
-        return self._repeated(node, names.inner(node.get("label", ""), variable), turns)
+        return run
 
     def _fors(self, node: pl.StmtFors, names: Namespace) -> Run:
         return self._over_rows(node, names, embedded(_text(node["query"]), names).run)
@@ -518,27 +428,26 @@ class Compiler:
         (path, *others) = self._paths(node["var"])
         if not others and len(path) == 1 and names.find(path) is None:
             names = names.inner("", self._variable(path[0], is_record=True))
-        targets = self._targets(node["var"], names)
+        destination = RowDestination(self._targets(node["var"], names))
+        loop = steps.RowLoop(*self._loop_body(node, names), destination)
 
-        def turns(frame: Frame) -> Iterator[None]:
+        def run(frame: Frame) -> Jump | None:
             result, row = query(frame)
             if not result.has_rows:
                 raise SyntaxFailure("FOR needs a statement that returns rows")
-            is_empty = True
-            for values in result:
-                is_empty = False
-                frame.assign_row(targets, values, row)
-                yield
-            if is_empty:
-                frame.assign_row(targets, None, row)
+            jump = loop.over(frame, result, row)
+            if not frame.values[FOUND]:
+                destination.assign(frame, None, row)
+            return jump
 
-        return self._repeated(node, names, turns)
+        return run
 
     def _foreach_a(self, node: pl.StmtForeachA, names: Namespace) -> Run:
         targets, value = self._targets(self.body.datums[node.get("varno", 0)], names), _expression(node["expr"], names)
-        kept = node.get("slice", 0)
+        kept, body = node.get("slice", 0), self._loop_body(node, names)
+        over_values, over_rows = steps.ValueLoop(*body, targets[0]), steps.RowLoop(*body, RowDestination(targets))
 
-        def turns(frame: Frame) -> Iterator[None]:
+        def run(frame: Frame) -> Jump | None:
             items, type_ = value.value(frame)
             if items is None:
                 raise NullValueNotAllowed("FOREACH expression must not be null")
@@ -553,25 +462,20 @@ class Compiler:
             for _ in range(dimensions(type_) - kept):
                 assert type_.element is not None
                 items, type_ = [item for inner in items for item in inner], type_.element
-            for item in items:
-                if len(targets) > 1 and type_.composite is not None:
-                    frame.assign_row(targets, held_value(item, type_), type_)
-                else:
-                    frame.assign(targets[0], held_value(item, type_), type_)
-                yield
+            if type_.composite is None:
+                return over_values.over(frame, items, type_)
+            loop = over_rows if len(targets) > 1 else over_values
+            return loop.over(frame, [held_value(item, type_) for item in items], type_)
 
-        return self._repeated(node, names, turns)
+        return run
 
     def _exit(self, node: pl.StmtExit, names: Namespace) -> Run:
-        jump = Jump("exit" if "is_exit" in node else "continue", node.get("label", ""))
-        holds = _expression(node["cond"], names).holds if "cond" in node else bool
-        return lambda frame: jump if holds(frame) else None
+        condition = _expression(node["cond"], names) if "cond" in node else None
+        return steps.Exit(Jump(node.get("label", ""), "is_exit" in node), condition)
 
     # ---------------------------------------------------------------- cursors
 
-    def _bound_cursor(
-        self, declaration: Declaration, variable: Variable, names: Namespace
-    ) -> list[Callable[[Frame], None]]:
+    def _bound_cursor(self, declaration: Declaration, variable: Variable, names: Namespace) -> list[Run]:
         """Compiles its query. Returns what declares its arguments, which only the query sees."""
         arguments = tuple([self._variable(item.name) for item in declaration.arguments])
         query = cursors.Query(declaration.query, names.inner(declaration.name, *arguments))
@@ -615,18 +519,18 @@ class Compiler:
         """Compiles FETCH and MOVE."""
         variable, direction = self._cursor_variable(node, names), cursors.DIRECTIONS[node.get("direction", 0)]
         count = _expression(node["expr"], names) if "expr" in node else None
-        targets = None if "is_move" in node else self._targets(node["target"], names)
+        destination = None if "is_move" in node else RowDestination(self._targets(node["target"], names))
 
         def run(frame: Frame) -> None:
             cursor = cursors.cursor_in(frame, variable)
             how_many = node.get("how_many", 0) if count is None else count.value_as(frame, INT)
             if how_many is None:
                 raise NullValueNotAllowed("relative or absolute cursor position is null")
-            if targets is None:
+            if destination is None:
                 frame.row_count = len(cursor.move(direction, how_many))
             else:
                 row = cursors.next_row(cursor, direction, how_many)
-                frame.assign_row(targets, row, cursor.row_type)
+                destination.assign(frame, row, cursor.row_type)
                 frame.row_count = int(row is not None)
             frame.values[FOUND] = frame.row_count > 0
 
@@ -636,21 +540,21 @@ class Compiler:
         """Compiles FOR row IN cursor. An error leaves the cursor to the rollback that follows."""
         variable, opening = self._cursor_variable(node, names), self._opening(node, names)
         row = self._variable(self._paths(node["var"])[0][0], is_record=True)
+        destination = RowDestination([Target(row)])
+        loop = steps.Loop(*self._loop_body(node, names.inner(node.get("label", ""), row)))
 
         def turns(frame: Frame) -> Iterator[None]:
             cursor = cursors.cursor_in(frame, variable)
             while (values := cursors.next_row(cursor)) is not None:
-                frame.assign_row([Target(row)], values, cursor.row_type)
+                destination.assign(frame, values, cursor.row_type)
                 yield
-
-        loop = self._repeated(node, names.inner(node.get("label", ""), row), turns)
 
         def run(frame: Frame) -> Jump | None:
             before = frame.values[variable.slot]
             cursor = opening(frame)
             name, cursor.is_in_loop = frame.values[variable.slot], True
             try:
-                jump = loop(frame)
+                jump = loop.over(frame, turns(frame))
             finally:
                 cursor.is_in_loop = False
             frame.session.cursors.pop(name, None)
@@ -733,57 +637,14 @@ def _path(node: pg.Node, statement: Statement) -> list[str] | None:
 
 
 def _assigning(target: Target, expression: EmbeddedExpression) -> Run:
-    """Compiles target := expression. The place and the conversion of a field are looked up again only for other
-    types."""
-    slot, name = target.variable.slot, target.field
-    if name is None:
-        expression.assigned_slot = slot
-        return lambda frame: frame.assign(target, *expression.value(frame))
-    cached: tuple[Type | None, Type | None, int, Callable[[object], object]] = None, None, 0, bool
-
-    def run(frame: Frame) -> None:
-        nonlocal cached
-        value, source = expression.value(frame)
-        row, values, (cached_row, cached_source, position, convert) = frame.types[slot], frame.values[slot], cached
-        if row is not cached_row or source is not cached_source or values is None or slot in frame.domains:
-            frame.assign(target, value, source)
-            composite, position = frame.field(target.variable, name)
-            cached = row, source, position, field_converter(source, composite.types[position])
-            return
-        values = list(values)
-        values[position] = None if value is None else convert(value)
-        frame.values[slot] = tuple(values)
-
-    return run
+    """Compiles target := expression."""
+    if target.field is None:
+        expression.assigned_slot = target.variable.slot
+    return steps.Assignment(target, expression)
 
 
 def _no_case(_frame: Frame) -> None:
     raise CaseNotFound
-
-
-def _as_result(value: object, source: Type, result: Type) -> object:
-    if value is not None and result.name == RECORD.name:
-        if source.name != RECORD.name:
-            raise DatatypeMismatch("cannot return non-composite value from function returning composite type")
-        if source.composite and result.composite and len(source.composite.types) != len(result.composite.types):
-            raise DatatypeMismatch("returned record type does not match expected record type")
-    return converted(value, source, result)
-
-
-def _into(
-    frame: Frame, targets: Sequence[Target], result: Result, row: Type, *, is_strict: bool, is_single: bool
-) -> None:
-    """Assigns the first row, or NULLs. `is_single`: there may be no second one. May raise NoDataFound or
-    TooManyRows."""
-    if not result.has_rows:
-        raise SyntaxFailure("INTO used with a command that cannot return data")
-    rows = result.fetchmany(2)
-    if len(rows) > 1 and (is_strict or is_single):
-        raise TooManyRows
-    if is_strict and not rows:
-        raise NoDataFound
-    frame.assign_row(targets, rows[0] if rows else None, row)
-    frame.row_count = min(1, len(rows))
 
 
 class _Dynamic:
@@ -802,7 +663,9 @@ class _Dynamic:
         if (written := self._text.value_as(frame, TEXT)) is None:
             raise NullValueNotAllowed("query string argument of EXECUTE is null")
         values = [value.value(frame) for value in self._using]
-        inner = Frame(frame.sql, [False, *[value for value, _ in values]], [BOOL, *[type_ for _, type_ in values]])
+        inner = Frame(
+            frame.sql, [False, *[value for value, _ in values]], [BOOL, *[type_ for _, type_ in values]], VOID
+        )
         inner.tables = frame.tables
         return written, inner
 

@@ -1,0 +1,1 @@
+"""Compiled parts of the interpreter of routines (frontends/sql/routines/)."""

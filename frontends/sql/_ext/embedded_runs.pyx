@@ -1,0 +1,93 @@
+"""The runs of the statements and expressions in the body of a routine. routines/embedded.py binds them.
+
+Each run looks for the plan that fits its catalog, its scope and the present types of its variables.
+"""
+from phantomdb.core._ext.sessions.session_fields cimport SessionFields
+
+
+cdef class PlanFields:
+    """The stub says what the fields mean."""
+
+    def __init__(self, FrameFields frame not None):
+        self.version, self.scope, self.types = frame.catalog().version, frame.scope(), []
+
+
+cdef inline bint has_types(PlanFields planned, list types) except -1:
+    for slot, type_ in planned.types:
+        if (own := types[slot]) is not type_ and own != type_:
+            return False
+    return True
+
+
+cdef class StatementRuns:
+    cpdef PlanFields _plan(self, FrameFields frame):
+        cdef PlanFields planned
+        version, scope = frame.catalog().version, frame.scope()
+        for planned in self._plans:
+            if (planned.version == version and (planned.scope is scope or planned.scope == scope)
+                    and has_types(planned, frame.types)):
+                return planned
+        return self._new_plan(frame, None)
+
+    cpdef tuple run(self, FrameFields frame):
+        if not self._is_planned:
+            return self._run_unplanned(frame)
+        result, planned = self._run(frame, self._plan(frame))
+        return result, (<PlanFields> planned).row
+
+    cpdef tuple _run(self, FrameFields frame, PlanFields planned):
+        cdef SessionFields session
+        cdef dict mismatches = None
+        if frame.attempt is not None:
+            bound = planned.bound
+            if bound.fast is None or bound.fields or (
+                    result := bound.fast.run_in(frame.attempt, planned.arguments.value(frame.values))) is None:
+                frame.need_session()
+            return result, planned
+        session = frame.session
+        call_stack = <object> session.call_stack
+        while True:
+            bound, arguments, result = planned.bound, planned.arguments.value(frame.values), None
+            if planned.is_volatile:
+                call_stack.volatile_steps += 1
+            if call_stack.read_relations is not None:
+                call_stack.read_relations.update(bound.used)
+            try:
+                if not bound.fields or frame.sql.has_known_fields(bound):
+                    if bound.fast is not None and not session.settings.only_executor:
+                        result = bound.fast.run(session, arguments)
+                    if result is None:
+                        result = session.execute(bound.statement, arguments, bound.tag, bound.used, bound.version)
+                    return result, planned
+            except self.REBINDING as error:
+                mismatches = self._counted(error, mismatches)
+            planned = self._new_plan(frame, mismatches)
+
+
+cdef class ExpressionRuns(StatementRuns):
+    def value(self, FrameFields frame not None):
+        return self.compute(frame)
+
+    def holds(self, FrameFields frame not None):
+        return self.is_true(frame)
+
+    cdef tuple compute(self, FrameFields frame):
+        cdef PlanFields planned
+        if self._slot >= 0:
+            type_ = frame.types[self._slot]
+            return frame.values[self._slot], self._unknown if type_ is None else type_
+        if self._is_null:
+            return None, self._unknown
+        planned = StatementRuns._plan(self, frame)
+        if planned.evaluate is None:
+            return self._value_of_query(frame, planned)
+        if frame.attempt is not None:
+            if planned.needs_session or (planned.is_volatile and frame.attempt.is_of_call):
+                frame.need_session()
+        elif planned.needs_context:
+            return self._value_in_context(frame, planned), planned.type
+        return planned.evaluate.value(frame.values), planned.type
+
+    cdef bint is_true(self, FrameFields frame) except -1:
+        value, type_ = self.compute(frame)
+        return (value if value is None or type(value) is bool else self._as_boolean(value, type_)) is True

@@ -1,0 +1,50 @@
+"""One call of a routine, and assignments to its variables."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from phantomdb.core.catalog.objects import Function
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.query.fast.attempts import Attempt
+from phantomdb.core.query.sessions.session import Session
+from phantomdb.core.tables.rows import RowTransaction
+from phantomdb.core.values import Composite, Type
+from phantomdb.frontends.sql.base_session import BaseSqlSession
+
+class FrameFields:
+    """The base of Frame (routines/frame.py). An `attempt` stands for `sql`, `session` and `rows`."""
+
+    sql: BaseSqlSession
+    session: Session
+    rows: RowTransaction
+    attempt: Attempt | None
+    function: Function | None  # None: DO
+    values: list[Any]  # of the variables, by slot
+    types: list[Type | None]  # likewise; None for a record without a row
+    domains: dict[int, int | None]  # by the slots whose assignments are tested
+    result: Type  # the type to return
+    returned: list[Any]  # the values of RETURN and RETURN NEXT
+    place: str  # the running statement of PL/pgSQL, as "line 3 at RAISE"
+    tables: Mapping[str, tuple[bool, Composite]]  # of REFERENCING, as Variables.table() has them
+    row_count: int  # of the last statement
+    errors: list[QueryError]  # those that are being handled
+    def __init__(
+        self,
+        sql: BaseSqlSession,
+        values: list[Any],
+        types: list[Type | None],
+        result: Type,
+        attempt: Attempt | None = None,
+    ) -> None: ...
+
+class Destination:
+    """Assigns to a Target (routines/frame.py), as Frame.assign() does."""
+
+    def __init__(self, target: tuple[object, str | None]) -> None: ...
+
+class RowDestination:
+    """The targets of INTO: one variable for rows, or one for each column."""
+
+    def __init__(self, targets: Iterable[tuple[object, str | None]]) -> None: ...
+    def assign(self, frame: FrameFields, row: Sequence[object] | None, type_: Type) -> int:
+        """Assigns a row of a query, or NULLs. Raises as Frame.assign() does."""

@@ -1,0 +1,96 @@
+"""One call of a routine, and assignments to its variables.
+
+Frame (routines/frame.py) has the rules of an assignment. A Destination asks it once for each pair of types, and repeats
+the conversion by itself.
+"""
+cimport cython
+
+from phantomdb.core._ext.sessions.session_fields cimport AttemptFields, RowsFields, SessionFields
+from phantomdb.core._ext.sessions.statement_fields cimport CancellationFields
+
+cdef enum:
+    TURNS_BETWEEN_PAUSES = 16
+
+cdef dict NO_TABLES = {}
+
+
+cdef class FrameFields:
+    """The stub says what the fields mean."""
+
+    def __init__(self, sql, list values not None, list types not None, result, AttemptFields attempt=None):
+        self.values, self.types, self.result, self.attempt = values, types, result, attempt
+        if attempt is None:
+            self.sql, self.session = sql, sql.session
+            self.rows = (<SessionFields?> self.session).transaction_state.rows
+        else:
+            self.sql = self.session = self.rows = attempt
+        self.place, self.tables, self.domains, self.returned, self.errors = "", NO_TABLES, {}, [], []
+
+    cdef object catalog(self):
+        return (<RowsFields?> self.rows).catalog if self.attempt is None else (<AttemptFields> self.attempt).catalog
+
+    cdef object scope(self):
+        return (<SessionFields> self.session).scope if self.attempt is None else (<AttemptFields> self.attempt).scope
+
+    cdef int turn(self) except -1:
+        if self.attempt is not None:                         # it could not be cancelled
+            self.need_session()
+        if (cancellation := self.session.cancellation) is not None:
+            (<CancellationFields?> cancellation).require_running()
+        self.turns += 1
+        if self.turns % TURNS_BETWEEN_PAUSES == 0:
+            self.pause()
+        return 0
+
+
+@cython.final
+cdef class Destination:
+    def __init__(self, target):
+        variable, field = self.target = target
+        self.slot, self.is_record, self.is_required = variable.slot, variable.is_record, variable.is_required
+        self.is_field, self.cached = field is not None, (None, None, 0, None)
+
+    cdef int put(self, FrameFields frame, value, source) except -1:
+        cdef list fields
+        own, cached_source, position, convert = self.cached
+        if (value is None and self.is_required) or (frame.domains and self.slot in frame.domains):
+            frame.assign(self.target, value, source)
+        elif self.is_record and not self.is_field and source.composite is not None:
+            frame.values[self.slot], frame.types[self.slot] = value, source
+        elif (source is not cached_source or frame.types[self.slot] is not own
+              or (self.is_field and frame.values[self.slot] is None)):
+            frame.assign(self.target, value, source)
+            if value is not None:
+                self.cached = (frame.types[self.slot], source, *frame.conversion(self.target, source))
+        else:
+            if value is not None and convert is not None:
+                value = convert(value)
+            if self.is_field:
+                fields = list(frame.values[self.slot])
+                fields[position] = value
+                value = tuple(fields)
+            frame.values[self.slot] = value
+        return 0
+
+
+@cython.final
+cdef class RowDestination:
+    def __init__(self, targets):
+        self.destinations = tuple([Destination(target) for target in targets])
+
+    cpdef int assign(self, FrameFields frame, row, type_) except -1:
+        cdef tuple types = type_.composite.types
+        cdef tuple values = (None,) * len(types) if row is None else tuple(row)
+        cdef Destination destination = self.destinations[0]
+        cdef Py_ssize_t position
+        if len(self.destinations) == 1 and not destination.is_field:
+            own = frame.types[destination.slot]
+            if destination.is_record or (own.composite is not None and (len(types) != 1 or types[0] != own)):
+                return destination.put(frame, values, type_)
+        for position in range(len(self.destinations)):
+            destination = self.destinations[position]
+            if position < len(types) and types[position].composite is None:
+                destination.put(frame, values[position], types[position])
+            else:
+                frame.assign_column(destination.target, values, types, position)
+        return 0
