@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, TypeVar, cast
 from msgspec.structs import replace
 
 from phantomdb.core._ext.rows.statement_runs import GuardedRun
+from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import CONTEXT, changes_rows, facts
 from phantomdb.core.plans.rewrite import walk
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.planning.slices import Part
     from phantomdb.core.query.query_executor import Profile
     from phantomdb.core.query.result import Result, Row, RowStream
+    from phantomdb.core.query.rows.paused import LazyRows, Resume
     from phantomdb.core.query.sessions.state import SessionState
     from phantomdb.core.tables.rows import RowTransaction
 
@@ -270,6 +272,18 @@ class GuardedExecutor(Executor):
         self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], use: Callable[[RowStream], T]
     ) -> T:
         return self.unguarded.stream(*self._ready(query, rows, parameters), use)
+
+    def may_pause(self, query: plan.Query, rows: RowTransaction) -> bool:
+        try:
+            guarded = self.prepared.guarded(query, rows.catalog)
+        except QueryError:  # the statement reports it
+            return False
+        return self.unguarded.may_pause(query if guarded is None else guarded.statement, rows.unguarded)
+
+    def paused(
+        self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], resume: Resume[object]
+    ) -> LazyRows | Result | None:
+        return self.unguarded.paused(*self._ready(query, rows, parameters), resume)
 
     def stream_part(
         self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], part: Part

@@ -57,6 +57,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.planning.slices import Part
     from phantomdb.core.query.rows.executor import RowPlan
     from phantomdb.core.query.rows.parts import NodeSummary
+    from phantomdb.core.query.rows.paused import LazyRows, Resume
     from phantomdb.core.query.sessions.state import SessionState
     from phantomdb.core.query.vector.profiles import VectorProfile
     from phantomdb.core.query.vector.results import VectorResult
@@ -382,6 +383,35 @@ class QueryExecutor:
             return use(batches)
         finally:
             batches.close()
+
+    def may_pause(self, query: plan.Query, rows: RowTransaction) -> bool:
+        """Whether paused() is worth a statement. A definition that keeps writers out must see all that it has
+        written."""
+        session, transaction = self.session, rows.transaction
+        if session.engine.store.engine.has_rules or session.settings.only_executor or self.profiles is not None:
+            return False
+        if session.call_stack.earlier_view is not None or transaction.is_holding:
+            return False
+        return self.prepared.of(query, rows.catalog).pausing_plan(transaction.core) is not None
+
+    def paused(
+        self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], resume: Resume[object]
+    ) -> LazyRows | Result | None:
+        """Computes the first rows of a query that may_pause(). Returns a Result if there are no others, and None if the
+        query has to run at once."""
+        from phantomdb.core.query.rows.paused import AHEAD_ROWS, LazyRows, PausedRun
+
+        prepared, core = self.prepared.of(query, rows.catalog), rows.transaction.core
+        if (row_plan := prepared.variant(parameters, core).pausing_plan(core)) is None:
+            return None
+        run, cancellation = PausedRun(row_plan, core, parameters), self.session.cancellation
+        try:
+            first = run.start(None if cancellation is None else cancellation.check, may_give_up=True)
+        except TooManyRows:
+            return None
+        if len(first) < AHEAD_ROWS:
+            return result_of(prepared.names, prepared.types, first)
+        return LazyRows(prepared.names, prepared.types, run, first, resume, self.session.engine.workspace)
 
     def stream_part(
         self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], part: Part

@@ -307,7 +307,7 @@ class FinishedCursor(Cursor):
 
     def __init__(self, description: Description) -> None:
         self.names, self.types = description.columns or ((), ())
-        self.text, self.table, self.is_binary, self.position, self.count = description.statement.text, 0, False, 1, 0
+        self.text, self.table, self.is_binary, self.position = description.statement.text, 0, False, 1
         self._created_s = time.time()
 
     def listed(self) -> dict[str, object]:
@@ -317,7 +317,7 @@ class FinishedCursor(Cursor):
     def outlives(self, is_committed: bool) -> bool:
         return False
 
-    def move(self, direction: str, how_many: int) -> range:
+    def move(self, direction: str, how_many: int, *, is_fetch: bool = True) -> range:
         if direction == "FETCH_ABSOLUTE" or (how_many > 0 if direction == "FETCH_BACKWARD" else how_many < 0):
             raise CursorNotScrollable("cursor can only scan forward; declare it with SCROLL")
         return range(0)

@@ -60,6 +60,7 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Function
     from phantomdb.core.query.fast.statements import FastStatement
     from phantomdb.core.query.planning.slices import Part
+    from phantomdb.core.query.rows.paused import LazyRows
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.support.shortcuts import Reason
 
@@ -84,6 +85,7 @@ class BaseSqlSession(ABC):
         self._plans = session.engine.shared(PlanCache, session.engine.shortcuts.are_on)
         self.sent = ""  # the text whose constants have just been lifted
         self.frames: list[RunningRoutine] = []  # of the routines that are running, the innermost last
+        self.loop_rows: list[LazyRows] = []  # of their running FOR loops, which may go on after a COMMIT
         self._scope: object = None  # of the session when _fast was chosen
         self._fast: FastStatements = Bounded(0)
         self._orders = self._plans.orders
@@ -102,6 +104,11 @@ class BaseSqlSession(ABC):
     @abstractmethod
     def run_part(self, statement: parse.Statement) -> Result:
         """Runs one of the statements of a text without parameters."""
+
+    @abstractmethod
+    def with_lifted(self, text: str, run: Callable[[parse.Statement, Parameters], T]) -> T | None:
+        """Calls `run` with a statement in which parameters replace the constants of a text, and with their values.
+        Returns None if no other text has differed from it only in such constants."""
 
     @abstractmethod
     def define(self, statement: parse.Statement, variables: Callable[[Builder], Variables]) -> Result:

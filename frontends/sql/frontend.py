@@ -206,6 +206,14 @@ class SqlSession(KnownTexts, BaseSqlSession):
             fast.note(self.session, began_s, changed)
         return changed
 
+    def with_lifted(self, text: str, run: Callable[[parse.Statement, Parameters], T]) -> T | None:
+        shape, constants, rows = _lifted(text) or ("", [], None)
+        if not constants or rows is not None or not self.session.engine.shortcuts.are_on:
+            return None
+        return self._generally(
+            text, shape, constants, lambda general, values: run(self._plans.statements(general)[0], values)
+        )
+
     def _generally(
         self, text: str, shape: str, constants: Sequence[Constant], run: Callable[[str, Parameters], T]
     ) -> T | None:

@@ -438,11 +438,8 @@ class Statements:
 
     def open_cursor(self, name: str, description: Description, values: Sequence[object]) -> Cursor:
         """Opens a cursor of a query for the rest of the transaction, as DECLARE makes it."""
-        statement = description.statement
         self.begin()
-        query = statement.inner(statement.node)
-        query.text += " "  # plans are found by text, and a cursor's has more columns
-        return cursors.declare(self._sql, name, query, descriptions.typed(description, values))
+        return cursors.declare(self._sql, name, description.statement, descriptions.typed(description, values))
 
     def cursor(self, name: str) -> Cursor | None:
         cursor = self.session.cursors.get(name)

@@ -339,6 +339,8 @@ cdef class SearchRead(Operator):
     cdef int start(self, Execution execution) except -1:
         self.finish()
         self.entries = _reader_for(execution)
+        if execution.scanning is not None:
+            execution.scanning.add(self)
         self.row_keys = iter(self.search(self.entries, execution.frame))
         if (<object> execution.engine).has_rules and (routing := routing_of(execution.engine)) is not None:
             self.row_keys = _fetched(self.row_keys, self.reader.prefix, routing, execution.snapshot)
@@ -355,6 +357,13 @@ cdef class SearchRead(Operator):
         cdef EntryReader entries = self.entries
         self.entries = self.row_keys = None
         return 0 if entries is None else entries.close()
+
+    cdef int record_reads(self, bint is_last) except -1:
+        cdef _Suffixes keys
+        if self.entries is not None:
+            for keys in self.entries.unfinished:
+                keys.rows.pause(is_last)
+        return 0
 
 
 def _fetched(row_keys, bytes prefix, routing, snapshot):

@@ -14,6 +14,7 @@ cdef class Execution:                # one run of a RowProgram
     cdef uint64_t next_check         # the read_count at which to test `read_limit` and call `check`
     cdef object check                # called periodically; raises to cancel the statement
     cdef bint is_profiled
+    cdef set scanning                # in a run that pauses: the operators that may have open scans; else None
     cdef int count_row(self) except -1
 
 cdef class Operator:
@@ -28,6 +29,9 @@ cdef class Operator:
     cdef int64_t skip(self, Execution execution, uint64_t count) except -1
     # Releases the run's state, and adds what was read to the read set.
     cdef int finish(self) except -1
+    # Of an operator in Execution.scanning: adds what its open scans have given to the read set. `is_last`: no more
+    # will be added, not even by finish().
+    cdef int record_reads(self, bint is_last) except -1
 
 # A tuple of the values at some positions of the frame, and the reverse. `fill` copies a whole row, starting at `base`.
 cdef tuple pick(list frame, tuple positions)

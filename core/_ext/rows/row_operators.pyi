@@ -74,6 +74,22 @@ class RowProgram:
         TooManyRows: more than `read_limit` rows were read. `check` is called periodically, and raises to end the
         run. Errors of expressions; CorruptionError."""
 
+    def begin(
+        self,
+        core: TransactionCore,
+        parameters: Sequence[object],
+        read_limit: int | None,
+        check: Callable[[], object] | None,
+    ) -> None:
+        """Begins a run that pauses. `read_limit` holds until the end of the first fetch(). end() must follow, even
+        after an error."""
+
+    def fetch(self, count: int, check: Callable[[], object] | None) -> list[tuple[object, ...]]:
+        """The next rows of that run; fewer than `count` are the last. What it has read is in the read set then."""
+
+    def end(self) -> None:
+        """Ends that run. It does not touch the transaction, so any thread may call it at any time between fetches."""
+
 class ValuesRows(Operator):
     """Rows of expressions, at `base` of the frame."""
 

@@ -211,6 +211,7 @@ cdef class RowProgram:
     cdef object context
     cdef bint ignores_later_writes
     cdef readonly uint64_t read_count
+    cdef Execution paused            # between begin() and end()
 
     def __init__(self, Engine engine not None, Operator root not None, Py_ssize_t width, outputs, context, subqueries):
         self.engine, self.root, self.width, self.context = engine, root, width, context
@@ -225,21 +226,14 @@ cdef class RowProgram:
     def run(self, TransactionCore core, parameters, bytes version=None, read_limit=None, check=None,
             bint is_profiled=False, consume=None):
         cdef RowSource source
-        cdef Execution execution = Execution.__new__(Execution)
-        cdef SubqueryRows subquery
+        cdef Execution execution = self.execution(core)
         cdef list rows = []
-        execution.engine, execution.core, execution.check = self.engine, core, check
-        execution.read_limit = <uint64_t> -2 if read_limit is None else _with_lists(read_limit, parameters)
-        execution.next_check = min(<uint64_t> CHECK_ROWS, execution.read_limit + 1)
-        execution.is_profiled = is_profiled
-        execution.frame = [None] * self.width
+        limit_reads(execution, read_limit, parameters)
+        execution.check, execution.is_profiled = check, is_profiled
         if not open_execution(execution, version):
             return _stale
-        self.context.parameters = parameters
         try:
-            for subquery in self.subqueries:
-                subquery.begin(execution)
-            start(self.root, execution)
+            self.start(execution, parameters)
             if consume is not None and self.ignores_later_writes:
                 source = RowSource.__new__(RowSource)
                 source.root, source.execution, source.outputs = self.root, execution, self.outputs
@@ -251,15 +245,69 @@ cdef class RowProgram:
                 rows.append(pick(execution.frame, self.outputs))
             return rows if consume is None else consume(rows)
         finally:
-            self.read_count = execution.read_count
-            self.context.end_run()
             try:
-                self.root.finish()
-                for subquery in self.subqueries:
-                    subquery.end()
+                self.finish(execution)
             finally:
                 if core is None:
                     self.engine.close_snapshot(execution.snapshot)
+
+    def begin(self, TransactionCore core not None, parameters, read_limit, check):
+        cdef Execution execution = self.execution(core)
+        limit_reads(execution, read_limit, parameters)
+        open_execution(execution, None)
+        execution.check, execution.scanning, self.paused = check, set(), execution
+        self.start(execution, parameters)
+
+    def fetch(self, Py_ssize_t count, check):
+        cdef Execution execution = self.paused
+        cdef list rows = []
+        if execution is None:
+            raise ValueError("no run has begun")
+        execution.check = check
+        try:
+            while len(rows) < count and pull(self.root, execution):
+                rows.append(pick(execution.frame, self.outputs))
+        finally:
+            execution.check = None
+            limit_reads(execution, None, ())
+            for operator in execution.scanning:
+                (<Operator> operator).record_reads(False)
+        return rows
+
+    def end(self):
+        cdef Execution execution = self.paused
+        self.paused = None
+        if execution is not None:
+            for operator in execution.scanning:
+                (<Operator> operator).record_reads(True)
+            self.finish(execution)
+
+    cdef Execution execution(self, TransactionCore core):
+        cdef Execution execution = Execution.__new__(Execution)
+        execution.engine, execution.core, execution.frame = self.engine, core, [None] * self.width
+        return execution
+
+    cdef int start(self, Execution execution, parameters) except -1:
+        cdef SubqueryRows subquery
+        self.context.parameters = parameters
+        for subquery in self.subqueries:
+            subquery.begin(execution)
+        return start(self.root, execution)
+
+    cdef int finish(self, Execution execution) except -1:
+        cdef SubqueryRows subquery
+        self.read_count = execution.read_count
+        self.context.end_run()
+        self.root.finish()
+        for subquery in self.subqueries:
+            subquery.end()
+        return 0
+
+
+cdef int limit_reads(Execution execution, read_limit, parameters) except -1:
+    execution.read_limit = <uint64_t> -2 if read_limit is None else _with_lists(read_limit, parameters)
+    execution.next_check = min(execution.read_count + CHECK_ROWS, execution.read_limit + 1)
+    return 0
 
 
 cdef bint open_execution(Execution execution, bytes version) except -1:
@@ -297,6 +345,9 @@ cdef class Operator:
         return 0
 
     cdef int finish(self) except -1:
+        return 0
+
+    cdef int record_reads(self, bint is_last) except -1:
         return 0
 
 

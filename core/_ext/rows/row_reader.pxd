@@ -94,6 +94,7 @@ cdef class _Rows:                    # iterates over the rows of a range
     # These add the consumed range to the read set: end() after the last row, leave() when the caller stops early.
     cdef int end(self) except -1
     cdef int leave(self) except -1
+    cdef int pause(self, bint is_last) except -1
 
 cdef class _RowKeys:                 # whole keys of rows, taken from entries of an index, a group at a time
     cdef Buffer bytes

@@ -552,6 +552,13 @@ cdef class _Rows:
                 self.tracked.widen(self.last)
         return 0
 
+    cdef int pause(self, bint is_last) except -1:
+        """Records the read so far. `is_last`: the read set is left alone from now on."""
+        if not is_last:
+            return self.leave()
+        self.tracked = None
+        return 0
+
 
 cdef inline int append_row_key(_RowKeys keys, Scan scan, const Row *entry, bytes prefix, KeyCodec index) except -1:
     """Appends the whole key of the row that an entry leads to."""

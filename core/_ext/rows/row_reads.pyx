@@ -28,6 +28,7 @@ cdef enum:
     STACK_BYTES = 256
     MILESTONE_ROWS = 1024
     FEW_ROWS = 100                   # that may be read while others wait
+    CACHED_ROWS = 100_000            # of a PointRead, at most
     TRIED_STARTS = 64                # after so many starts a PointRead checks whether its cache pays off
 
 
@@ -79,7 +80,7 @@ cdef class PointRead(Operator):
             row = self.reader.point(execution.core, execution.snapshot, values)
             if row is None:
                 return 0
-            if is_plain:
+            if is_plain and len(self.cache) < CACHED_ROWS:
                 self.cache[value] = row
         else:
             self.hits += 1
@@ -374,6 +375,8 @@ cdef class RangeRead(Operator):
     cdef int open(self, Execution execution, bytes begin, bytes stop) except -1:
         self.rows = _Rows.__new__(_Rows)
         self.rows.begin(execution.engine, execution.core, execution.snapshot, begin, stop, None, self.is_reverse)
+        if execution.scanning is not None:
+            execution.scanning.add(self)
         if self.first_rows:
             self.rows.scan.row_goal = self.first_rows
             if self.rows.scan.pages is not None and len(self.rows.scan.pages) > 1:      # of several groups
@@ -543,6 +546,9 @@ cdef class RangeRead(Operator):
         if rows is not None and rows.scan is not None:
             rows.leave()
         return 0
+
+    cdef int record_reads(self, bint is_last) except -1:
+        return 0 if self.rows is None or self.rows.scan is None else self.rows.pause(is_last)
 
 
 cdef tuple decoders_for(RowReader reader, object tested):

@@ -23,6 +23,15 @@ class EarlierWrites:
         """Inside call_as_of(): calls `call` with all writes in sight."""
 
 @final
+class EarlierState:
+    """A transaction's snapshot and writes as they are now. It keeps the versions of that snapshot until release()."""
+
+    def __init__(self, core: TransactionCore) -> None: ...
+    def call(self, function: Callable[[], _T]) -> _T:
+        """Calls `function` while the transaction reads as it did then, and cannot write."""
+    def release(self) -> None: ...
+
+@final
 class EarlierRows(Operator):
     """The rows of a scan without what has been written since `earlier` began."""
 

@@ -3,7 +3,8 @@
 All parts of a statement see the tables as they were when it began. While a scan reads, the transaction's write set is
 exchanged for a view that shares the index of the writes, and counts those of the statement as rolled back. Nothing may
 write below such a scan, so subqueries and users' functions stand above it (core/query/rows/changes.py). A STABLE
-function has such a view for the time of its call (core/query/sessions/earlier_view.py).
+function has such a view for the time of its call (core/query/sessions/earlier_view.py), and a cursor whenever it
+computes more rows (core/query/rows/paused.py).
 """
 cimport cython
 from libc.stdint cimport uint64_t
@@ -13,8 +14,9 @@ from libc.string cimport memset
 
 from ..storage.cursors.cursor cimport Cursor, VersionRef
 from ..storage.cursors.gaps cimport Gaps, gaps_free
+from ..storage.engine cimport is_inherited
 from ..storage.hashing cimport key_hash
-from ..storage.status cimport raise_status
+from ..storage.status cimport checked, raise_status
 from ..storage.transactions.transaction cimport TransactionCore, is_holding
 from ..storage.transactions.write_set cimport (WRITE_SET_LINEAR_OPERATIONS, WRITE_SET_OPERATION_BYTES, Undone,
                                                WriteSet, write_set_count, write_set_cursor, write_set_get,
@@ -104,6 +106,47 @@ cdef class EarlierWrites:
         self.view.limit_bytes = self.view.payload_size + self.view.operation_count * WRITE_SET_OPERATION_BYTES
         self.view.folder = NULL
         return 0
+
+
+@cython.final
+@cython.no_gc_clear                  # __dealloc__ needs the engine
+cdef class EarlierState:
+    """A transaction's snapshot and writes as they are now."""
+
+    cdef TransactionCore core        # None: released
+    cdef uint64_t snapshot_ts
+    cdef EarlierWrites writes
+
+    def __init__(self, TransactionCore core not None):
+        self.writes = EarlierWrites()
+        self.writes.begin(core)
+        checked(core.engine.open_snapshot(core.snapshot_ts, &self.snapshot_ts))
+        self.core = core
+
+    def __dealloc__(self):
+        self.close()
+
+    def release(self):
+        self.close()
+
+    cdef void close(self) noexcept:
+        if self.core is not None and not is_inherited(self.core.engine):
+            self.core.engine.close_snapshot(self.snapshot_ts)
+        self.core = None
+
+    def call(self, function):
+        cdef TransactionCore core = self.core
+        if core is None:
+            raise ValueError("the state has been released")
+        core.require_open()
+        cdef WriteSet *writes = core.writes
+        cdef uint64_t snapshot_ts = core.snapshot_ts
+        self.writes.follow(writes)
+        core.writes, core.snapshot_ts = &self.writes.view, self.snapshot_ts
+        try:
+            return function()
+        finally:
+            core.writes, core.snapshot_ts = writes, snapshot_ts
 
 
 @cython.final

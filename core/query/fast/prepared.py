@@ -70,6 +70,7 @@ PROVEN_CHANGES = 500_000  # of a table's rows up to which a plan's limit is exte
 LEAST_STEP = 500  # of such an extension, which grows with the table
 MOST_VARIANTS = 100  # of one query; further values get its general plan
 LONGEST_VALUE = 200  # characters of a text that gets a variant
+PAUSING_ROWS = 200  # of a result, from which a cursor computes them as they are fetched
 MOST_PASSED = 64  # runs that skip the row executor after one that gave up, at most
 
 
@@ -118,6 +119,7 @@ class PreparedQuery(PreparedRun):
         self.names, self.types = tuple(query.names), tuple([column.type for column in query.columns])
         self._forced: RowPlan | None = None
         self._exact: RowPlan | None = None
+        self._pausing: list[RowPlan | None] = []  # empty until it is planned
         self._dividing: tuple[RowPlan | None, list[object]] = None, []  # dividing_plan(), and its last parameters
         self._needs_rows: dict[bool, bool] = (
             {False: True, True: True} if is_exact else {}
@@ -199,8 +201,19 @@ class PreparedQuery(PreparedRun):
             )
             self._steps = {table: statistics.row_count + LEAST_STEP for table, statistics in table_statistics.items()}
             self._forced, self._exact, self._dividing = None, None, (None, [])
-            self._passed = self._to_pass = 0
+            self._pausing, self._passed, self._to_pass = [], 0, 0
         return row_plan
+
+    def pausing_plan(self, core: TransactionCore) -> RowPlan | None:
+        """The plan for a run that pauses (rows/paused.py). None: the rows are few, or have to be computed at once."""
+        if (row_plan := self.row_plan(core)) is not None and row_plan.estimated_rows < PAUSING_ROWS:
+            return None
+        if not (planned := self._pausing):
+            from phantomdb.core.query.rows.paused import AHEAD_ROWS, may_pause
+
+            first_rows = partial(executor.prepare_first_rows, self.query, self.catalog, self._engine, AHEAD_ROWS)
+            planned = self._pausing = [first_rows() if may_pause(self.query) else None]
+        return planned[0]
 
     def distributed(self, core: TransactionCore | None) -> DistributedQuery[PreparedQuery] | None:
         """The query as fragments, for a run that row_plan() does not serve. None: no part of it can run in groups."""

@@ -5,36 +5,47 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property
-from typing import Any, cast
+from typing import Any, Protocol, cast
 
 from phantomdb.core._ext.values import document
-from phantomdb.core.query.result import Row, RowStream
+from phantomdb.core.query.result import Row
 from phantomdb.core.query.vector.arrow.results import ReceivedRows
 from phantomdb.core.query.vector.arrow.values import encoder, item_decoder
 from phantomdb.core.query.vector.results import VectorResult
 from phantomdb.core.query.vector.values import is_document
 from phantomdb.core.query.workspace import TemporaryRows, Workspace
+from phantomdb.core.values import Type
 
 PORTION_ROWS = 1000
 PORTION_BYTES = 1 << 17  # of rows that come as Arrow
+
+
+class FetchedRows(Protocol):
+    """What StoredRows needs of a RowStream."""
+
+    @property
+    def names(self) -> tuple[str, ...]: ...
+    @property
+    def types(self) -> tuple[Type, ...]: ...
+    def fetchmany(self, size: int = 1) -> list[Row]: ...
 
 
 class StoredRows:
     """All rows of a stream, by their index from 0. One portion of them is in memory, so a short result needs no file.
     Arrow is stored as it comes, and only the portions that are read become Python's values."""
 
-    def __init__(self, stream: RowStream, workspace: Workspace) -> None:
-        self._names, self._types, self._workspace = stream.names, stream.types, workspace
+    def __init__(self, stream: FetchedRows, workspace: Workspace) -> None:
+        self.names, self.types, self._workspace = stream.names, stream.types, workspace
         self._portions, self._starts = list[tuple[int, int]](), [0]  # `_starts` ends with the number of all rows
         self._read: tuple[int, list[Row]] = -1, []  # the portion that was read last
-        self._is_arrow = isinstance(stream, VectorResult) and bool(self._types)
+        self._is_arrow = isinstance(stream, VectorResult) and bool(self.types)
         if isinstance(stream, VectorResult) and self._is_arrow:
             for data in stream.streams(PORTION_BYTES):
-                self._write([data], sum(map(len, ReceivedRows(self._names, self._types, [data]).raw_batches)))
+                self._write([data], sum(map(len, ReceivedRows(self.names, self.types, [data]).raw_batches)))
         elif len(rows := stream.fetchmany(PORTION_ROWS)) < PORTION_ROWS:
             self._read, self._starts = (0, rows), [0, len(rows)]
         else:
-            encode = _each([encoder(type_) if is_document(type_) else None for type_ in self._types])
+            encode = _each([encoder(type_) if is_document(type_) else None for type_ in self.types])
             while rows:
                 self._write((document.encode(encode(row)) for row in rows), len(rows))
                 rows = stream.fetchmany(PORTION_ROWS)
@@ -50,8 +61,9 @@ class StoredRows:
     def __len__(self) -> int:
         return self._starts[-1]
 
-    def __getitem__(self, index: int) -> Row:
-        return self.between(index, index + 1)[0]
+    def reach(self, count: int, kept_count: int = 1) -> int:
+        """Returns how many of the first `count` rows there are, as LazyRows does."""
+        return min(count, len(self))
 
     def between(self, start: int, stop: int) -> list[Row]:
         rows: list[Row] = []
@@ -64,8 +76,8 @@ class StoredRows:
 
     def _decoded(self, portion: Iterable[bytes]) -> list[Row]:
         if self._is_arrow:
-            return ReceivedRows(self._names, self._types, list(portion)).fetchall()
-        decode = _each([item_decoder(type_, False) if is_document(type_) else None for type_ in self._types])
+            return ReceivedRows(self.names, self.types, list(portion)).fetchall()
+        decode = _each([item_decoder(type_, False) if is_document(type_) else None for type_ in self.types])
         return [tuple(decode(cast(list[object], document.decode(data)))) for data in portion]
 
 

@@ -74,6 +74,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.planning.variants import Deciding
 
 Row = tuple[object, ...]
+Program = tuple[RowProgram, EvaluationContext]
 # A statement with a higher estimated cost for each of its tables runs in the vector executor, which takes a millisecond
 # to plan each. The limit grows by a share of the tables' rows, since that executor reads all of them.
 MOST_COST = 4000.0
@@ -84,12 +85,14 @@ UNBATCHED_COST = 20.0  # the limit with a function over batches, which gets each
 READ_FACTOR = 4  # a run gives up after reading this many times the rows of the limit
 SPARED_COST = 8000.0  # that a join may cost more if it then needs no column in memory (lookups.py)
 OVERRUN_FACTOR = 2  # a run that reads this many times its cost casts doubt on the estimates
+MOST_COST_OF_ROW = 50.0  # of the result, up to which a run may pause
 MOST_KEYS = 1000  # that a subquery is expected to give, for IN to read by
 DELEGATED_COST = 20_000.0  # above it, a report inside a plan with effects is a query of its own
 _IN_ORDER = EFFECTS | LOCKS | MODIFIES  # what depends on the rows that are read, and on their order
 _REPORTS = (plan.Aggregate, plan.Distinct, plan.Window, plan.Limit)
 MOST_ALTERNATIVES = 32  # second ways to run a node in one query, which could otherwise double with each nesting
 MOST_STACKED = 32  # times in one query that a join gets the conditions of more than one join around it
+MOST_IDLE = 16  # programs that paused runs leave to a plan, however many cursors have been open
 FILTER_FRACTION = 0.3  # of the rows, assumed for a condition without statistics
 
 
@@ -108,7 +111,18 @@ class RowPlan(PlanRun):
         self.asks_all_groups = root.asks_all_groups
         self.needs_other_groups = root.needs_other_groups or preparer.has_ranking
 
-    def _program(self) -> tuple[RowProgram, EvaluationContext]:
+    def take_program(self) -> Program:
+        """Returns a program for a run that pauses. return_program() follows its end."""
+        try:
+            return self._idle.pop()
+        except IndexError:
+            return self._program()
+
+    def return_program(self, program: Program) -> None:
+        if len(self._idle) < MOST_IDLE:
+            self._idle.append(program)
+
+    def _program(self) -> Program:
         preparer = self._preparer
         assembly = Assembly(preparer.subplan, facts(preparer.query.plan).traits)
         root = assembly.operator(self._root)
@@ -161,8 +175,7 @@ def prepare(
             return RowPlan(preparer, root, None)
         if asks & BATCHES and not is_forced and root.cost > UNBATCHED_COST:
             return None
-        row_counts = [statistics.row_count for statistics in preparer.table_statistics.values()]
-        most = MOST_COST * max(1, len(row_counts)) + TABLE_SHARE * sum(row_counts)
+        most = _most_cost(preparer)
         if root.cost + root.once > most:
             most += SET_COST * sum(isinstance(part, plan.SetOperation) for part in walk(query.plan)) ** 2
         if root.pair_cost > most and not is_forced and (row_plan := _without_pairs(preparer, root)) is not None:
@@ -190,6 +203,25 @@ def prepare(
             table_statistics.update(preparer.table_statistics)
         if deciding is not None:
             deciding.update(preparer.deciding)
+
+
+def _most_cost(preparer: _Preparer) -> float:
+    row_counts = [statistics.row_count for statistics in preparer.table_statistics.values()]
+    return MOST_COST * max(1, len(row_counts)) + TABLE_SHARE * sum(row_counts)
+
+
+def prepare_first_rows(query: plan.Query, catalog: Catalog, engine: QueryEngine, row_count: int) -> RowPlan | None:
+    """A plan for a run that pauses (paused.py). None: its first rows would not come soon, or each row cost too much."""
+    preparer = _Preparer(catalog, engine, query, is_forced=True)
+    try:
+        root = preparer.root(Preference((), row_count))
+        most = _most_cost(preparer)
+        if root.cost_of(row_count) + root.once > most or root.cost > most + MOST_COST_OF_ROW * root.rows:
+            return None
+        row_plan = RowPlan(preparer, root, int(READ_FACTOR * most))
+    except (NotForRows, RecursionError, StatementTooComplex):
+        return None
+    return None if row_plan.needs_rows or preparer.has_ranking else row_plan
 
 
 def _without_pairs(first: _Preparer, root: PhysicalNode) -> RowPlan | None:
@@ -320,10 +352,10 @@ class _Preparer:
 
     # ---------------------------------------------------------------- nodes
 
-    def root(self) -> PhysicalNode:
+    def root(self, wanted: Preference | None = None) -> PhysicalNode:
         if (tree := with_dependencies(self.query.plan)) is not self.query.plan:
             self.query = replace(self.query, plan=tree)
-        physical = self.node(tree)
+        physical = self.node(tree, wanted)
         self._under.clear()  # or a cached plan would keep all ways that were rejected, for each collection to visit
         if not self.has_changes:
             return physical

@@ -60,6 +60,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.live.hub import ChangeStream
     from phantomdb.core.query.planning.slices import Part
     from phantomdb.core.query.result import Result, Row, RowStream
+    from phantomdb.core.query.rows.paused import LazyRows
     from phantomdb.core.tables.rows import RowTransaction
 
 T = TypeVar("T")
@@ -633,6 +634,25 @@ class Session(DefiningSession):
             return self.executor.stream(query, rows, parameters, use)
 
         return self.run(work, writes=False, uses_rows=self._uses_rows(query))
+
+    def paused(
+        self, query: plan.Query, parameters: Sequence[object], used: Iterable[int], version: int
+    ) -> LazyRows | Result | None:
+        """Begins a bound query in the open transaction, whose further rows are computed as they are asked for. Returns
+        None if the query is not for that. The last two arguments as for execute()."""
+        rows = self.transaction_state.rows
+        if rows is None or rows.catalog.version != version or not self.executor.may_pause(query, rows):
+            return None
+        from phantomdb.core.query.sessions.resuming import Resumption
+
+        def work(rows: RowTransaction) -> LazyRows | Result | None:
+            _require_version(rows, version)
+            rows.use_tables(used)
+            begun = self.executor.paused(query, rows, parameters, Resumption(self))
+            rows.fence_all(used, writes=False)
+            return begun
+
+        return self.run(work, writes=False)
 
     def stream_part(
         self,

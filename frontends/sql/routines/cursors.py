@@ -19,6 +19,8 @@ from phantomdb.core.errors.statements import (
     QueryError,
 )
 from phantomdb.core.query.result import Result, Row
+from phantomdb.core.query.result.stored import StoredRows
+from phantomdb.core.query.rows.paused import LazyRows
 from phantomdb.core.types.refcursor import REFCURSOR
 from phantomdb.core.values import BYTES, Type
 from phantomdb.frontends.sql._ext.frames import RowDestination
@@ -36,7 +38,7 @@ _unnamed = count(1)
 class Opened(NamedTuple):
     """The rows of a cursor. `table`: as Cursor has it."""
 
-    rows: Result
+    rows: LazyRows | Result
     table: int
     text: str
 
@@ -65,8 +67,8 @@ class Query:
             except QueryError:  # a view, an aggregate
                 self._unkeyed_in = frame.rows.catalog.version
             else:
-                return Opened(self._keyed.run(frame)[0], table, statement.text)
-        return Opened(self._plain.run(frame)[0], 0, statement.text)
+                return Opened(self._keyed.open(frame)[0], table, statement.text)
+        return Opened(self._plain.open(frame)[0], 0, statement.text)
 
 
 class BoundCursor(NamedTuple):
@@ -97,7 +99,8 @@ def open_cursor(frame: Frame, variable: Variable, query: Callable[[Frame], Opene
     if name in session.cursors:
         raise DuplicateCursor(f'cursor "{name}" already in use')
     rows, table, text = query(frame)
-    cursor = Cursor(rows, session.engine.workspace, is_held=False, is_scrollable=is_scrollable, table=table)
+    kept = rows if isinstance(rows, LazyRows) else StoredRows(rows, session.engine.workspace)
+    cursor = Cursor(kept, is_held=False, is_scrollable=is_scrollable, table=table)
     cursor.text = text
     if name is None and variable.is_constant:
         raise ConstantAssigned(f'variable "{variable.name}" is declared CONSTANT')

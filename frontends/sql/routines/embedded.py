@@ -9,6 +9,7 @@ path or the type of a record has changed. An expression that reads no table is e
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from copy import deepcopy
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -55,6 +56,8 @@ from phantomdb.frontends.sql.routines.overloads import Invocation
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, names_of, nodes_in
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.rows.paused import LazyRows
+    from phantomdb.frontends.sql.plan_cache import BoundStatement
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 KEPT_PLANS = 4  # of one statement: for other search paths, or records of other types
@@ -161,6 +164,15 @@ class EmbeddedStatement(StatementRuns):
             result = frame.sql.run(self.statement)
         return result, record(result.names, result.types)
 
+    def open(self, frame: Frame) -> tuple[LazyRows | Result, Type]:
+        """Does what run() does, for a cursor or a loop: many rows are computed as they are asked for."""
+        if self._is_planned and frame.attempt is None:
+            planned = self._plan(frame)
+            with suppress(StalePlan):
+                if (rows := paused(frame, planned.bound, planned.arguments(frame.values))) is not None:
+                    return rows, planned.row
+        return self.run(frame)
+
     def prepare(self, frame: Frame) -> None:
         """Raises the errors of planning a query, without running it."""
         self._plan(frame)
@@ -196,6 +208,14 @@ class EmbeddedStatement(StatementRuns):
             planned.row = record(tree.names, [column.type for column in tree.columns])
         elif not isinstance(tree, plan.Merge) and tree.returning is not None:
             planned.row = record(tree.returning.names, [item.column.type for item in tree.returning.items])
+
+
+def paused(frame: Frame, bound: BoundStatement, values: Sequence[object]) -> LazyRows | Result | None:
+    """Returns Session.paused() for a statement of a body."""
+    session = frame.session
+    if not isinstance(bound.statement, plan.Query) or bound.fields or session.call_stack.read_relations is not None:
+        return None
+    return session.paused(bound.statement, values, bound.used, bound.version)
 
 
 def _note_for_routes(

@@ -20,21 +20,21 @@ from phantomdb.core.errors.statements import (
     ConstantAssigned,
     DatatypeMismatch,
     FeatureNotSupported,
-    InvalidCursorDefinition,
     InvalidParameterValue,
     NullValueNotAllowed,
     SyntaxFailure,
     UndefinedObject,
 )
 from phantomdb.core.query.result import Result
-from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.values import BOOL, INT, RECORD, TEXT, VOID, Type
+from phantomdb.core.query.rows.paused import LazyRows
+from phantomdb.core.values import INT, RECORD, TEXT, Type
 from phantomdb.frontends.sql._ext import steps
 from phantomdb.frontends.sql._ext.frames import RowDestination
 from phantomdb.frontends.sql._ext.steps import Jump
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.routines import cursors, exceptions, transactions
 from phantomdb.frontends.sql.routines.declarations import Declared, declaring, is_record
+from phantomdb.frontends.sql.routines.dynamic import Dynamic
 from phantomdb.frontends.sql.routines.embedded import (
     ChangedElement,
     EmbeddedCall,
@@ -54,18 +54,16 @@ from phantomdb.frontends.sql.routines.frame import (
     sql_value,
 )
 from phantomdb.frontends.sql.routines.parse import NO_VALUE, Body, Declaration, split_assignment
-from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, names_of, part, split
+from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, names_of, part
 from phantomdb.frontends.sql.utility.cursors import NO_SCROLL, Cursor
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
     from phantomdb.frontends.sql.syntax import plpgsql_nodes as pl
 
-DYNAMIC_TEXTS = 16  # of one EXECUTE, whose plans are kept
-
 
 Run = Callable[[Frame], Jump | None]
-_Rows = Callable[[Frame], tuple[Result, Type]]
+_Rows = Callable[[Frame], tuple[LazyRows | Result, Type]]
 
 
 class Returns(NamedTuple):
@@ -277,7 +275,7 @@ class Compiler:
         return partial(transactions.end_transaction, commits=False, is_chained="chain" in node)
 
     def _dynexecute(self, node: pl.StmtDynexecute, names: Namespace) -> Run:
-        execute = _dynamic(node["query"], node, names)
+        execute = _dynamic(node["query"], node, names).run
         into = steps.Into(self._targets(node["target"], names), "strict" in node, False) if "into" in node else None
 
         def run(frame: Frame) -> None:
@@ -318,12 +316,10 @@ class Compiler:
 
     def _return_query(self, node: pl.StmtReturnQuery, names: Namespace) -> Run:
         self._require_set("QUERY")
-        query = (
-            _dynamic(node["dynquery"], node, names) if "dynquery" in node else embedded(_text(node["query"]), names).run
-        )
+        query = _dynamic(node["dynquery"], node, names) if "dynquery" in node else embedded(_text(node["query"]), names)
 
         def run(frame: Frame) -> None:
-            (result, row), wanted = query(frame), frame.result
+            (result, row), wanted = query.run(frame), frame.result
             if not result.has_rows:
                 raise SyntaxFailure("RETURN QUERY needs a statement that returns rows")
             if wanted == RECORD:
@@ -419,10 +415,10 @@ class Compiler:
         return run
 
     def _fors(self, node: pl.StmtFors, names: Namespace) -> Run:
-        return self._over_rows(node, names, embedded(_text(node["query"]), names).run)
+        return self._over_rows(node, names, embedded(_text(node["query"]), names).open)
 
     def _dynfors(self, node: pl.StmtDynfors, names: Namespace) -> Run:
-        return self._over_rows(node, names, _dynamic(node["query"], node, names))
+        return self._over_rows(node, names, _dynamic(node["query"], node, names).open)
 
     def _over_rows(self, node: pl.StmtFors | pl.StmtDynfors, names: Namespace, query: _Rows) -> Run:
         (path, *others) = self._paths(node["var"])
@@ -432,10 +428,16 @@ class Compiler:
         loop = steps.RowLoop(*self._loop_body(node, names), destination)
 
         def run(frame: Frame) -> Jump | None:
-            result, row = query(frame)
-            if not result.has_rows:
+            rows, row = query(frame)
+            if isinstance(rows, LazyRows):
+                frame.sql.loop_rows.append(rows)
+                try:
+                    return loop.over(frame, rows, row)
+                finally:
+                    frame.sql.loop_rows.pop().close()
+            if not rows.has_rows:
                 raise SyntaxFailure("FOR needs a statement that returns rows")
-            jump = loop.over(frame, result, row)
+            jump = loop.over(frame, rows, row)
             if not frame.values[FOUND]:
                 destination.assign(frame, None, row)
             return jump
@@ -497,7 +499,7 @@ class Compiler:
             query = cursors.Query(_text(node["query"]), names).run
             return partial(cursors.open_cursor, variable=variable, query=query, is_scrollable=is_scrollable)
         if "dynquery" in node:
-            dynamic = _dynamic_cursor(node, names)
+            dynamic = _dynamic(node["dynquery"], node, names).open_cursor
             return partial(cursors.open_cursor, variable=variable, query=dynamic, is_scrollable=is_scrollable)
         bound = self._cursors[variable.slot]
         arguments = EmbeddedStatement(f"SELECT {_text(node['argquery'])}", names) if "argquery" in node else None
@@ -527,7 +529,7 @@ class Compiler:
             if how_many is None:
                 raise NullValueNotAllowed("relative or absolute cursor position is null")
             if destination is None:
-                frame.row_count = len(cursor.move(direction, how_many))
+                frame.row_count = len(cursor.move(direction, how_many, is_fetch=False))
             else:
                 row = cursors.next_row(cursor, direction, how_many)
                 destination.assign(frame, row, cursor.row_type)
@@ -647,55 +649,5 @@ def _no_case(_frame: Frame) -> None:
     raise CaseNotFound
 
 
-class _Dynamic:
-    """EXECUTE text [USING value, ...]. Its statements know these values as $1, $2, ..., and no variable."""
-
-    def __init__(self, text: pl.Node, node: pl.AnyExecute, names: Namespace) -> None:
-        self._text, self._using = (
-            _expression(text, names),
-            [_expression(item, names) for item in node.get("params", ())],
-        )
-        numbers = range(1, len(self._using) + 1)
-        self.namespace = Namespace("", {f"${number}": Variable(f"${number}", number) for number in numbers})
-
-    def evaluated(self, frame: Frame) -> tuple[str, Frame]:
-        """Returns the text, and the frame in which its statements run."""
-        if (written := self._text.value_as(frame, TEXT)) is None:
-            raise NullValueNotAllowed("query string argument of EXECUTE is null")
-        values = [value.value(frame) for value in self._using]
-        inner = Frame(
-            frame.sql, [False, *[value for value, _ in values]], [BOOL, *[type_ for _, type_ in values]], VOID
-        )
-        inner.tables = frame.tables
-        return written, inner
-
-
-def _dynamic(text: pl.Node, node: pl.AnyExecute, names: Namespace) -> _Rows:
-    dynamic = _Dynamic(text, node, names)
-    cached: Bounded[str, list[EmbeddedStatement]] = Bounded(DYNAMIC_TEXTS)
-
-    def run(frame: Frame) -> tuple[Result, Type]:
-        (written, inner), outcome = dynamic.evaluated(frame), (Result(), TEXT)
-        for statement in cached.get(written) or cached.put(
-            written, [embedded(item.text, dynamic.namespace) for item in split(written)]
-        ):
-            outcome = statement.run(inner)
-        return outcome
-
-    return run
-
-
-def _dynamic_cursor(node: pl.StmtOpen, names: Namespace) -> Callable[[Frame], cursors.Opened]:
-    """Compiles OPEN ... FOR EXECUTE."""
-    dynamic = _Dynamic(node["dynquery"], node, names)
-    cached: Bounded[str, cursors.Query] = Bounded(DYNAMIC_TEXTS)
-
-    def run(frame: Frame) -> cursors.Opened:
-        written, inner = dynamic.evaluated(frame)
-        if (query := cached.get(written)) is None:
-            if len(statements := split(written)) != 1:
-                raise InvalidCursorDefinition("a cursor needs exactly one query")
-            query = cached.put(written, cursors.Query(statements[0].text, dynamic.namespace))
-        return query.run(inner)
-
-    return run
+def _dynamic(text: pl.Node, node: pl.AnyExecute, names: Namespace) -> Dynamic:
+    return Dynamic(_expression(text, names), [_expression(item, names) for item in node.get("params", ())])

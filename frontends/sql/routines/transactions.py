@@ -15,6 +15,7 @@ from typing import TypeVar
 from phantomdb.core.errors.statements import InvalidTransactionTermination
 from phantomdb.core.query.fast.attempts import NeedsSession
 from phantomdb.frontends.sql.routines.frame import Frame
+from phantomdb.frontends.sql.utility.cursors import Cursor
 
 T = TypeVar("T")
 
@@ -44,6 +45,7 @@ def end_transaction(frame: Frame, *, commits: bool, is_chained: bool) -> None:
     isolation, read_only = session.isolation, session.transaction_state.is_read_only
     if transaction.is_holding:  # the level is that of a repeated definition, and not the user's choice
         isolation = session.settings.default_isolation
+    _complete_loops(frame)
     with session.outside_routines():
         try:
             (session.commit if commits else session.rollback)()
@@ -52,6 +54,15 @@ def end_transaction(frame: Frame, *, commits: bool, is_chained: bool) -> None:
         session.call_stack.has_committed |= commits
         session.begin(isolation if is_chained else None, read_only=read_only if is_chained else None)
     _follow(frame)
+
+
+def _complete_loops(frame: Frame) -> None:
+    """Computes the rows that running loops have yet to get, while their transaction is open."""
+    for rows in frame.sql.loop_rows:
+        rows.complete()
+    for cursor in frame.session.cursors.values():
+        if isinstance(cursor, Cursor) and cursor.is_in_loop:
+            cursor.complete()
 
 
 def set_modes(run: Callable[[Frame], object], frame: Frame) -> None:

@@ -1,16 +1,19 @@
 """Cursors: DECLARE, FETCH, MOVE and CLOSE.
 
-A cursor has the rows of the moment of DECLARE. It writes them to a temporary file, so that they may be more than memory
-holds and FETCH may go back to any of them. WITH HOLD keeps them after the transaction.
+A cursor has the rows of the moment of DECLARE. It computes them as they are fetched if it can
+(core/query/rows/paused.py). Otherwise it writes them all to a temporary file, so that they may be more than memory
+holds. WITH HOLD always does, and keeps them after the transaction.
 
     UPDATE ... WHERE CURRENT OF c        the row whose `ctid` the cursor keeps beside its columns
 """
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
-from functools import cached_property
+from functools import cached_property, partial
+from itertools import pairwise
 from typing import TYPE_CHECKING, cast
 
 from phantomdb.core.errors.statements import (
@@ -22,15 +25,17 @@ from phantomdb.core.errors.statements import (
     QueryError,
     UndefinedCursor,
 )
-from phantomdb.core.query.result import Result, Row, RowStream, result_of
+from phantomdb.core.plans import plan
+from phantomdb.core.query.result import Result, Row, result_of
 from phantomdb.core.query.result.stored import StoredRows
-from phantomdb.core.query.workspace import Workspace
+from phantomdb.core.query.rows.paused import LazyRows
 from phantomdb.core.values import Type, record
 from phantomdb.frontends.sql.base_session import BaseSqlSession
-from phantomdb.frontends.sql.parameters import Parameters
+from phantomdb.frontends.sql.parameters import Parameters, parameter_values
 from phantomdb.frontends.sql.syntax.parse import Statement, location_of, with_condition
 
 if TYPE_CHECKING:
+    from phantomdb.frontends.sql.plan_cache import BoundStatement
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _BINARY, NO_SCROLL, _HOLD = 0x1, 0x4, 0x20  # of `options`, as in PostgreSQL's parsenodes.h
@@ -39,19 +44,15 @@ _BINARY, NO_SCROLL, _HOLD = 0x1, 0x4, 0x20  # of `options`, as in PostgreSQL's p
 class Cursor:
     """The rows of a query, numbered from 1, and the current position."""
 
-    def __init__(
-        self, stream: RowStream, workspace: Workspace, *, is_held: bool, is_scrollable: bool, table: int = 0
-    ) -> None:
+    def __init__(self, rows: StoredRows | LazyRows, *, is_held: bool, is_scrollable: bool, table: int = 0) -> None:
         """`table`: the id of the table whose rows the query gives, with their keys as the last column; or 0."""
         self.table = table
         self.is_binary = False  # whether a simple query of the protocol gets binary values
         self.is_in_loop = False  # of a FOR in PL/pgSQL, which goes on after a COMMIT in its body
-        self.names, self.types = stream.names, stream.types
+        self.names, self.types, self._rows = rows.names, rows.types, rows
         self._is_held, self._is_lasting, self._is_scrollable = is_held, False, is_scrollable
         self.text, self._created = "", datetime.now(UTC)
-        self.position = 0  # current row; 0, count + 1: outside
-        self._rows = StoredRows(stream, workspace)
-        self.count = len(self._rows)
+        self.position = 0  # of the current row; 0: before the first, and one more than there are: after the last
 
     @property
     def columns(self) -> tuple[tuple[str, ...], tuple[Type, ...]]:
@@ -80,32 +81,42 @@ class Cursor:
             "creation_time": self._created,
         }
 
+    def complete(self) -> None:
+        """Computes all rows, so that they outlast the transaction."""
+        if isinstance(self._rows, LazyRows):
+            self._rows.complete()
+
     def outlives(self, is_committed: bool) -> bool:
         """Returns whether the cursor stays open after the end of a transaction."""
         self._is_lasting = self._is_lasting or (self._is_held and is_committed)
-        return self._is_lasting or self.is_in_loop
+        stays = self._is_lasting or self.is_in_loop
+        if not stays and isinstance(self._rows, LazyRows):
+            self._rows.close()
+        return stays
 
-    def move(self, direction: str, how_many: int) -> range:
-        """Moves as FETCH does, and returns the numbers of the rows that FETCH gives. May raise CursorNotScrollable."""
-        at, behind = self.position, self.count + 1
+    def move(self, direction: str, how_many: int, *, is_fetch: bool = True) -> range:
+        """Moves as FETCH does, and returns the numbers of the rows that FETCH gives. Without `is_fetch` nobody asks for
+        them. Raises CursorNotScrollable, and the errors of the query."""
+        at, reach = self.position, self._rows.reach
         if direction == "FETCH_BACKWARD":
             direction, how_many = "FETCH_FORWARD", -how_many
-        if direction == "FETCH_FORWARD" and how_many:
-            target = min(max(at + how_many, 0), behind)
-            forward, backward = range(at + 1, min(target + 1, behind)), range(at - 1, max(target - 1, 0), -1)
-            numbers = forward if how_many > 0 else backward
+        is_run = direction == "FETCH_FORWARD" and how_many != 0
+        if direction != "FETCH_ABSOLUTE":
+            wanted = max(at + how_many, 0)
         else:
-            wanted = how_many + (at if direction != "FETCH_ABSOLUTE" else behind if how_many < 0 else 0)
-            target = min(max(wanted, 0), behind)
-            numbers = range(target, target + (0 < target < behind))
-        if not self._is_scrollable and target <= at < behind:
+            wanted = how_many if how_many >= 0 else max(reach(sys.maxsize) + 1 + how_many, 0)
+        if not self._is_scrollable and wanted <= at and reach(at) == at:
             raise CursorNotScrollable("cursor can only scan forward; declare it with SCROLL")
-        self.position = target
-        return numbers
+        last = reach(wanted, how_many if is_run and is_fetch and how_many > 0 else 1)
+        self.position = target = min(wanted, last + 1)
+        if not is_run:
+            return range(target, target + (0 < target <= last))
+        return range(at + 1, last + 1) if how_many > 0 else range(at - 1, max(target - 1, 0), -1)
 
     def row_key(self) -> bytes | None:
         """Returns the key of the current row, or None if the cursor is not on a row."""
-        return cast(bytes, self._rows[self.position - 1][-1]) if 0 < self.position <= self.count else None
+        at = self.position
+        return cast(bytes, self._rows.between(at - 1, at)[0][-1]) if 0 < at == self._rows.reach(at) else None
 
 
 def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> Result:
@@ -120,7 +131,16 @@ def _declare(sql: BaseSqlSession, statement: Statement, node: pg.DeclareCursorSt
     """Runs DECLARE name CURSOR FOR query. Raises DuplicateCursor, NoActiveTransaction, and errors of the query."""
     if node["options"] & _BINARY and not sql.configuration.converts_text:
         raise FeatureNotSupported("BINARY cursors outside PostgreSQL's protocol", position=location_of(node["query"]))
-    declare(sql, node["portalname"], statement.inner(node["query"]), parameters, node["options"])
+    # The query has a text of its own, so that cursors of other names find its plan.
+    start = next(after[1] for token, after in pairwise(statement.tokens) if token[0].upper() == "FOR")
+    text, opening = statement.between(start), partial(declare, sql, node["portalname"], options=node["options"])
+    try:
+        cursor = (None if parameters else sql.with_lifted(text, opening)) or opening(Statement(text), parameters)
+    except QueryError as error:
+        if error.position is not None and error.is_placed:
+            error.position += cast(int, statement.position(start)) - 1
+        raise
+    cursor.text = statement.text
     return Result(tag="DECLARE CURSOR")
 
 
@@ -133,17 +153,30 @@ def declare(sql: BaseSqlSession, name: str, query: Statement, parameters: Parame
     if not is_held and not session.in_transaction:
         raise NoActiveTransaction("DECLARE CURSOR can only be used in transaction blocks, or WITH HOLD")
     query, table = _with_keys(sql, query, parameters)
-    cursor = sql.stream(
-        query,
-        lambda stream: Cursor(
-            stream, session.engine.workspace, is_held=is_held, is_scrollable=not options & NO_SCROLL, table=table
-        ),
-        parameters,
-    )
+    begun = None if is_held else _paused(sql, query, parameters)
+    stored = partial(StoredRows, workspace=session.engine.workspace)
+    rows: StoredRows | LazyRows
+    if begun is None:
+        rows = sql.stream(query, stored, parameters)
+    else:
+        rows = begun if isinstance(begun, LazyRows) else stored(begun)
+    cursor = Cursor(rows, is_held=is_held, is_scrollable=not options & NO_SCROLL, table=table)
     cursor.is_binary, cursor.text = bool(options & _BINARY), query.text.rstrip()
     if session.in_transaction or cursor.outlives(is_committed=True):
         session.cursors[name] = cursor
     return cursor
+
+
+def _paused(sql: BaseSqlSession, query: Statement, parameters: Parameters) -> LazyRows | Result | None:
+    """Returns Session.paused() of a query."""
+
+    def begin(bound: BoundStatement) -> LazyRows | Result | None:
+        if not isinstance(bound.statement, plan.Query):
+            return None
+        values = parameter_values(bound.keys, parameters)
+        return sql.session.paused(bound.statement, values, bound.used, bound.version)
+
+    return sql.bound(query, parameters, begin) if query.kind == "SelectStmt" and not query.is_select_into else None
 
 
 # Clauses that make other rows of the table's rows.
@@ -187,6 +220,7 @@ def with_row_keys(query: Statement) -> Statement | None:
     body = query.node["SelectStmt"]
     key: pg.Node = {"ResTarget": {"val": _ctid(relation)}}
     keyed = query.inner({"SelectStmt": {**body, "targetList": [*body.get("targetList", []), key]}})
+    keyed.text += " "  # plans are found by text, and this one has more columns
     keyed.asks_system_columns = True
     return keyed
 
@@ -263,7 +297,7 @@ def at_current(sql: BaseSqlSession, statement: Statement, parameters: Parameters
 def _fetch(sql: BaseSqlSession, node: pg.FetchStmt) -> Result:
     """Runs FETCH and MOVE. Raises UndefinedCursor or CursorNotScrollable."""
     cursor = find(sql, node["portalname"])
-    numbers = cursor.move(node["direction"], node.get("howMany", 0))
+    numbers = cursor.move(node["direction"], node.get("howMany", 0), is_fetch="ismove" not in node)
     if "ismove" in node:
         return Result(tag="MOVE", row_count=len(numbers))
     return result_of(*cursor.columns, cursor.fetch(numbers), "FETCH")

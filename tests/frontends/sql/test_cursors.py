@@ -94,6 +94,26 @@ def test_a_cursor_takes_parameters_and_for_update(sql: SqlSession) -> None:
     assert ids(sql, "FETCH ALL FROM a") == [4, 5]
 
 
+@pytest.mark.parametrize("head", ["DECLARE a CURSOR FOR", 'declare "for" NO SCROLL cursor /* for ä */ for\n '])
+def test_an_error_has_its_position_in_the_declaration(sql: SqlSession, head: str) -> None:
+    for number in (1, 22, 333):  # the later ones share a plan
+        text = f"BEGIN; {head} SELECT id FROM c WHERE id > {number} AND missing"
+        with pytest.raises(e.UndefinedColumn) as caught:
+            sql.execute(text)
+        assert caught.value.position == text.index("missing") + 1
+        sql.execute("ROLLBACK")
+
+
+def test_cursors_of_other_names_and_constants_share_a_plan(sql: SqlSession) -> None:
+    sql.execute("BEGIN")
+    for number in range(5):
+        sql.execute(text := f"DECLARE a{number} CURSOR FOR SELECT id FROM c WHERE id > {number} ORDER BY id")
+        assert ids(sql, f"FETCH a{number}") == [number + 1]
+    assert len({id(cursor.names) for cursor in list(sql.session.cursors.values())[1:]}) == 1
+    assert ids(sql, "SELECT statement FROM pg_cursors WHERE name = 'a4'") == [text]
+    assert sql.execute("SELECT id FROM c WHERE id > 3 ORDER BY id").fetchall() == [(4,), (5,)]  # without the keys
+
+
 def test_a_cursor_ends_with_its_transaction_unless_it_is_held(sql: SqlSession) -> None:
     with pytest.raises(e.NoActiveTransaction):
         sql.execute("DECLARE a CURSOR FOR SELECT 1")

@@ -366,6 +366,14 @@ cdef int _get_by_runs(WriteSet *write_set, const char *key, size_t key_size, uin
     return status
 
 
+# The range deletes in the index that count. A rollback removes its own, but a view of earlier writes has later ones.
+cdef inline size_t _tombstone_count(const WriteSet *write_set) noexcept nogil:
+    cdef size_t count = write_set.index.tombstone_count
+    while count and undone_interval(write_set.undone, write_set.undone_count, write_set.index.tombstones[count - 1].ts):
+        count -= 1
+    return count
+
+
 cdef int write_set_get(WriteSet *write_set, const char *key, size_t key_size, uint64_t hash_value,
                        VersionRef *out) noexcept nogil:
     cdef uint64_t deleted_at
@@ -382,7 +390,7 @@ cdef int write_set_get(WriteSet *write_set, const char *key, size_t key_size, ui
         status = _get_by_runs(write_set, key, key_size, hash_value, out)
     if status < 0 or write_set.index.tombstone_count == 0:
         return status
-    deleted_at = covering_tombstone(write_set.index.tombstones, write_set.index.tombstone_count, key, key_size,
+    deleted_at = covering_tombstone(write_set.index.tombstones, _tombstone_count(write_set), key, key_size,
                                     LAST_SEQUENCE)
     if deleted_at == 0 or (status and out.ts > deleted_at):
         return status
@@ -487,7 +495,7 @@ cdef int write_set_tombstones(WriteSet *write_set, const RangeTombstone **out, s
     if status < 0:
         return status
     out[0] = write_set.index.tombstones
-    count[0] = write_set.index.tombstone_count
+    count[0] = _tombstone_count(write_set)
     return OK
 
 

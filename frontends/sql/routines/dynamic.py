@@ -1,0 +1,109 @@
+"""EXECUTE text [USING value, ...] of PL/pgSQL, also in FOR, OPEN and RETURN QUERY.
+
+    EXECUTE format('SELECT name FROM %I WHERE id = %L', source, id)
+
+Each EXECUTE keeps the plans of its last texts. Texts that differ only in constants share a plan of the session's cache,
+as those of a client do.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, TypeVar
+
+from phantomdb.core.errors.statements import InvalidCursorDefinition, NullValueNotAllowed
+from phantomdb.core.plans.facts import VOLATILE, traits_of
+from phantomdb.core.query.result import Result
+from phantomdb.core.support.bounded import Bounded
+from phantomdb.core.values import BOOL, TEXT, VOID, Type, record
+from phantomdb.frontends.sql.parameters import Parameters, parameter_values
+from phantomdb.frontends.sql.routines import cursors
+from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression, EmbeddedStatement, embedded, paused
+from phantomdb.frontends.sql.routines.frame import Frame, Namespace, Variable
+from phantomdb.frontends.sql.syntax.parse import Statement, change_at_cursor, split
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.rows.paused import LazyRows
+    from phantomdb.frontends.sql.plan_cache import BoundStatement
+
+R = TypeVar("R", bound="LazyRows | Result")
+KEPT_TEXTS = 16  # of one EXECUTE
+
+
+class Dynamic:
+    """One EXECUTE. Its statements know the values of USING as $1, $2, ..., and no variable."""
+
+    def __init__(self, text: EmbeddedExpression, using: Sequence[EmbeddedExpression]) -> None:
+        self._text, self._using = text, using
+        numbers = range(1, len(using) + 1)
+        self._namespace = Namespace("", {f"${number}": Variable(f"${number}", number) for number in numbers})
+        self._statements: Bounded[str, list[EmbeddedStatement]] = Bounded(KEPT_TEXTS)
+        self._queries: Bounded[str, cursors.Query] = Bounded(KEPT_TEXTS)
+
+    def run(self, frame: Frame) -> tuple[Result, Type]:
+        """Runs the statements of the text. Returns the result of the last, and the type of its rows."""
+        return self._execute(frame, lambda statement, inner: statement.run(inner), _at_once)
+
+    def open(self, frame: Frame) -> tuple[LazyRows | Result, Type]:
+        """Does what run() does, for a loop."""
+        return self._execute(frame, lambda statement, inner: statement.open(inner), _lazily)
+
+    def open_cursor(self, frame: Frame) -> cursors.Opened:
+        written, inner = self._evaluated(frame)
+        if (query := self._queries.get(written)) is None:
+            if len(statements := split(written)) != 1:
+                raise InvalidCursorDefinition("a cursor needs exactly one query")
+            query = self._queries.put(written, cursors.Query(statements[0].text, self._namespace))
+        return query.run(inner)
+
+    def _execute(
+        self,
+        frame: Frame,
+        run_last: Callable[[EmbeddedStatement, Frame], tuple[R, Type]],
+        run_shared: Callable[[Frame, BoundStatement, Sequence[object]], R],
+    ) -> tuple[R | Result, Type]:
+        written, inner = self._evaluated(frame)
+        if (statements := self._statements.get(written)) is None:
+            parts = split(written)
+            may_share = len(parts) == 1 and parts[0].is_about_rows and not (self._using or frame.tables)
+            if may_share and (rows := _by_shared_plan(inner, parts[0].text, run_shared)) is not None:
+                return rows, record(rows.names, rows.types)
+            statements = self._statements.put(written, [embedded(part.text, self._namespace) for part in parts])
+        for statement in statements[:-1]:
+            statement.run(inner)
+        return run_last(statements[-1], inner) if statements else (Result(), TEXT)
+
+    def _evaluated(self, frame: Frame) -> tuple[str, Frame]:
+        """Returns the text, and the frame in which its statements run."""
+        if (written := self._text.value_as(frame, TEXT)) is None:
+            raise NullValueNotAllowed("query string argument of EXECUTE is null")
+        using = [value.value(frame) for value in self._using]
+        inner = Frame(frame.sql, [False, *[value for value, _ in using]], [BOOL, *[type_ for _, type_ in using]], VOID)
+        inner.tables = frame.tables
+        return written, inner
+
+
+def _by_shared_plan(frame: Frame, text: str, run: Callable[[Frame, BoundStatement, Sequence[object]], R]) -> R | None:
+    """Runs a text by the plan of those that differ from it only in constants. Returns None if there is none."""
+    sql, call_stack = frame.sql, frame.session.call_stack
+
+    def run_general(statement: Statement, parameters: Parameters) -> R | None:
+        def work(bound: BoundStatement) -> R:
+            call_stack.volatile_steps += bool(traits_of(bound.statement) & VOLATILE)
+            if call_stack.read_relations is not None:
+                call_stack.read_relations.update(bound.used)
+            return run(frame, bound, parameter_values(bound.keys, parameters))
+
+        is_planned = not statement.is_select_into and change_at_cursor(statement.node) is None
+        return sql.bound(statement, parameters, work) if is_planned else None
+
+    return sql.with_lifted(text, run_general)
+
+
+def _at_once(frame: Frame, bound: BoundStatement, values: Sequence[object]) -> Result:
+    return frame.session.execute(bound.statement, values, bound.tag, bound.used, bound.version)
+
+
+def _lazily(frame: Frame, bound: BoundStatement, values: Sequence[object]) -> LazyRows | Result:
+    rows = paused(frame, bound, values)
+    return _at_once(frame, bound, values) if rows is None else rows
