@@ -103,7 +103,8 @@ class Catalog:
         self._extensions: dict[int, dict[str, Extension]] | None = None  # by database; made on first use
         self._listed: dict[int, list[CatalogObject]] = {}  # the databases, roles and schemas, by scope; likewise
         self.rights: dict[object, Any] = {}  # by role: core/access/rights.py
-        self.mentions: PersistentMap[int, frozenset[int]] = PersistentMap()  # by object: kinds/dependencies.py
+        # Of kinds/dependencies.py, by id. All catalogs that are derived from this one share it.
+        self.mentions: dict[int, tuple[CatalogObject, frozenset[int]]] = {}
         items = list(objects)
         self._operators = [item for item in items if isinstance(item, Operator)]  # few, and mostly none
         self._has_roles = any(isinstance(item, RoleDefinition) for item in items)
@@ -412,15 +413,14 @@ class Catalog:
     def with_ids_of(self, new_id: Callable[[], int]) -> Catalog:
         """Returns this catalog for a copy of the database, which counts its own ids."""
         same = copy(self)
-        same.new_id, same.rights = new_id, {}
+        same.new_id, same.rights, same.mentions = new_id, {}, dict(self.mentions)
         return same
 
     def _changed(self, number: int, item: CatalogObject | None) -> Catalog:
         old = self.objects.get(number)
         after = Catalog.__new__(Catalog)
         after.new_id, after.rights = self.new_id, {}
-        mentions = self.mentions
-        after.mentions = mentions.changed((number,), ()) if number in mentions else mentions
+        after.mentions = self.mentions
         after._has_roles = self._has_roles or isinstance(item, RoleDefinition)
         after._operators = self._operators
         if isinstance(item or old, Operator):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -80,12 +80,22 @@ def signature_of(function: Function, catalog: Catalog) -> Signature:
     return Signature(tuple(parameters), tuple([item.type for item in passed]), result, None if outputs else domains[0])
 
 
+def row_type_names(function: Function, catalog: Catalog) -> Iterator[str]:
+    """Yields the names under which signature_of() may find the row types of a function in a catalog."""
+    outputs = [type_ for _, type_ in function.columns]
+    for type_ in (function.result, *outputs, *[parameter.type for parameter in function.parameters]):
+        if (stored := type_.innermost.composite) is not None and stored.id:
+            yield stored.name
+            yield (catalog.get(stored.id) or stored).name
+
+
 def _in_order(modes: str, passed: list[Parameter], outputs: list[Parameter]) -> list[Parameter]:
     inputs, results = iter(passed), iter(outputs)
     parameters = []
     for mode in modes:
         output = next(results) if mode in "ob" else None
-        parameters.append(output if output and mode == "o" else next(inputs)._replace(is_output=output is not None))
+        parameter = output if output and mode == "o" else next(inputs)
+        parameters.append(parameter._replace(is_output=True) if mode == "b" else parameter)
     return parameters
 
 

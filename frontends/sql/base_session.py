@@ -258,7 +258,9 @@ class BaseSqlSession(ABC):
             return cached
         declared = parameter_types(statement.parameters, types, names)
         if not (same or past or mismatches) and (latest := self._plans.latest.get(usage)) and latest.serves(catalog):
-            entry = self._for_catalog(statement, latest, catalog, is_typed)
+            entry = self.for_catalog(latest, catalog, is_typed=is_typed)
+            if entry.fast is not None:
+                entry.fast.text = statement.text[:TEXT_MAX]
             self._plans.bound.put(key, entry := _repeatable(statement, entry, catalog, None if is_typed else declared))
             return entry
         queries = self.binder(statement, declared, mismatches, catalog)
@@ -292,26 +294,24 @@ class BaseSqlSession(ABC):
         return entry
 
     def _dependencies(self, queries: QueryBinder, bound: BoundStatement) -> Dependencies | None:
-        """Returns None for a plan that only its own catalog may use. The signature of a function may have the row type
-        of any table. Sessions with temporary objects each have another catalog, and would take a shared plan from each
-        other."""
-        names, session = queries.names, self.session
-        if not isinstance(bound.statement, plan.Query) or queries.calls_routines or session.engine.has_older_nodes:
+        """Sessions with temporary objects each have another catalog, and would take a shared plan from each other."""
+        if not isinstance(bound.statement, plan.Query) or TEMPORARY_SCHEMA in self.session.search_path:
             return None
-        if TEMPORARY_SCHEMA in session.search_path:
-            return None
-        return Dependencies(bound.statement, names.catalog, bound.used, names.looked_up)
+        return self.dependencies(queries.names, bound.statement)
 
-    def _for_catalog(
-        self, statement: parse.Statement, bound: BoundStatement, catalog: Catalog, is_typed: bool
-    ) -> BoundStatement:
+    def dependencies(self, names: Names, query: plan.Query) -> Dependencies | None:
+        """Returns what a query needs of the catalog that it was bound with, or None if no other catalog may use it."""
+        engine = self.session.engine
+        if not engine.shortcuts.are_on or engine.has_older_nodes or names.fields.versions:
+            return None
+        return Dependencies(query, names.catalog, tuple(names.used), names.looked_up)
+
+    def for_catalog(self, bound: BoundStatement, catalog: Catalog, *, is_typed: bool) -> BoundStatement:
         """Returns the same query with the fast statement for another catalog, which its plan serves."""
         tree = bound.statement
         assert isinstance(tree, plan.Query)
         self._plans.queries.put(id(tree.names), tree)
         fast = prepare_fast(tree, self.session.executor.prepared, catalog, bound.tag, bound.used, is_typed=is_typed)
-        if fast is not None:
-            fast.text = statement.text[:TEXT_MAX]
         obstacle = fast_paths.obstacle_in(tree) if fast is None else None
         return replace(bound, fast=fast, obstacle=obstacle, version=catalog.version, in_session=None)
 

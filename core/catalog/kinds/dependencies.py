@@ -53,6 +53,7 @@ class Default(NamedTuple):
 
 Part = Column | Default | Check | ForeignKey | Index | Trigger | Policy
 _WITHOUT_IDS = frozenset({Column, objects.StoredExpression, plan.Column, plan.Literal})  # the most common nodes
+SPARE_MENTIONS = 1000  # of objects that are gone, which mentions() may keep
 BY_NAME = -1  # in mentions(): some relation or extension
 
 
@@ -100,11 +101,16 @@ def dependencies(catalog: Catalog, item: CatalogObject, search_path: Sequence[st
 def mentions(catalog: Catalog, items: Sequence[CatalogObject]) -> list[frozenset[int]]:
     """For each object of the catalog, the ids that occur anywhere in it: all that dependencies() finds but its
     container, and those of the objects that it has a copy of. BY_NAME stands for those that are looked up by a name.
-    This follows from the object alone, so later catalogs inherit it."""
-    known = catalog.mentions
-    if new := [(item.id, _mentioned(item)) for item in items if item.id not in known]:
-        known = catalog.mentions = known.changed((), new)
-    return [known[item.id] for item in items]
+    This follows from the object alone, so it is kept for all catalogs that have the object, also after a rollback."""
+    known, found = catalog.mentions, list[frozenset[int]]()
+    for item in items:
+        if (entry := known.get(item.id)) is None or entry[0] is not item:
+            entry = known[item.id] = item, _mentioned(item)
+        found.append(entry[1])
+    if len(known) > 2 * len(catalog.objects) + SPARE_MENTIONS:
+        for number in [number for number in list(known) if number not in catalog.objects]:
+            known.pop(number, None)
+    return found
 
 
 def _mentioned(item: CatalogObject) -> frozenset[int]:

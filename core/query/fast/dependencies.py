@@ -1,7 +1,8 @@
-"""Tells whether the plan of a query outlives a change of the catalog.
+"""Tells whether the plan of a query, or an expression of a routine, outlives a change of the catalog.
 
 A migration asks the same few questions between thousands of definitions, and planning costs more than most of them. So
 a plan is kept while only tables and sequences change that it has nothing to do with. Any other definition ends it.
+That also serves a function that creates a temporary table in each call, and all functions that it calls.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import TYPE_CHECKING
 
-from phantomdb.core.catalog.objects import Sequence, Table
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Schema, Sequence, Table
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import MODIFIES, facts
 from phantomdb.core.plans.rewrite import walk
@@ -48,4 +49,6 @@ class Dependencies:
         return True
 
     def _is_unrelated(self, item: object) -> bool:
+        if isinstance(item, Schema):  # a session's own comes and goes with its objects
+            return item.name == TEMPORARY_SCHEMA
         return item is None or (isinstance(item, Table | Sequence) and item.name not in self._names)

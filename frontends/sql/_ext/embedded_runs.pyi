@@ -25,6 +25,8 @@ class PlanFields:
     needs_context: bool
     needs_session: bool
     def __init__(self, frame: FrameFields) -> None: ...
+    def fits(self, frame: FrameFields) -> bool:
+        """Whether the frame has its scope, and the variables their types."""
 
 class StatementRuns:
     """Its subclass has REBINDING, _counted(), _new_plan() and _run_unplanned()."""

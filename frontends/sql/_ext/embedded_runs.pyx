@@ -11,21 +11,21 @@ cdef class PlanFields:
     def __init__(self, FrameFields frame not None):
         self.version, self.scope, self.types = frame.catalog().version, frame.scope(), []
 
-
-cdef inline bint has_types(PlanFields planned, list types) except -1:
-    for slot, type_ in planned.types:
-        if (own := types[slot]) is not type_ and own != type_:
+    cpdef bint fits(self, FrameFields frame) except -1:
+        if self.scope is not (scope := frame.scope()) and self.scope != scope:
             return False
-    return True
+        for slot, type_ in self.types:
+            if (own := frame.types[slot]) is not type_ and own != type_:
+                return False
+        return True
 
 
 cdef class StatementRuns:
     cpdef PlanFields _plan(self, FrameFields frame):
         cdef PlanFields planned
-        version, scope = frame.catalog().version, frame.scope()
+        version = frame.catalog().version
         for planned in self._plans:
-            if (planned.version == version and (planned.scope is scope or planned.scope == scope)
-                    and has_types(planned, frame.types)):
+            if planned.version == version and PlanFields.fits(planned, frame):
                 return planned
         return self._new_plan(frame, None)
 

@@ -3,7 +3,8 @@
     INSERT INTO log (id, note) VALUES (NEW.id, note)
 
 Each is bound when it first runs, with its variables as typed parameters, and again only after the catalog, the search
-path or the type of a record has changed. An expression that reads no table is evaluated without an executor.
+path or the type of a record has changed. A query or an expression also outlasts the definitions of tables that it has
+nothing to do with. An expression that reads no table is evaluated without an executor.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from copy import deepcopy
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from msgspec.structs import replace
 
@@ -56,13 +57,19 @@ from phantomdb.frontends.sql.routines.overloads import Invocation
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, names_of, nodes_in
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.fast.dependencies import Dependencies
     from phantomdb.core.query.rows.paused import LazyRows
     from phantomdb.frontends.sql.plan_cache import BoundStatement
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
-KEPT_PLANS = 4  # of one statement: for other search paths, or records of other types
+KEPT_PLANS = 32  # of one statement: for other search paths, records of other types, and sessions with temporary tables
+NEWEST_PLANS = 4  # of those, which stay when the stored catalog changes, and may serve the new one
 _OF_STEP = FOUND, IS_NULL  # holds the place of a parameter whose value a step gives
 _NO_TABLE = plan.Values((), ((),))
+_OF_A_BINDING = (
+    *("arguments", "evaluate", "row", "type", "dependencies"),
+    *("is_volatile", "needs_context", "needs_session", "writes_beside_calls"),
+)
 _Input = tuple[int, int]  # (slot, field)
 _Mismatches = Mapping[tuple[str, ...], int]  # how often a field of a collection has had another type
 
@@ -117,18 +124,32 @@ class FrameVariables(Variables):
 
 
 class Plan(PlanFields):
-    """One binding of a statement."""
+    """One binding of a statement. `dependencies`: by which it may serve other catalogs, too."""
 
-    __slots__ = ("invocation", "writes_beside_calls")
+    __slots__ = ("dependencies", "invocation", "stored_version", "writes_beside_calls")
     invocation: Invocation
 
     def __init__(self, frame: Frame) -> None:
         super().__init__(frame)
         self.row = self.type = TEXT
-        self.writes_beside_calls = False
+        self.stored_version, self.writes_beside_calls = frame.rows.catalog.stored_version, False
+        self.dependencies: Dependencies | None = None
 
     def replaces(self, other: Plan) -> bool:
         return (self.version, self.scope, self.types) == (other.version, other.scope, other.types)
+
+    def moved(self, frame: Frame) -> Plan | None:
+        """Returns the same binding for the frame's catalog, or None if the statement might mean something else now."""
+        catalog = frame.rows.catalog
+        if self.dependencies is None or not self.fits(frame) or not self.dependencies.hold_in(catalog):
+            return None
+        moved = Plan(frame)
+        moved.types.extend([(slot, frame.types[slot]) for slot, _ in self.types])
+        for name in _OF_A_BINDING:
+            setattr(moved, name, getattr(self, name))
+        if self.evaluate is None:
+            moved.bound = frame.sql.for_catalog(self.bound, catalog, is_typed=True)
+        return moved
 
 
 class EmbeddedStatement(StatementRuns):
@@ -183,6 +204,15 @@ class EmbeddedStatement(StatementRuns):
         return {**(mismatches or {}), error.label: (mismatches or {}).get(error.label, 0) + 1}
 
     def _new_plan(self, frame: Frame, mismatches: _Mismatches | None) -> Plan:
+        others = self._plans
+        moved = (other.moved(frame) for other in ([] if mismatches else others[:NEWEST_PLANS]))
+        planned = next(filter(None, moved), None) or self._bound_plan(frame, mismatches)
+        kept = [other for other in others if not planned.replaces(other)]
+        older = [other for other in kept[NEWEST_PLANS:] if other.stored_version == planned.stored_version]
+        self._plans = [planned, *kept[:NEWEST_PLANS], *older][:KEPT_PLANS]
+        return planned
+
+    def _bound_plan(self, frame: Frame, mismatches: _Mismatches | None) -> Plan:
         queries, planned = frame.sql.binder(self.statement, [], mismatches), Plan(frame)
         queries.names.routine = frame.function
         variables = queries.variables = FrameVariables(queries.builder, frame, self.namespace, self.statement)
@@ -192,7 +222,6 @@ class EmbeddedStatement(StatementRuns):
         planned.types.extend(variables.types.items())
         if frame.function is not None and planned.evaluate is None and frame.session.engine.store.is_sharded:
             _note_for_routes(frame, frame.function, self.statement.text, planned.bound.statement, variables.inputs)
-        self._plans = [planned, *[other for other in self._plans if not planned.replaces(other)][: KEPT_PLANS - 1]]
         return planned
 
     def _bind(self, frame: Frame, queries: BaseQueryBinder, planned: Plan) -> None:
@@ -206,6 +235,8 @@ class EmbeddedStatement(StatementRuns):
         planned.is_volatile = bool(traits_of(planned.bound.statement) & VOLATILE)
         if isinstance(tree, plan.Query):
             planned.row = record(tree.names, [column.type for column in tree.columns])
+            if not (queries.opened_frames or frame.session.engine.store.is_sharded):
+                planned.dependencies = frame.sql.dependencies(queries.names, cast(plan.Query, planned.bound.statement))
         elif not isinstance(tree, plan.Merge) and tree.returning is not None:
             planned.row = record(tree.returning.names, [item.column.type for item in tree.returning.items])
 
@@ -321,6 +352,7 @@ class EmbeddedExpression(EmbeddedStatement, ExpressionRuns):
         )
         planned.needs_context, planned.needs_session = bool(facts(value).traits & CONTEXT), needs_session(value)
         planned.is_volatile = bool(facts(value).traits & VOLATILE)
+        planned.dependencies = frame.sql.dependencies(queries.names, query)
         planned.writes_beside_calls = (
             bool(facts(value).traits & WRITES) and len([*filter(plan.called_routine, walk(value))]) > 1
         )
@@ -409,6 +441,7 @@ class EmbeddedCall(EmbeddedStatement):
             ExpressionBinder(queries, Scope(), c.SELECT), self.statement.node["CallStmt"]["funccall"]
         )
         self._keep(frame, queries, planned, query)
+        planned.dependencies = None  # moved() knows nothing of the invocation
 
 
 def embedded(text: str, namespace: Namespace, most_rows: int | None = None) -> EmbeddedStatement:

@@ -19,7 +19,7 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.objects import Function
-from phantomdb.core.catalog.signatures import Signature, instance_of, leading_arguments, signature_of
+from phantomdb.core.catalog.signatures import Signature, instance_of, leading_arguments, row_type_names, signature_of
 from phantomdb.core.errors.statements import InvalidFunctionDefinition, QueryError, UndefinedParameter
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
@@ -187,6 +187,7 @@ def _body(
     )
 
     arguments, signature = call.arguments[3:], signature_of(function, queries.names.catalog)
+    queries.names.looked_up.update(row_type_names(function, queries.names.catalog))
     if function.is_definer or function.settings or (function.owned_by and (len(around) > 1 or function.is_set)):
         return None
     if (

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.catalog.extensions import ALWAYS_THERE
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function
-from phantomdb.core.catalog.signatures import Signature, instance_of, signature_of
+from phantomdb.core.catalog.signatures import Signature, instance_of, row_type_names, signature_of
 from phantomdb.core.errors.statements import (
     AmbiguousFunction,
     DatatypeMismatch,
@@ -134,6 +134,7 @@ def fitting(
     """Returns the functions that fit the arguments best."""
     candidates = []
     for function in functions:
+        binder.queries.names.looked_up.update(row_type_names(function, binder.queries.names.catalog))
         with suppress(UndefinedObject):  # its table is gone
             candidate = _candidate(function, signature_of(function, binder.queries.names.catalog), labels, has_array)
             if (

@@ -1,17 +1,20 @@
-"""A query's plan outlives the definitions of other tables, and no others."""
+"""A query's plan outlives the definitions of other tables, and no others. So do those inside a function."""
 
 from __future__ import annotations
 
 import itertools
 import random
 from collections.abc import Iterator, Sequence
+from contextlib import ExitStack
 
 import pytest
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.frontends.sql.routines.embedded import EmbeddedStatement
 from phantomdb.frontends.sql.statements import Statements
+from tests.support.spies import calls_of
 
 pytestmark = pytest.mark.one_worker("looks at the plans of one process")
 
@@ -20,9 +23,10 @@ START = """CREATE SCHEMA early; CREATE ROLE clerk; GRANT USAGE ON SCHEMA early T
     CREATE TABLE other (id int PRIMARY KEY, n int); INSERT INTO other VALUES (1, 2);
     CREATE TABLE shape (a int); CREATE VIEW boxed AS SELECT NULL::shape AS s;
     CREATE VIEW seen AS SELECT id, n FROM other; GRANT SELECT ON item, other, seen TO clerk;
-    CREATE TYPE mood AS ENUM ('sad');
+    CREATE TYPE mood AS ENUM ('sad'); CREATE SEQUENCE counter;
     CREATE FUNCTION named() RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT to_jsonb(ROW(1)::shape)::text';
-    CREATE FUNCTION counted() RETURNS bigint STABLE LANGUAGE sql AS 'SELECT count(*) FROM other'"""
+    CREATE FUNCTION counted() RETURNS bigint STABLE LANGUAGE sql AS 'SELECT count(*) FROM other';
+    CREATE FUNCTION empty() RETURNS shape LANGUAGE plpgsql AS 'DECLARE r public.shape; BEGIN r.a := 1; RETURN r; END'"""
 QUERIES = [
     "SELECT * FROM item ORDER BY 1",
     "SELECT * FROM item WHERE id = 2",
@@ -45,7 +49,23 @@ QUERIES = [
     "SELECT relname, pg_table_is_visible(oid) FROM pg_class WHERE relnamespace > 99 AND relkind = 'r' ORDER BY 1, 2",
     "SELECT pg_get_indexdef(indexrelid) FROM pg_index WHERE indrelid = 'other'::regclass ORDER BY 1",
     "WITH gone AS (DELETE FROM other WHERE id = 7 RETURNING id) SELECT count(*) FROM gone",
+    "SELECT * FROM empty()",
 ]
+EXPRESSIONS = [
+    "'spare'::regclass::oid",
+    "'other'::regclass::oid",
+    "to_jsonb(ROW(1)::shape)",
+    "to_jsonb(empty())",
+    "to_jsonb(kept)",
+    "sqrt(4) + counted()",
+    "nextval('counter') = currval('counter'::text)",
+    "(SELECT sum(n) FROM other)",
+]
+BODIES = [
+    *[f"FOR r IN {query} LOOP RETURN NEXT to_jsonb(r); END LOOP;" for query in QUERIES],
+    *[f"RETURN NEXT {expression};" for expression in EXPRESSIONS],
+]
+CALLS = [f"SELECT * FROM body_{number}()" for number in range(len(BODIES))]
 DEFINITIONS = [
     "CREATE TABLE spare (a int)",
     "ALTER TABLE spare ADD b int",
@@ -63,6 +83,12 @@ DEFINITIONS = [
     "DROP TABLE early.item",
     "DROP TABLE early.other",
     "DROP TABLE early.shape",
+    "CREATE TEMP TABLE scratch (a int)",
+    "CREATE TEMP TABLE other AS SELECT 3 AS id, 2 AS n",
+    "DROP TABLE pg_temp.other; CREATE TEMP TABLE other AS SELECT 4 AS id, 4.5 AS n",
+    "CREATE TEMP TABLE shape (y date); CREATE TEMP SEQUENCE counter",
+    "DISCARD TEMP",
+    "DROP SEQUENCE public.counter; CREATE SEQUENCE public.counter",
     "ALTER TABLE item ADD more int DEFAULT 5",
     "ALTER TABLE item DROP more",
     "DROP VIEW boxed",
@@ -88,6 +114,11 @@ _numbers = itertools.count()
 @pytest.fixture
 def sql(db: phantomdb.Database) -> Iterator[SqlSession]:
     db.sql(START)
+    for number, body in enumerate(BODIES):
+        db.sql(
+            f"CREATE FUNCTION body_{number}() RETURNS SETOF text LANGUAGE plpgsql "
+            f"AS $$ DECLARE r record; kept shape := ROW(1); BEGIN {body} END $$"
+        )
     with db.session() as session:
         session.frontend("sql").execute("SET search_path = early, public")
         yield session.frontend("sql")
@@ -109,9 +140,9 @@ def outcome(sql: SqlSession, text: str) -> Sequence[object]:
 def require_new_answers(sql: SqlSession, role: str, definition: str) -> None:
     """No plan is cached for a search path with a further schema."""
     sql.execute(f"SET ROLE {role}; SET search_path = early, public, missing{next(_numbers)}")
-    expected = {text: outcome(sql, text) for text in QUERIES}
+    expected = {text: outcome(sql, text) for text in QUERIES + CALLS}
     sql.execute("SET search_path = early, public")
-    assert {text: outcome(sql, text) for text in QUERIES} == expected, definition
+    assert {text: outcome(sql, text) for text in QUERIES + CALLS} == expected, definition
     sql.execute("RESET ROLE")
 
 
@@ -146,6 +177,25 @@ def test_the_definition_of_another_table_leaves_the_plan(sql: SqlSession, text: 
     assert all(
         (one is other) is sql.session.engine.shortcuts.are_on for one, other in zip(before, plans(), strict=True)
     )
+
+
+def test_a_function_that_creates_a_temporary_table_keeps_its_other_plans(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    db.sql(START)
+    db.sql("""CREATE FUNCTION report(low int) RETURNS bigint LANGUAGE plpgsql AS $$ DECLARE total bigint; BEGIN
+        CREATE TEMP TABLE scratch ON COMMIT DROP AS SELECT * FROM item WHERE n >= low;
+        SELECT sum(n) INTO total FROM other WHERE id >= low;
+        total := coalesce(total, 0) * 10;
+        RETURN total + (SELECT count(*) FROM scratch); END $$""")
+    with ExitStack() as stack:
+        sessions = [stack.enter_context(db.session()).frontend("sql") for _ in range(8)]
+        assert sessions[0].execute("SELECT report(1)").fetchall() == [(23,)]
+        bindings = calls_of(monkeypatch, EmbeddedStatement, "_bound_plan")
+        for session in sessions:
+            assert session.execute("SELECT report(2)").fetchall() == [(2,)]
+    unrelated = {call[0].statement.text for call in bindings if "scratch" not in call[0].statement.text}
+    assert len(unrelated) == (0 if sessions[0].session.engine.shortcuts.are_on else 2)
 
 
 def test_parameters_get_the_types_of_the_table_that_hides_another(sql: SqlSession) -> None:

@@ -22,6 +22,7 @@ from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.tables.work import reading
 from phantomdb.frontends.sql.routines import replacing
+from tests.support.spies import calls_of
 
 ON_EMPTY_TABLES = [
     "CREATE UNIQUE INDEX ON t (a)",
@@ -33,18 +34,6 @@ ON_EMPTY_TABLES = [
 ]
 TABLES = """CREATE TABLE t (a int, b int); CREATE TABLE parent (a int PRIMARY KEY);
     CREATE TABLE whole (a int, b int) PARTITION BY LIST (a)"""
-
-
-def calls_of(monkeypatch: pytest.MonkeyPatch, owner: object, name: str) -> list[tuple[Any, ...]]:
-    """The arguments of each call from now on."""
-    calls, function = list[tuple[Any, ...]](), getattr(owner, name)
-
-    def noted(*arguments: Any) -> Any:
-        calls.append(arguments)
-        return function(*arguments)
-
-    monkeypatch.setattr(owner, name, noted)
-    return calls
 
 
 def scans(monkeypatch: pytest.MonkeyPatch) -> list[RowProgram]:
@@ -122,6 +111,19 @@ def test_objects_that_have_not_changed_are_not_searched_again(
     ]
     db.sql(f"{function.format('f')}; ALTER TYPE mood ADD VALUE 'b'; DROP FUNCTION f; DROP TYPE mood")
     assert {item.name for calls in searches for item, *_ in calls} == {"f", "mood"}
+
+
+def test_what_a_search_has_found_outlasts_a_rollback_and_follows_the_object(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    db.sql("CREATE TYPE mood AS ENUM ('a'); CREATE VIEW v AS SELECT 'a'::mood IS NULL AS n; CREATE VIEW w AS SELECT 1")
+    with db.session() as session:
+        sql = session.frontend("sql")
+        sql.execute("BEGIN; CREATE OR REPLACE VIEW v AS SELECT true AS n; DROP TYPE mood; ROLLBACK")
+        searches = calls_of(monkeypatch, dependencies, "_mentioned")
+        with pytest.raises(DependentObjects):
+            sql.execute("DROP TYPE mood")
+    assert [item.name for (item,) in searches if item.name in "vw"] == ["v"]
 
 
 def test_a_replaced_function_and_a_renamed_label_leave_alone_what_does_not_use_them(
