@@ -15,8 +15,8 @@ from phantomdb.core.values.coercion import without_parameters
 def declared_type(node: plan.Node, column: plan.Column, *, must_be_certain: bool = False) -> Type:
     """Returns the type of an output of `node`. A numeric keeps its digits if they are a stored column's or a cast's.
 
-    A plan does not show a cast that only lifts the digits, nor whether a NULL had a cast. Values that a UNION or an
-    expression chooses from often have these, so with `must_be_certain` such a choice has no digits."""
+    A plan does not show whether a NULL had a cast, nor usually a cast that only lifts the digits. Values that a UNION
+    or an expression chooses from often have these, so with `must_be_certain` such a choice has no digits."""
     if column.type.kind is not Kind.DECIMAL or column.type.precision is None:
         return column.type
     origins, waiting = _origins(node), list[plan.Expression]([column])
@@ -28,6 +28,14 @@ def declared_type(node: plan.Node, column: plan.Column, *, must_be_certain: bool
             return without_parameters(column.type)
         waiting += sources
     return column.type
+
+
+def with_lifting_shown(converted: plan.Expression, target: Type) -> plan.Expression:
+    """Returns the result of a cast to `target`. If the cast only lifts the digits of a numeric, it is given a step that
+    changes no value, by which declared_type() knows."""
+    is_lifted = target.kind is Kind.DECIMAL and target.precision is None and converted.type.precision is not None
+    is_constant = isinstance(converted, plan.Literal)
+    return plan.Cast(converted.type, converted, False) if is_lifted and not is_constant else converted
 
 
 def _origins(node: plan.Node) -> dict[int, Sequence[plan.Expression]]:

@@ -20,6 +20,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import COMPARISONS, is_untyped
+from phantomdb.core.plans.declared_types import with_lifting_shown
 from phantomdb.core.plans.facts import VOLATILE, facts
 from phantomdb.core.plans.rewrite import transform
 from phantomdb.core.values import ANY, BIT, BOOL, INT, JSON, REAL, TEXT, Kind, Type, array
@@ -382,6 +383,8 @@ class ExpressionBinder(BaseExpressionBinder):
             is_array = "A_ArrayExpr" in argument
             value = self._items(argument["A_ArrayExpr"], has_type=True) if is_array else self.bind(argument)
             value = catalog_types.converted(self.builder, self.builder.styled_for(value, target), target, position)
+            if self.queries.makes_table:
+                value = with_lifting_shown(value, target)
         is_stored_row = isinstance(value, plan.Column) and value.type.composite is not None  # which has been tested
         if not (is_stored_row or (isinstance(value, plan.Literal) and value.value is None)):
             value = within_domains_of(type_name, self.queries.names, value)

@@ -397,6 +397,7 @@ def bind_create_as(ddl: DdlContext, node: pg.CreateTableAsStmt) -> None:
         return
     schema, name = target
     ddl.queries.may_have_effects = True  # the plan runs once, and is not stored
+    ddl.queries.makes_table = True
     query = ddl.queries.resolve_types(ddl.queries.bind(query_node))
     names = names_of(into.get("colNames", []))
     if len(names) > len(query.names):

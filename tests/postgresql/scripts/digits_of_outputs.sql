@@ -16,3 +16,12 @@ SELECT column_name::text, numeric_precision::int FROM information_schema.columns
 -- a table that is made of choices rounds nothing
 CREATE TABLE loose AS SELECT price, coalesce(rate::numeric, rate) FROM line UNION ALL SELECT NULL, rate FROM line;
 INSERT INTO loose VALUES (1.23456, 1.23456) RETURNING *;
+-- nor does one whose query lifts the digits
+INSERT INTO line VALUES (1, 1.5, 0.25), (2, 1.5, 0.5);
+CREATE TABLE lifted AS SELECT DISTINCT price AS kept, price::numeric, rate, 1.5::numeric(3, 1)::numeric AS constant
+    FROM (SELECT price, CAST(rate AS decimal) AS rate FROM line) inside ORDER BY price::numeric, rate;
+INSERT INTO lifted VALUES (1.23456, 1.23456, 1.23456, 1.23456);
+SELECT kept::text, price::text, rate::text, constant::text FROM lifted ORDER BY 1, 2, 3;
+SELECT price::numeric, count(*) INTO grouped FROM line WHERE rate::numeric > 0 GROUP BY price::numeric;
+INSERT INTO grouped VALUES (1.23456, 1);
+SELECT price::text, count FROM grouped ORDER BY 1;
