@@ -87,6 +87,8 @@ class PausedRun:
         """Returns the next rows, and fewer than `count` at the end."""
         if self._program is None or self._state is None:
             return []
+        if check is not None:  # the program calls it only in a portion that reads many rows
+            check()
         rows = self._state.call(partial(self._program[0].fetch, count, check))
         if len(rows) < count:
             self._end()

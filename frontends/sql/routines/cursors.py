@@ -64,6 +64,8 @@ class Query:
             try:
                 table = cursors.table_read_by(frame.sql, statement)
                 self._keyed.prepare(frame)
+                if cursors.orders_by_position(statement):
+                    self._plain.prepare(frame)
             except QueryError:  # a view, an aggregate
                 self._unkeyed_in = frame.rows.catalog.version
             else:

@@ -20,6 +20,7 @@ from phantomdb.core.errors.statements import (
     ConstantAssigned,
     DatatypeMismatch,
     FeatureNotSupported,
+    InvalidCursorDefinition,
     InvalidParameterValue,
     NullValueNotAllowed,
     SyntaxFailure,
@@ -436,7 +437,7 @@ class Compiler:
                 finally:
                     frame.sql.loop_rows.pop().close()
             if not rows.has_rows:
-                raise SyntaxFailure("FOR needs a statement that returns rows")
+                raise InvalidCursorDefinition("FOR needs a statement that returns rows")
             jump = loop.over(frame, rows, row)
             if not frame.values[FOUND]:
                 destination.assign(frame, None, row)
@@ -460,6 +461,8 @@ class Compiler:
             own = frame.types[targets[0].variable.slot]
             if kept and targets[0].field is None and (own is None or own.element is None):
                 raise DatatypeMismatch("FOREACH ... SLICE loop variable must be of an array type")
+            if not kept and targets[0].field is None and own is not None and own.element is not None:
+                raise DatatypeMismatch("FOREACH loop variable must not be of an array type")
             items = [items]
             for _ in range(dimensions(type_) - kept):
                 assert type_.element is not None

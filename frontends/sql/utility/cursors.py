@@ -105,7 +105,7 @@ class Cursor:
             wanted = max(at + how_many, 0)
         else:
             wanted = how_many if how_many >= 0 else max(reach(sys.maxsize) + 1 + how_many, 0)
-        if not self._is_scrollable and wanted <= at and reach(at) == at:
+        if not self._is_scrollable and (wanted < at or wanted == at == reach(at)):
             raise CursorNotScrollable("cursor can only scan forward; declare it with SCROLL")
         last = reach(wanted, how_many if is_run and is_fetch and how_many > 0 else 1)
         self.position = target = min(wanted, last + 1)
@@ -225,6 +225,11 @@ def with_row_keys(query: Statement) -> Statement | None:
     return keyed
 
 
+def orders_by_position(query: Statement) -> bool:
+    """Returns whether ORDER BY has a number. It must not mean the key, so the query without that has to be valid."""
+    return any("A_Const" in item["SortBy"]["node"] for item in query.node["SelectStmt"].get("sortClause", []))
+
+
 def table_read_by(sql: BaseSqlSession, query: Statement) -> int:
     """Returns the id of the relation of a query that with_row_keys() accepts. Raises a QueryError if that is no
     table."""
@@ -241,6 +246,8 @@ def _with_keys(sql: BaseSqlSession, query: Statement, parameters: Parameters) ->
     try:
         table = table_read_by(sql, query)
         sql.bind(keyed, parameters)
+        if orders_by_position(query):
+            sql.bind(query, parameters)
     except QueryError:  # a view, an aggregate, parameters
         return query, 0
     return keyed, table

@@ -32,3 +32,17 @@ fetch last from e;
 commit;
 select count(*), ctid from t;
 select max(ctid) is not null from t;
+-- a position in ORDER BY means an output, and a cursor that cannot go back does not do so from its end
+CREATE TABLE ordered (id int PRIMARY KEY, n int);
+INSERT INTO ordered VALUES (1, 20), (2, 10);
+DECLARE beyond CURSOR WITH HOLD FOR SELECT n FROM ordered ORDER BY 2;
+DECLARE beyond CURSOR WITH HOLD FOR SELECT * FROM ordered ORDER BY 3;
+DO $$ DECLARE c CURSOR FOR SELECT n FROM ordered ORDER BY 2; BEGIN OPEN c; END $$;
+BEGIN;
+DECLARE onward NO SCROLL CURSOR FOR SELECT * FROM ordered ORDER BY 2 FOR UPDATE;
+FETCH onward;
+UPDATE ordered SET n = 11 WHERE CURRENT OF onward RETURNING id;
+MOVE ALL onward;
+FETCH onward;
+FETCH PRIOR onward;
+ROLLBACK;

@@ -45,3 +45,8 @@ do $$ declare x unknown_type; begin null; end $$;
 do $$ begin y := 1; end $$;
 select t, n from out order by id;
 select id, qty from src order by id;
+-- a loop needs rows, and a variable that can take them
+CREATE TABLE looped (n int);
+DO $$ DECLARE r record; BEGIN FOR r IN EXECUTE 'UPDATE looped SET n = 1' LOOP END LOOP; END $$;
+DO $$ DECLARE r record; BEGIN FOR r IN UPDATE looped SET n = 1 LOOP END LOOP; END $$;
+DO $$ DECLARE a int[]; BEGIN FOREACH a IN ARRAY ARRAY[1, 2] LOOP END LOOP; END $$;

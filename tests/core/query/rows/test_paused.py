@@ -294,3 +294,23 @@ def test_a_stable_function_fetches_from_a_cursor_beside_writes(sql: SqlSession) 
     )
     sql.execute("BEGIN")
     assert sql.execute("SELECT far(begins())").scalar() == "own" and is_lazy(sql)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "DECLARE c CURSOR FOR {}; MOVE ALL c",
+        "DECLARE c CURSOR FOR {}; FETCH LAST c",
+        "DECLARE c CURSOR FOR {}; FETCH 100 c; FETCH 100 c; FETCH FIRST c",
+        "DO $$ DECLARE c CURSOR FOR {}; BEGIN OPEN c; MOVE ALL FROM c; END $$",
+        "DO $$ DECLARE r record; BEGIN FOR r IN {} LOOP COMMIT; EXIT; END LOOP; END $$",
+    ],
+)
+def test_a_timeout_ends_a_run_whose_portions_are_each_quick(sql: SqlSession, text: str) -> None:
+    sql.execute("SET statement_timeout = 200")
+    if text.startswith("DECLARE"):
+        sql.execute("BEGIN")
+    with pytest.raises(e.QueryError) as raised:
+        for statement in [text] if text.startswith("DO") else text.split(";"):
+            sql.execute(statement.format("SELECT a.id FROM item a, item b, item c"))
+    assert raised.value.sqlstate == "57014"
