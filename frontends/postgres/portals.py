@@ -305,6 +305,8 @@ class Portal:
 class FinishedCursor(Cursor):
     """What SQL sees of a named portal whose first Execute has taken all rows. It needs no file for them."""
 
+    count = 0
+
     def __init__(self, description: Description) -> None:
         self.names, self.types = description.columns or ((), ())
         self.text, self.table, self.is_binary, self.position = description.statement.text, 0, False, 1

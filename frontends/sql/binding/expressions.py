@@ -20,7 +20,6 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import COMPARISONS, is_untyped
-from phantomdb.core.plans.declared_types import with_lifting_shown
 from phantomdb.core.plans.facts import VOLATILE, facts
 from phantomdb.core.plans.rewrite import transform
 from phantomdb.core.values import ANY, BIT, BOOL, INT, JSON, REAL, TEXT, Kind, Type, array
@@ -384,6 +383,8 @@ class ExpressionBinder(BaseExpressionBinder):
             value = self._items(argument["A_ArrayExpr"], has_type=True) if is_array else self.bind(argument)
             value = catalog_types.converted(self.builder, self.builder.styled_for(value, target), target, position)
             if self.queries.makes_table:
+                from phantomdb.core.plans.declared_types import with_lifting_shown  # only definitions load it
+
                 value = with_lifting_shown(value, target)
         is_stored_row = isinstance(value, plan.Column) and value.type.composite is not None  # which has been tested
         if not (is_stored_row or (isinstance(value, plan.Literal) and value.value is None)):

@@ -19,7 +19,6 @@ from phantomdb.core.errors.statements import (
     QueryError,
 )
 from phantomdb.core.query.result import Result, Row
-from phantomdb.core.query.result.stored import StoredRows
 from phantomdb.core.query.rows.paused import LazyRows
 from phantomdb.core.types.refcursor import REFCURSOR
 from phantomdb.core.values import BYTES, Type
@@ -101,8 +100,7 @@ def open_cursor(frame: Frame, variable: Variable, query: Callable[[Frame], Opene
     if name in session.cursors:
         raise DuplicateCursor(f'cursor "{name}" already in use')
     rows, table, text = query(frame)
-    kept = rows if isinstance(rows, LazyRows) else StoredRows(rows, session.engine.workspace)
-    cursor = Cursor(kept, is_held=False, is_scrollable=is_scrollable, table=table)
+    cursor = Cursor(rows, session.engine.workspace, is_held=False, is_scrollable=is_scrollable, table=table)
     cursor.text = text
     if name is None and variable.is_constant:
         raise ConstantAssigned(f'variable "{variable.name}" is declared CONSTANT')

@@ -26,9 +26,10 @@ from phantomdb.core.errors.statements import (
     UndefinedCursor,
 )
 from phantomdb.core.plans import plan
-from phantomdb.core.query.result import Result, Row, result_of
+from phantomdb.core.query.result import Result, Row, RowStream, result_of
 from phantomdb.core.query.result.stored import StoredRows
 from phantomdb.core.query.rows.paused import LazyRows
+from phantomdb.core.query.workspace import Workspace
 from phantomdb.core.values import Type, record
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters, parameter_values
@@ -44,12 +45,15 @@ _BINARY, NO_SCROLL, _HOLD = 0x1, 0x4, 0x20  # of `options`, as in PostgreSQL's p
 class Cursor:
     """The rows of a query, numbered from 1, and the current position."""
 
-    def __init__(self, rows: StoredRows | LazyRows, *, is_held: bool, is_scrollable: bool, table: int = 0) -> None:
+    def __init__(
+        self, stream: RowStream | LazyRows, workspace: Workspace, *, is_held: bool, is_scrollable: bool, table: int = 0
+    ) -> None:
         """`table`: the id of the table whose rows the query gives, with their keys as the last column; or 0."""
         self.table = table
         self.is_binary = False  # whether a simple query of the protocol gets binary values
         self.is_in_loop = False  # of a FOR in PL/pgSQL, which goes on after a COMMIT in its body
-        self.names, self.types, self._rows = rows.names, rows.types, rows
+        self.names, self.types = stream.names, stream.types
+        self._rows = stream if isinstance(stream, LazyRows) else StoredRows(stream, workspace)
         self._is_held, self._is_lasting, self._is_scrollable = is_held, False, is_scrollable
         self.text, self._created = "", datetime.now(UTC)
         self.position = 0  # of the current row; 0: before the first, and one more than there are: after the last
@@ -58,6 +62,12 @@ class Cursor:
     def columns(self) -> tuple[tuple[str, ...], tuple[Type, ...]]:
         """(names, types) of the rows that fetch() gives."""
         return (self.names[:-1], self.types[:-1]) if self.table else (self.names, self.types)
+
+    @property
+    def count(self) -> int:
+        """The number of its rows, all of which are computed for that."""
+        self.complete()
+        return self._rows.reach(sys.maxsize)
 
     @cached_property
     def row_type(self) -> Type:
@@ -154,13 +164,10 @@ def declare(sql: BaseSqlSession, name: str, query: Statement, parameters: Parame
         raise NoActiveTransaction("DECLARE CURSOR can only be used in transaction blocks, or WITH HOLD")
     query, table = _with_keys(sql, query, parameters)
     begun = None if is_held else _paused(sql, query, parameters)
-    stored = partial(StoredRows, workspace=session.engine.workspace)
-    rows: StoredRows | LazyRows
-    if begun is None:
-        rows = sql.stream(query, stored, parameters)
-    else:
-        rows = begun if isinstance(begun, LazyRows) else stored(begun)
-    cursor = Cursor(rows, is_held=is_held, is_scrollable=not options & NO_SCROLL, table=table)
+    new_cursor = partial(
+        Cursor, workspace=session.engine.workspace, is_held=is_held, is_scrollable=not options & NO_SCROLL, table=table
+    )
+    cursor = sql.stream(query, new_cursor, parameters) if begun is None else new_cursor(begun)
     cursor.is_binary, cursor.text = bool(options & _BINARY), query.text.rstrip()
     if session.in_transaction or cursor.outlives(is_committed=True):
         session.cursors[name] = cursor

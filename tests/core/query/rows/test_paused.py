@@ -15,6 +15,7 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.fast import prepared
 from phantomdb.core.query.rows import paused
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.frontends.sql.utility import cursors
 
 COUNT = 3000
 TABLES = f"""
@@ -294,6 +295,13 @@ def test_a_stable_function_fetches_from_a_cursor_beside_writes(sql: SqlSession) 
     )
     sql.execute("BEGIN")
     assert sql.execute("SELECT far(begins())").scalar() == "own" and is_lazy(sql)
+
+
+def test_a_plug_in_may_count_the_rows_of_a_cursor(sql: SqlSession) -> None:
+    sql.execute("BEGIN; DECLARE c CURSOR FOR SELECT id FROM item ORDER BY id; MOVE 2 c")
+    assert is_lazy(sql)
+    assert cursors.find(sql, "c").count == COUNT
+    assert sql.execute("FETCH c").fetchall() == [(3,)]
 
 
 @pytest.mark.parametrize(

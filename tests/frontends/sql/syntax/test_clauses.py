@@ -43,6 +43,7 @@ NEEDLESS = {
     "another field says the same": """A_Expr.name objfuncargs MultiAssignRef.ncolumns MultiAssignRef.source
         Constraint.contype Constraint.deferrable RangeFunction.is_rowsfrom RowExpr.row_format
         action.targtype A_Const.isnull""",
+    "its text is parsed as a statement of its own": "DeclareCursorStmt.query",
     "it means nothing in PostgreSQL": """Integer.ival RangeFunction.lateral CommonTableExpr.ctematerialized
         Constraint.generated_when""",
     "it means nothing for a function that is not variadic": "FuncCall.func_variadic",
