@@ -15,15 +15,12 @@ import ipaddress
 import itertools
 import json
 import statistics
-import tempfile
 import time
 from collections.abc import Callable
-from contextlib import ExitStack
-from pathlib import Path
 from typing import NamedTuple
 
 import psycopg
-from pgbench import phantomdb, postgres, processor_s
+from pgbench import processor_s, side_by_side
 
 QUERIES = 4000
 WARMING = 500
@@ -127,11 +124,7 @@ def main() -> None:
     parser.add_argument("--rows", type=int, default=100_000)
     parser.add_argument("--only", default="", help="the lines that have this text")
     options = parser.parse_args()
-    with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
-        servers = [start(stack, Path(folder, start.__name__), False) for start in (phantomdb, postgres)]
-        connections = [stack.enter_context(psycopg.connect(server.target, autocommit=True)) for server in servers]
-        for connection in connections:
-            connection.execute("CREATE EXTENSION pg_trgm")
+    with side_by_side("CREATE EXTENSION pg_trgm") as (servers, connections):
         print("| PhantomDB / PostgreSQL | query, µs | processor, µs | CREATE INDEX, s |\n|---|---|---|---|")
         for line in LINES:
             if options.only not in line.name:

@@ -8,12 +8,9 @@ Each line has the server's processor time for a step with its commit, in ticks o
 from __future__ import annotations
 
 import argparse
-import tempfile
-from contextlib import ExitStack
-from pathlib import Path
 
 import psycopg
-from pgbench import Server, phantomdb, postgres, processor_s
+from pgbench import Server, processor_s, side_by_side
 
 TABLES = """
 SET TIME ZONE 'UTC';
@@ -70,12 +67,7 @@ def main() -> None:
     parser.add_argument("--rows", type=int, default=150_000)
     parser.add_argument("--only", default="", help="the lines that have this text")
     options = parser.parse_args()
-    with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
-        servers = [start(stack, Path(folder, start.__name__), False) for start in (phantomdb, postgres)]
-        connections = [stack.enter_context(psycopg.connect(server.target, autocommit=True)) for server in servers]
-        for connection in connections:
-            connection.execute(TABLES.format(rows=options.rows))
-            connection.execute("VACUUM ANALYZE")
+    with side_by_side(TABLES.format(rows=options.rows), "VACUUM ANALYZE") as (servers, connections):
         print("| processor, ms | PhantomDB | PostgreSQL |\n|---|---|---|")
         for step in STEPS:
             if options.only in step:

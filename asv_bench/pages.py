@@ -10,13 +10,10 @@ from __future__ import annotations
 
 import argparse
 import statistics
-import tempfile
 import time
-from contextlib import ExitStack
-from pathlib import Path
 
 import psycopg
-from pgbench import Server, phantomdb, postgres, processor_s
+from pgbench import Server, processor_s, side_by_side
 
 TURNS = 4
 TURN_S = 0.25
@@ -101,12 +98,7 @@ def main() -> None:
     parser.add_argument("--only", default="", help="the lines that have this text")
     parser.add_argument("--unprepared", action="store_true", help="send the text of each query")
     options = parser.parse_args()
-    with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
-        servers = [start(stack, Path(folder, start.__name__), False) for start in (phantomdb, postgres)]
-        connections = [stack.enter_context(psycopg.connect(server.target, autocommit=True)) for server in servers]
-        for connection in connections:
-            connection.execute(TABLES.format(rows=options.rows))
-            connection.execute("VACUUM ANALYZE")
+    with side_by_side(TABLES.format(rows=options.rows), "VACUUM ANALYZE") as (servers, connections):
         print("| processor, µs | PhantomDB | PostgreSQL | ratio |\n|---|---|---|---|")
         for name, query in QUERIES.items():
             if options.only not in name:

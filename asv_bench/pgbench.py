@@ -24,6 +24,8 @@ from itertools import product
 from pathlib import Path
 from typing import NamedTuple
 
+import psycopg
+
 PROGRAMS = max(Path("/usr/lib/postgresql").glob("*/bin"), key=lambda folder: float(folder.parent.name))
 SCRIPTS = {"select-only": "`-S`", "tpcb-like": "TPC-B"}
 START_S = 60
@@ -101,6 +103,17 @@ def phantomdb(stack: ExitStack, folder: Path, syncs: bool, options: Sequence[str
             "main",
         )
     )
+
+
+@contextmanager
+def side_by_side(*statements: str) -> Iterator[tuple[list[Server], list[psycopg.Connection]]]:
+    """Starts PhantomDB and PostgreSQL without syncs, and gives a connection to each that has run the statements."""
+    with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
+        servers = [start(stack, Path(folder, start.__name__), False) for start in (phantomdb, postgres)]
+        connections = [stack.enter_context(psycopg.connect(server.target, autocommit=True)) for server in servers]
+        for connection, statement in product(connections, statements):
+            connection.execute(statement)
+        yield servers, connections
 
 
 def children_of(process: int) -> list[int]:
