@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, closing
+from threading import Event
 from types import SimpleNamespace
 from typing import Any
 
@@ -322,16 +323,26 @@ def test_a_node_whose_data_differs_has_no_leases_even_for_an_open_transaction(
 def test_a_grant_serves_only_the_statement_that_has_asked_for_it(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> None:
     """The first statement is cancelled while it waits, and its grant arrives while the next one waits."""
     link, far, held = shop.regular("serializable"), shop.connect(3), []
+    reading, await_tick = Event(), AcrossNodes.await_tick
+
+    def holding(across: AcrossNodes, resume: Any) -> None:
+        """Other statements may ask for a grant too, and would wait forever."""
+        if reading.is_set():
+            held.append(resume)
+        else:
+            await_tick(across, resume)
 
     def waiting_read() -> Future[Any] | None:
         link.execute("COMMIT")
         link.execute("BEGIN")
+        reading.set()
         before, future = len(held), threads.submit(link.execute, AMOUNT, [shop.w, 0])
         eventually(lambda: future.done() or len(held) > before)
+        reading.clear()
         return None if future.done() else future
 
     with ThreadPoolExecutor(1) as threads, monkeypatch.context() as patch:
-        patch.setattr(AcrossNodes, "await_tick", lambda across, resume: held.append(resume))
+        patch.setattr(AcrossNodes, "await_tick", holding)
         first = eventually(waiting_read, PATIENCE_S)
         link.cancel_safe()
         assert isinstance(first.exception(PATIENCE_S), psycopg.errors.QueryCanceled)
