@@ -9,11 +9,11 @@ from __future__ import annotations
 import datetime
 import json
 import math
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from decimal import Decimal
 from typing import Any
 
-from phantomdb.core._ext.text.json_text import keys_in_order, write
+from phantomdb.core._ext.text.json_text import write
 from phantomdb.core._ext.values.document import encode, to_json_text
 from phantomdb.core._ext.values.timestamps import is_infinite, write_timestamp
 from phantomdb.core.errors.statements import (
@@ -84,18 +84,18 @@ def _has_surrogate(value: object) -> bool:
 
 def write_json(value: object) -> str:
     """Values that JSON lacks, such as datetimes, decimals and bytes, become JSON strings or numbers."""
-    return written(value, keys_in_order, scalar_text)
+    return written(value, scalar_text, sorts_keys=True)
 
 
 def write_in_order(value: object) -> str:
     """write_json(), but the keys keep their order."""
-    return written(value, iter, scalar_text)
+    return written(value, scalar_text, sorts_keys=False)
 
 
-def written(value: object, keys_of: Callable[[dict[str, object]], Iterable[str]], other: Callable[[Any], str]) -> str:
+def written(value: object, other: Callable[[Any], str], *, sorts_keys: bool) -> str:
     """write() of _ext/text/json_text. Raises StatementTooComplex."""
     try:
-        return write(value, keys_of, other)
+        return write(value, sorts_keys, other)
     except RecursionError:
         raise StatementTooComplex("the JSON document is nested too deeply") from None
 

@@ -18,7 +18,7 @@ from decimal import Decimal
 from operator import itemgetter
 from typing import Any
 
-from phantomdb.core._ext.text.json_text import keys_in_order, read
+from phantomdb.core._ext.text.json_text import read
 from phantomdb.core._ext.values.document import decode, encode
 from phantomdb.core.errors.statements import StatementTooComplex
 from phantomdb.core.support.pattern import pattern
@@ -68,9 +68,9 @@ def store_spelled(scalar: object, text: str) -> str:
 
 def store_jsonb(document: object) -> str:
     """Returns the stored value whose text is that of the jsonb."""
-    return written(document, keys_in_order, _marked)
+    return written(document, _marked, sorts_keys=True)
 
 
 def store_in_order(document: object) -> str:
     """Returns the stored value for a program's document, whose keys keep their order."""
-    return written(document, iter, _marked)
+    return written(document, _marked, sorts_keys=False)

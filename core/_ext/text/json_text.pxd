@@ -1,4 +1,6 @@
-# Steps through the parts of a json text.
+# Steps through the parts of a json text, and writes its scalars.
+from ..values.scalars cimport Buffer
+
 cdef enum:
     MARK_START = 1
     MARK_ENCODED = 2
@@ -13,3 +15,7 @@ cdef struct Scan:
 cdef char scan_open(Scan *scan, const char *text, Py_ssize_t size) noexcept nogil
 # Finds the next key, value or element. False: there is none.
 cdef bint next_part(Scan *scan) noexcept nogil
+
+# These append a text of UTF-8 in quotes, and an int.
+cdef int put_string(const char *p, Py_ssize_t size, Buffer *out) except -1
+cdef int put_integer(object value, Buffer *out) except -1

@@ -14,6 +14,6 @@ def read(text: str, number: Callable[[str], object], marked: Callable[[str], obj
     scalar with its marks and encoding. Raises RecursionError."""
 
 def keys_in_order(document: Iterable[str]) -> list[str]: ...
-def write(document: object, keys_of: Callable[[dict[str, object]], Iterable[str]], other: Callable[[Any], str]) -> str:
-    """The text of a document, with a blank after each comma and colon. `keys_of` gives the keys of a dict in the wanted
-    order; `other` gives the text of a value that is no str, int, bool, None or container. Raises RecursionError."""
+def write(document: object, sorts_keys: bool, other: Callable[[Any], str]) -> str:
+    """The text of a document, with a blank after each comma and colon. `sorts_keys`: into jsonb's order. `other` gives
+    the text of a value that is no str, int, bool, None or container. Raises RecursionError."""

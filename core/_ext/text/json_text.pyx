@@ -6,19 +6,34 @@ The texts have been validated, so a part ends at the first comma, colon or closi
 brackets. An invalid text gives meaningless parts, but nothing outside the text is read. core/values/json_text.py
 describes the marks that a scalar may have.
 """
+cimport cython
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
+from cpython.dict cimport PyDict_Keys
 from cpython.unicode cimport PyUnicode_DecodeUTF8
+from libc.stdint cimport uint8_t, uint64_t
+from libc.stdlib cimport free, malloc, qsort
 from libc.string cimport memchr, memcmp
 
+from ..storage.status cimport checked
+from ..values.scalars cimport buffer_append, buffer_byte, buffer_free, buffer_init, buffer_reserve, digits_append
+
 from json.decoder import scanstring
-from json.encoder import encode_basestring
 
 cdef extern from "Python.h":
     const char *PyUnicode_AsUTF8AndSize(object text, Py_ssize_t *size) except NULL
+    long long PyLong_AsLongLongAndOverflow(object value, int *overflow) except? -1
     int Py_EnterRecursiveCall(const char *where) except *        # which number says that it has raised is not defined
     void Py_LeaveRecursiveCall()
 
 cdef enum:
     WHOLE_DIGITS_MAX = 18            # that 64 bits always hold
+    STACK_BYTES = 2048
+    STACK_KEYS = 8
+
+cdef struct Key:                     # of an object; it borrows its bytes
+    const char *data
+    Py_ssize_t size
+    Py_ssize_t position              # in the dict
 
 
 cdef inline bint is_blank(char character) noexcept nogil:
@@ -156,48 +171,160 @@ def read(str text not None, number, marked):
     return document_of(scan.part, scan.size, number, marked) if next_part(&scan) else None
 
 
-cdef int append(list pieces, object value, object keys_of, object other) except -1:
-    cdef str separator = ""
-    if type(value) is str:
-        pieces.append(encode_basestring(value))
-    elif value is None or value is True or value is False:
-        pieces.append("null" if value is None else "true" if value else "false")
-    elif type(value) is int:
-        pieces.append(str(value))
-    elif isinstance(value, (dict, list)) or type(value) is tuple:
-        Py_EnterRecursiveCall(" while writing JSON")
-        try:
-            if isinstance(value, dict):
-                pieces.append("{")
-                for key in keys_of(value):
-                    pieces.append(f"{separator}{encode_basestring(key)}: ")
-                    append(pieces, value[key], keys_of, other)
-                    separator = ", "
-                pieces.append("}")
-            else:
-                pieces.append("[")
-                for item in value:
-                    pieces.append(separator)
-                    append(pieces, item, keys_of, other)
-                    separator = ", "
-                pieces.append("]")
-        finally:
-            Py_LeaveRecursiveCall()
-    else:
-        pieces.append(other(value))
+# -------------------------------------------------------------------- writing
+
+cdef int put_string(const char *p, Py_ssize_t size, Buffer *out) except -1:
+    """What needs no escape is copied in runs."""
+    cdef const char *hexadecimal = b"0123456789abcdef"
+    cdef const char *short_escapes = b"btn?fr"
+    cdef Py_ssize_t start = 0, i
+    cdef uint8_t byte
+    checked(buffer_reserve(out, size + 2))
+    buffer_byte(out, 34)
+    for i in range(size):
+        byte = <uint8_t> p[i]
+        if byte >= 32 and byte != 34 and byte != 92:
+            continue
+        checked(buffer_append(out, p + start, i - start))
+        start = i + 1
+        checked(buffer_reserve(out, 6))
+        buffer_byte(out, 92)
+        if byte == 34 or byte == 92:
+            buffer_byte(out, byte)
+        elif 8 <= byte <= 13 and byte != 11:
+            buffer_byte(out, short_escapes[byte - 8])
+        else:
+            buffer_append(out, b"u00", 3)
+            buffer_byte(out, hexadecimal[byte >> 4])
+            buffer_byte(out, hexadecimal[byte & 15])
+    checked(buffer_append(out, p + start, size - start))
+    return checked(buffer_byte(out, 34))
+
+
+cdef int put_integer(object value, Buffer *out) except -1:
+    cdef int overflow = 0
+    cdef long long number = PyLong_AsLongLongAndOverflow(value, &overflow)
+    if overflow:
+        text = str(value).encode()
+        return checked(buffer_append(out, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text)))
+    if number < 0:
+        checked(buffer_byte(out, 45))
+    return checked(digits_append(out, 0 - <uint64_t> number if number < 0 else <uint64_t> number))
+
+
+cdef const char *utf8_of(object text, Py_ssize_t *size, list kept) except NULL:
+    """Half a surrogate pair is encoded like a character. `kept` gets the bytes that the text itself cannot hold."""
+    if not isinstance(text, str):
+        raise TypeError(f"expected a str, not {type(text).__name__}")
+    try:
+        return PyUnicode_AsUTF8AndSize(text, size)
+    except UnicodeEncodeError:
+        kept.append(data := text.encode("utf-8", "surrogatepass"))
+        size[0] = PyBytes_GET_SIZE(data)
+        return PyBytes_AS_STRING(data)
+
+
+cdef int compare_keys(const void *one, const void *other) noexcept nogil:
+    cdef const Key *a = <const Key *> one
+    cdef const Key *b = <const Key *> other
+    if a.size != b.size:
+        return -1 if a.size < b.size else 1
+    return memcmp(a.data, b.data, a.size)
+
+
+cdef int list_keys(list names, bint sorts, Key *keys, list kept) except -1:
+    cdef Py_ssize_t i
+    cdef bint is_sorted = True
+    for i in range(len(names)):
+        keys[i].data, keys[i].position = utf8_of(names[i], &keys[i].size, kept), i
+        is_sorted = is_sorted and (i == 0 or compare_keys(&keys[i - 1], &keys[i]) < 0)
+    if sorts and not is_sorted:
+        qsort(keys, len(names), sizeof(Key), compare_keys)
     return 0
 
 
 def keys_in_order(document):
     """The keys in jsonb's order: by their number of bytes, then by these."""
-    cdef list keys = [(len(key if key.isascii() else key.encode("utf-8", "surrogatepass")), key) for key in document]
-    keys.sort()
-    return [key for _, key in keys]
+    cdef list names = list(document), kept = []
+    cdef Key *keys = <Key *> malloc((len(names) + 1) * sizeof(Key))
+    if keys == NULL:
+        raise MemoryError()
+    try:
+        list_keys(names, True, keys, kept)
+        return [names[keys[i].position] for i in range(len(names))]
+    finally:
+        free(keys)
 
 
-def write(document, keys_of, other):
-    """The text of a document, with a blank after each comma and colon. `keys_of` gives the keys of a dict in the wanted
-    order; `other` gives the text of a value that is no str, int, bool, None or container. Raises RecursionError."""
-    cdef list pieces = []
-    append(pieces, document, keys_of, other)
-    return "".join(pieces)
+@cython.final
+cdef class _Writer:
+    cdef Buffer out
+    cdef bint sorts_keys
+    cdef object other
+    cdef list kept
+
+    def __dealloc__(self):
+        buffer_free(&self.out)
+
+    cdef int put(self, object value) except -1:
+        cdef Py_ssize_t size
+        cdef const char *p
+        if type(value) is str:
+            p = utf8_of(value, &size, self.kept)
+            return put_string(p, size, &self.out)
+        if type(value) is int:
+            return put_integer(value, &self.out)
+        if value is None or value is True or value is False:
+            p = b"null" if value is None else b"true" if value is True else b"false"
+            return checked(buffer_append(&self.out, p, 4 + (value is False)))
+        if not (isinstance(value, (dict, list)) or type(value) is tuple):
+            text = self.other(value)
+            p = utf8_of(text, &size, self.kept)
+            return checked(buffer_append(&self.out, p, size))
+        Py_EnterRecursiveCall(" while writing JSON")
+        try:
+            return self.put_object(value) if isinstance(value, dict) else self.put_array(value)
+        finally:
+            Py_LeaveRecursiveCall()
+
+    cdef int put_array(self, object items) except -1:
+        cdef bint is_first = True
+        checked(buffer_byte(&self.out, c'['))
+        for item in items:
+            if not is_first:
+                checked(buffer_append(&self.out, b", ", 2))
+            is_first = False
+            self.put(item)
+        return checked(buffer_byte(&self.out, c']'))
+
+    cdef int put_object(self, object members) except -1:
+        cdef list names = PyDict_Keys(members) if type(members) is dict else list(members)
+        cdef Key stack[STACK_KEYS]
+        cdef Key *keys = &stack[0] if len(names) <= STACK_KEYS else <Key *> malloc(len(names) * sizeof(Key))
+        cdef Py_ssize_t i
+        if keys == NULL:
+            raise MemoryError()
+        try:
+            list_keys(names, self.sorts_keys, keys, self.kept)
+            checked(buffer_byte(&self.out, c'{'))
+            for i in range(len(names)):
+                if i:
+                    checked(buffer_append(&self.out, b", ", 2))
+                put_string(keys[i].data, keys[i].size, &self.out)
+                checked(buffer_append(&self.out, b": ", 2))
+                self.put(members[names[keys[i].position]])
+            return checked(buffer_byte(&self.out, c'}'))
+        finally:
+            if keys != stack:
+                free(keys)
+
+
+def write(document, bint sorts_keys, other):
+    """The text of a document, with a blank after each comma and colon. `sorts_keys`: into jsonb's order. `other` gives
+    the text of a value that is no str, int, bool, None or container. Raises RecursionError."""
+    cdef char storage[STACK_BYTES]
+    cdef _Writer writer = _Writer.__new__(_Writer)
+    writer.sorts_keys, writer.other, writer.kept = sorts_keys, other, []
+    buffer_init(&writer.out, storage, STACK_BYTES)
+    writer.put(document)
+    return PyUnicode_DecodeUTF8(writer.out.data, writer.out.size, "surrogatepass")

@@ -17,12 +17,12 @@ from libc.stdint cimport int64_t, uint8_t, uint64_t
 from libc.string cimport strlen
 
 from ..storage.status cimport checked
+from ..text.json_text cimport put_integer, put_string
 from ..values.scalars cimport (Buffer, buffer_append, buffer_byte, buffer_free, buffer_init, buffer_reserve,
                                 digits_append)
 
 cdef extern from "Python.h":
     const char *PyUnicode_AsUTF8AndSize(object text, Py_ssize_t *size) except NULL
-    long long PyLong_AsLongLongAndOverflow(object value, int *overflow) except? -1
     char *PyOS_double_to_string(double value, char format, int precision, int flags, int *kind) except NULL
     int Py_DTSF_ADD_DOT_0
 
@@ -87,43 +87,9 @@ cdef class JsonShape:
 
 
 cdef int put_text(object value, Buffer *out) except -1:
-    """A str in quotes. What needs no escape is copied in runs."""
-    cdef const char *hexadecimal = b"0123456789abcdef"
-    cdef const char *short_escapes = b"btn?fr"
-    cdef Py_ssize_t size, start = 0, i
+    cdef Py_ssize_t size
     cdef const char *p = PyUnicode_AsUTF8AndSize(value, &size)
-    cdef uint8_t byte
-    checked(buffer_reserve(out, size + 2))
-    buffer_byte(out, 34)
-    for i in range(size):
-        byte = <uint8_t> p[i]
-        if byte >= 32 and byte != 34 and byte != 92:
-            continue
-        checked(buffer_append(out, p + start, i - start))
-        start = i + 1
-        checked(buffer_reserve(out, 6))
-        buffer_byte(out, 92)
-        if byte == 34 or byte == 92:
-            buffer_byte(out, byte)
-        elif 8 <= byte <= 13 and byte != 11:
-            buffer_byte(out, short_escapes[byte - 8])
-        else:
-            buffer_append(out, b"u00", 3)
-            buffer_byte(out, hexadecimal[byte >> 4])
-            buffer_byte(out, hexadecimal[byte & 15])
-    checked(buffer_append(out, p + start, size - start))
-    return checked(buffer_byte(out, 34))
-
-
-cdef int put_integer(object value, Buffer *out) except -1:
-    cdef int overflow = 0
-    cdef long long number = PyLong_AsLongLongAndOverflow(value, &overflow)
-    if overflow:
-        text = str(value).encode()
-        return checked(buffer_append(out, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text)))
-    if number < 0:
-        checked(buffer_byte(out, 45))
-    return checked(digits_append(out, 0 - <uint64_t> number if number < 0 else <uint64_t> number))
+    return put_string(p, size, out)
 
 
 cdef int put_float(double value, Buffer *out) except -1:

@@ -422,4 +422,27 @@ def test_the_scanner_of_json_refuses_what_is_nested_too_deep() -> None:
     loop: list[object] = []
     loop.append(loop)
     with pytest.raises(RecursionError):
-        json_text.write(loop, list, str)
+        json_text.write(loop, False, str)
+
+
+_WRITABLE = st.recursive(
+    st.none() | st.booleans() | st.integers() | st.text(st.characters()),
+    lambda inner: st.lists(inner) | st.dictionaries(st.text(st.characters(), max_size=3), inner),
+)
+
+
+@given(_WRITABLE)
+def test_a_document_is_written_as_python_writes_it_in_the_order_of_jsonb(value: Any) -> None:
+    def in_order(part: Any) -> Any:
+        if isinstance(part, dict):
+            keys = sorted(part, key=lambda key: (len(key.encode(errors="surrogatepass")), key))
+            return {key: in_order(part[key]) for key in keys}
+        return list(map(in_order, part)) if isinstance(part, list) else part
+
+    assert write_json(value) == json.dumps(in_order(value), ensure_ascii=False)
+    assert json_text.write(value, False, str) == json.dumps(value, ensure_ascii=False)
+
+
+def test_a_long_object_with_half_a_surrogate_pair_is_written_whole() -> None:
+    value = {f"{number:04}\ud800": "\udc00\n" for number in range(2000)}
+    assert write_json(dict(reversed(value.items()))) == json.dumps(value, ensure_ascii=False)
