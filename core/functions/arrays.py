@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Sequence
-from functools import lru_cache, partial
+from functools import partial
 from typing import Any, TypeVar
 
 from phantomdb.core.errors.statements import ArraySubscriptError, FeatureNotSupported, NullValueNotAllowed
@@ -590,28 +590,24 @@ scalar(
 # ---- ANY and ALL
 
 
-@lru_cache(maxsize=1024)
-def _comparison(operator: str, left: Type, right: Type) -> Callable[[object, object], object]:
-    return resolve(operator, (left, right)).overload.python
-
-
-def _quantified(operator: str, *, is_any: bool) -> Callable[..., bool | None]:
+def _quantified(
+    operator: str, is_any: bool, types: Sequence[Type]
+) -> Callable[[object, list[object] | None], bool | None]:
     """ANY or ALL in three-valued logic: a NULL element makes the result NULL unless another element decides it."""
+    compare, is_nested = resolve(operator, (types[0], base_type(types[1]))).overload.python, _is_nested(types[1])
 
-    def python(types: Sequence[Type], value: object, items: list[object] | None) -> bool | None:
+    def quantified(value: object, items: list[object] | None) -> bool | None:
         if items is None:
             return None
-        compare = _comparison(operator, types[0], base_type(types[1]))
         is_open = False
-        for item in flat(items, types[1]):
+        for item in flat(items, types[1]) if is_nested else items:
             if value is None or item is None:
                 is_open = True
-                continue
-            if bool(compare(value, item)) == is_any:
+            elif bool(compare(value, item)) == is_any:
                 return is_any
         return None if is_open else not is_any
 
-    return python
+    return quantified
 
 
 def _equal_any_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
@@ -644,11 +640,11 @@ for _operator in ("=", "<>", "<", "<=", ">", ">="):
         f"{_operator} any",
         (Like.ELEMENT, Like.ARRAY),
         BOOL,
-        _quantified(_operator, is_any=True),
+        partial(_quantified, _operator, True),
         _equal_any_sql if _operator == "=" else None,
         "true for at least one element",
         is_strict=False,
-        takes_types=True,
+        is_made_for_types=True,
         any_of=_operator,
         operation=Operation.EQUAL_ANY if _operator == "=" else Operation.OTHER,
         is_leakproof=True,
@@ -657,11 +653,11 @@ for _operator in ("=", "<>", "<", "<=", ">", ">="):
         f"{_operator} all",
         (Like.ELEMENT, Like.ARRAY),
         BOOL,
-        _quantified(_operator, is_any=False),
+        partial(_quantified, _operator, False),
         _different_all_sql if _operator == "<>" else None,
         "true for all elements",
         is_strict=False,
-        takes_types=True,
+        is_made_for_types=True,
         all_of=_operator,
         operation=Operation.NOT_EQUAL_ALL if _operator == "<>" else Operation.OTHER,
         is_leakproof=True,
@@ -672,11 +668,11 @@ for _operator in ("like", "not like", "ilike", "not ilike", "~", "!~", "~*", "!~
             f"{_operator} {'any' if _is_any else 'all'}",
             (TEXT, TEXTS),
             BOOL,
-            _quantified(_operator, is_any=_is_any),
+            partial(_quantified, _operator, _is_any),
             None,
             "true for at least one element" if _is_any else "true for all elements",
             is_strict=False,
-            takes_types=True,
+            is_made_for_types=True,
             searches_text=True,
             sees_padding=True,
             any_of=_operator if _is_any else "",
@@ -687,7 +683,7 @@ for _operator in ("like", "not like", "ilike", "not ilike", "~", "!~", "~*", "!~
 def _of_any_operator(
     types: Sequence[Type], value: object, items: list[object] | None, operator: str, is_any: bool
 ) -> bool | None:
-    return _quantified(operator, is_any=is_any)(types, value, items)
+    return _quantified(operator, is_any, types)(value, items)
 
 
 scalar(

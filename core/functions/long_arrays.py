@@ -76,9 +76,12 @@ def has_all(items: Sequence[object], wanted: Sequence[object], key: Key, *, is_n
 
 
 def has_any(items: Sequence[object], wanted: Sequence[object], key: Key, *, is_null_equal: bool = False) -> bool:
-    some, others = sorted((items, wanted), key=len)
+    some, others = (items, wanted) if len(items) <= len(wanted) else (wanted, items)
     there = elements(others, key)
-    return any(item in there and (is_null_equal or item is not None) for item in elements(some, key))
+    for item in elements(some, key):  # noqa: SIM110 (a generator takes twice as long)
+        if item in there and (is_null_equal or item is not None):
+            return True
+    return False
 
 
 def positions_of(items: Sequence[object], wanted: object, key: Key) -> Sequence[int] | None:

@@ -28,16 +28,17 @@ from phantomdb.core._ext.rows.row_expressions import (
     Constant,
     DistinctTest,
     EvaluationContext,
-    FloatComparison,
     FunctionValue,
     Membership,
     Negation,
     NullTest,
+    NumberComparison,
     ParameterResult,
     ParameterValue,
     RowExpression,
     RowFunction,
     SetMembership,
+    number_comparison,
 )
 from phantomdb.core.context import running
 from phantomdb.core.errors.statements import CardinalityViolation, FeatureNotSupported, QueryError, StatementTooComplex
@@ -59,7 +60,7 @@ from phantomdb.core.plans.plan import (
 )
 from phantomdb.core.plans.rewrite import chain
 from phantomdb.core.values import TIMESTAMP, Kind, Type, Value, coercion
-from phantomdb.core.values.ordering import is_plain, sort_key
+from phantomdb.core.values.ordering import float_key, is_plain, sort_key
 
 MAX_NESTING = 200  # levels of an expression; a level takes three Python frames while it is compiled
 MAX_CHAIN = 10_000  # operators in a chain; each uses some of the C stack while it runs
@@ -127,6 +128,8 @@ def comparison(name: str, left: Type, right: Type) -> Callable[[Any, Any], Any]:
     if is_plain(left):
         return compare
     key = sort_key(left)
+    if key is float_key:
+        return number_comparison(name)
     return lambda first, second: compare(key(first), key(second))
 
 
@@ -247,10 +250,11 @@ class _Compiler:
         is_same = coercion.same_shape(coercion.without_parameters(left.type), coercion.without_parameters(right.type))
         if is_same and is_plain(left.type.for_equality if call.operation in _EQUALITIES else left.type):
             compiled = Comparison(call.name, *arguments)
-        elif is_same and left.type.kind is Kind.FLOAT:
-            compiled = FloatComparison(call.name, *arguments)
-        elif is_same and left.type.has_key:
-            compiled = Comparison(call.name, *[self.keyed(left.type, argument) for argument in arguments])
+        elif is_same and sort_key(left.type) is float_key:
+            compiled = NumberComparison(call.name, *arguments)
+        elif is_same:
+            type_ = left.type.for_equality if call.operation in _EQUALITIES else left.type
+            compiled = Comparison(call.name, *[self.keyed(type_, argument) for argument in arguments])
         else:
             compiled = FunctionValue(comparison(call.name, left.type, right.type), arguments, True)
         return _folded(compiled) if all(map(_is_constant, arguments)) else compiled

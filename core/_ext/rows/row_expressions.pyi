@@ -99,8 +99,11 @@ class Comparison(RowExpression):
 
     def __init__(self, name: str, left: _Evaluator, right: _Evaluator) -> None: ...
 
-class FloatComparison(RowExpression):
-    """=, <>, <, <=, >, >= of two floats: NaN equals itself and comes after all others."""
+def number_comparison(name: str) -> Callable[[object, object], bool]:
+    """The function of NumberComparison, for values that are not NULL."""
+
+class NumberComparison(RowExpression):
+    """=, <>, <, <=, >, >= of two floats or numerics: NaN equals itself and comes after all others."""
 
     def __init__(self, name: str, left: _Evaluator, right: _Evaluator) -> None: ...
 

@@ -8,7 +8,8 @@ NULL is None. AND, OR and the tests use three-valued logic, and evaluate only wh
 """
 cimport cython
 from cpython.list cimport PyList_GET_ITEM, PyList_GET_SIZE
-from cpython.object cimport PyObject, Py_EQ, Py_GE, Py_GT, Py_LE, Py_LT, Py_NE, PyObject_RichCompare
+from cpython.object cimport (PyObject, Py_EQ, Py_GE, Py_GT, Py_LE, Py_LT, Py_NE, PyObject_RichCompare,
+                             PyObject_RichCompareBool)
 from cpython.ref cimport Py_INCREF
 from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE, PyTuple_New, PyTuple_SET_ITEM
 from libc.math cimport isfinite
@@ -18,6 +19,7 @@ from .call_checks cimport after_call
 from .work_limit cimport admitted
 
 from decimal import Decimal
+from functools import partial
 
 cdef extern from "Python.h":
     long long PyLong_AsLongLongAndOverflow(object value, int *overflow) except? -1
@@ -418,9 +420,23 @@ cdef class Comparison(RowExpression):
         return None if left is None or right is None else PyObject_RichCompare(left, right, self.operator)
 
 
+cdef inline bint is_nan(object number) except -1:
+    return <double> number != <double> number if type(number) is float else number != number
+
+
+cpdef bint numbers_compare(int operator, object left, object right) except -1:
+    if is_nan(left) or is_nan(right):                        # NaN compares as 1, any other value as 0
+        left, right = is_nan(left), is_nan(right)
+    return PyObject_RichCompareBool(left, right, operator)
+
+
+def number_comparison(name):
+    return partial(numbers_compare, OPERATORS[name])
+
+
 @cython.final
-cdef class FloatComparison(RowExpression):
-    """=, <>, <, <=, >, >= of two floats: NaN equals itself and comes after all others."""
+cdef class NumberComparison(RowExpression):
+    """=, <>, <, <=, >, >= of two floats or numerics: NaN equals itself and comes after all others."""
 
     cdef int operator
     cdef RowExpression left
@@ -431,21 +447,7 @@ cdef class FloatComparison(RowExpression):
 
     cdef object value(self, object row):
         cdef object left = self.left.value(row), right = self.right.value(row)
-        cdef double first, second
-        if left is None or right is None:
-            return None
-        first, second = left, right
-        if first != first or second != second:               # NaN compares as 1, any other value as 0
-            first, second = first != first, second != second
-        if self.operator == Py_EQ:
-            return first == second
-        if self.operator == Py_NE:
-            return first != second
-        if self.operator == Py_LT:
-            return first < second
-        if self.operator == Py_LE:
-            return first <= second
-        return first > second if self.operator == Py_GT else first >= second
+        return None if left is None or right is None else numbers_compare(self.operator, left, right)
 
 
 # -------------------------------------------------------------------- three-valued logic

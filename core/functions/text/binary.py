@@ -16,7 +16,7 @@ from phantomdb.core.errors.statements import (
     InvalidTextRepresentation,
 )
 from phantomdb.core.functions.registry import scalar
-from phantomdb.core.functions.text.pattern_syntax import like_pattern
+from phantomdb.core.functions.text.pattern_syntax import like_test
 from phantomdb.core.functions.text.strings import hasher, overlay, substring
 from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, INT, NUMERIC, REAL, SMALLINT, TEXT, UUID_TYPE, Type
 
@@ -270,9 +270,7 @@ scalar(
 
 
 def _like(data: bytes, pattern: bytes, escape: bytes = b"\\") -> bool:
-    return (
-        like_pattern(pattern.decode("latin-1"), escape.decode("latin-1")).fullmatch(data.decode("latin-1")) is not None
-    )
+    return bool(like_test(pattern.decode("latin-1"), escape.decode("latin-1"), False)(data.decode("latin-1")))
 
 
 for _name in ("like", "~~"):

@@ -11,7 +11,9 @@ takes the longest, and Python the first alternative that fits: see _may_take_lon
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from functools import lru_cache
+from operator import methodcaller
 
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
@@ -26,27 +28,37 @@ from phantomdb.core.functions.text.greediness import extent_and_division, is_laz
 
 
 @lru_cache(maxsize=1024)
-def like_pattern(pattern: str, escape: str = "\\", is_case_blind: bool = False) -> re.Pattern[str]:
-    """Compiles a pattern of LIKE. Raises InvalidEscapeSequence if the pattern ends with its escape character, or that
-    is more than one character."""
+def like_test(pattern: str, escape: str, is_case_blind: bool) -> Callable[[str], object]:
+    """Compiles a pattern of LIKE to a function whose result is true for the texts that match. Raises
+    InvalidEscapeSequence if the pattern ends with its escape character, or that is more than one character."""
     if len(escape) > 1:
         raise InvalidEscapeSequence("invalid escape string: it must be empty or one character")
-    parts, letters = [""], iter(pattern)  # the text between the % signs
+    parts, letters = [list[str | None]()], iter(pattern)  # the characters between the % signs; None: any
     for letter in letters:
         if letter == escape:
             kept = next(letters, None)
             if kept is None:
                 raise InvalidEscapeSequence("LIKE pattern must not end with escape character")
-            parts[-1] += re.escape(kept)
+            parts[-1].append(kept)
         elif letter == "%":
-            parts.append("")
+            parts.append([])
         else:
-            parts[-1] += "." if letter == "_" else re.escape(letter)
+            parts[-1].append(None if letter == "_" else letter)
+    if not is_case_blind and not any(None in part for part in parts):
+        match ["".join(filter(None, part)) for part in parts]:  # these need no regular expression, which takes long
+            case [whole]:
+                return lambda text: text == whole
+            case [start, ""]:
+                return methodcaller("startswith", start)
+            case ["", end]:
+                return methodcaller("endswith", end)
+            case ["", inner, ""]:
+                return lambda text: inner in text
+    first, *others = ["".join(["." if letter is None else re.escape(letter) for letter in part]) for part in parts]
     # If the first position of a part does not lead to a match, no later one does. Atomic groups say so, which keeps a
     # failing match from trying them all.
-    first, last = parts[0], parts[-1]
-    text = first if len(parts) == 1 else first + "".join(f"(?>.*?{part})" for part in parts[1:-1] if part) + ".*" + last
-    return re.compile(text, re.DOTALL | (re.IGNORECASE if is_case_blind else 0))
+    rest = "".join(f"(?>.*?{part})" for part in others[:-1] if part) + ".*" + others[-1] if others else ""
+    return re.compile(first + rest, re.DOTALL | (re.IGNORECASE if is_case_blind else 0)).fullmatch
 
 
 # -------------------------------------------------------------------- SIMILAR TO

@@ -11,7 +11,7 @@ from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import scalar
 from phantomdb.core.functions.text.duckdb_patterns import like_sql, match_sql, replace_sql, similar_sql, substring_sql
-from phantomdb.core.functions.text.pattern_syntax import like_pattern, regular_expression, similar_pattern
+from phantomdb.core.functions.text.pattern_syntax import like_test, regular_expression, similar_pattern
 from phantomdb.core.values import BOOL, INT, TEXT, array
 from phantomdb.core.values.lengths import limited
 
@@ -24,14 +24,11 @@ if TYPE_CHECKING:
 
 
 def _like(text: str, pattern: str, escape: str = "\\") -> bool:
-    inner = pattern[1:-1]
-    if pattern[:1] == "%" == pattern[-1] and escape == "\\" and not ("%" in inner or "_" in inner or escape in inner):
-        return inner in text  # compiling a new pattern takes longer than a search by an index
-    return like_pattern(pattern, escape).fullmatch(text) is not None
+    return bool(like_test(pattern, escape, False)(text))
 
 
 def _ilike(text: str, pattern: str, escape: str = "\\") -> bool:
-    return like_pattern(pattern, escape, True).fullmatch(text) is not None
+    return bool(like_test(pattern, escape, True)(text))
 
 
 def like_start(pattern: str, escape: str = "\\") -> str:

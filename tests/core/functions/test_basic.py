@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import math
 from decimal import Decimal
 from typing import Any
@@ -296,3 +297,20 @@ def test_each_overload_has_a_summary_and_a_fitting_definition() -> None:
     for overload in registry.all_overloads():
         assert overload.summary, overload.name
         assert overload.optional <= len(overload.arguments)
+
+
+def test_like_agrees_with_its_definition_for_all_short_patterns() -> None:
+    def matches(text: str, pattern: str) -> bool:
+        if not pattern:
+            return not text
+        if pattern[0] == "%":
+            return any(matches(text[at:], pattern[1:]) for at in range(len(text) + 1))
+        if pattern[0] == "\\":
+            return text[:1] == pattern[1] and matches(text[1:], pattern[2:])
+        return bool(text) and pattern[0] in ("_", text[0]) and matches(text[1:], pattern[1:])
+
+    like = registry.resolve("like", (TEXT, TEXT)).overload.python
+    texts = ["".join(letters) for size in range(4) for letters in itertools.product("a%\n", repeat=size)]
+    for size in range(5):
+        for pattern in map("".join, itertools.product(("a", "%", "_", "\\%"), repeat=size)):
+            assert [like(text, pattern) for text in texts] == [matches(text, pattern) for text in texts], pattern

@@ -128,6 +128,16 @@ def test_comparisons_give_truth_or_null(name: str, truths: list[bool]) -> None:
         assert value(call(name, col(1, type_), of(items[0], type_)), [None]) is None
 
 
+@pytest.mark.parametrize(("type_", "number"), [(DOUBLE, float), (NUMERIC, Decimal)])
+def test_nan_comes_after_infinity_in_comparisons_and_ranges(type_: Type, number: Any) -> None:
+    ordered = list(enumerate(map(number, ("-inf", "-1", "0", "1.5", "inf", "nan"))))
+    one, other = col(1, type_), col(2, type_)
+    for (rank, left), (other_rank, right) in itertools.product(ordered, repeat=2):
+        truths = [value(call(name, one, other), [left, right]) for name in ("<", "=", ">")]
+        assert truths == [rank < other_rank, rank == other_rank, rank > other_rank]
+        assert value(call("between", one, of(number(0), type_), other), [left, right]) is (2 <= rank <= other_rank)
+
+
 def test_nan_equals_itself_and_blanks_do_not_count() -> None:
     assert value(call("=", col(1, DOUBLE), col(2, DOUBLE)), [float("nan"), float("nan")]) is True
     assert value(call("=", col(1, char(5)), col(2, char(3))), ["a    ", "a  "]) is True
