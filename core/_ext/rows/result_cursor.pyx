@@ -79,7 +79,7 @@ cdef class ResultCursor:
         except Exception as error:
             self._raise(error)
             raise
-        self._result, self.rowcount = result.for_programs(), result.row_count
+        self._result, self.rowcount = result if result.is_plain else result.for_programs(), result.row_count
         return self
 
     def fetchall(self):

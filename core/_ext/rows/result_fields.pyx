@@ -3,7 +3,7 @@ cimport cython
 
 from importlib import import_module
 
-cdef object _plain_types = None      # of the latest result that needed no conversion; a statement's results share them
+cdef object _plain_types = None      # the latest that were found plain; a statement's results share their tuple
 cdef object _converted = None
 
 
@@ -20,15 +20,22 @@ cdef class ResultFields:
 
     def for_programs(self):
         """The result with the Python classes of its data types: core/query/result/converted.py."""
-        global _converted, _plain_types
-        if self.types is _plain_types or not self.types:
+        global _converted
+        if self.is_plain or are_plain(self.types):
             return self
-        for type_ in self.types:
-            while type_.element is not None:
-                type_ = type_.element
-            if not type_.is_primitive:
-                if _converted is None:
-                    _converted = import_module("phantomdb.core.query.result.converted").converted
-                return _converted(self)
-        _plain_types = self.types
-        return self
+        if _converted is None:
+            _converted = import_module("phantomdb.core.query.result.converted").converted
+        return _converted(self)
+
+
+cdef bint are_plain(types) except -1:
+    global _plain_types
+    if types is _plain_types:
+        return True
+    for type_ in types:
+        while type_.element is not None:
+            type_ = type_.element
+        if not type_.is_primitive:
+            return False
+    _plain_types = types
+    return True

@@ -21,7 +21,7 @@ from ..storage.platform cimport load_u64
 from ..storage.transactions.transaction cimport TRANSACTION_OPEN, TransactionCore, is_holding, is_pessimistic
 from ..storage.transactions.write_set cimport write_set_mark
 from .call_checks cimport give_up_at
-from .result_fields cimport ResultFields
+from .result_fields cimport ResultFields, are_plain
 from .row_expressions cimport RowExpression
 from .row_expressions import computed_rows
 from .row_reader cimport RowReader, is_current
@@ -93,6 +93,7 @@ cdef class StatementRun(RunCounter):
     cdef public tuple fences
     cdef public bytes version_row
     cdef list described
+    cdef bint is_plain               # its results need no conversion for programs
 
     def counted(self, SessionFields session not None, parameters):
         return self.run_counted(session, parameters)
@@ -147,9 +148,10 @@ cdef class StatementRun(RunCounter):
     cdef ResultFields result(self, names, types, rows, count):
         cdef ResultFields result = <ResultFields> _result.__new__(_result)
         if self.described is None:
-            self.described = []
+            self.described, self.is_plain = [], are_plain(types)
         result.names, result.types, result._rows, result._part = names, types, rows, ()
         result.tag, result.row_count, result.described = self.tag, count, self.described
+        result.is_plain = self.is_plain
         return result
 
 
@@ -305,7 +307,8 @@ cdef class ChangeRun(StatementRun):
     cdef object applied_anywhere(self, SessionFields session, apply, parameters):
         cdef SettingsFields settings = session.settings
         cdef RowsFields rows = session.transaction_state.rows
-        if not session.identity.may_write or settings.values.get("session_replication_role") == "replica":
+        cdef object role = (<dict?> settings.values).get("session_replication_role")
+        if not session.identity.may_write or (role is not None and role == "replica"):
             return None
         if rows is not None:
             return self.applied_within(session, rows, apply, parameters)

@@ -27,6 +27,13 @@ cdef enum:
     CATALOG_PREFIX = 0x63            # core/catalog/keys.py has the same
 
 
+cdef inline bint has_all(set known, frozenset relations) except -1:
+    for relation in relations:
+        if relation not in known:
+            return False
+    return True
+
+
 cdef class RowsFields:
     """What a short transaction does not use is made only when it is asked for."""
 
@@ -98,7 +105,7 @@ cdef class RowsFields:
         if core is None:
             raise TypeError("these rows have no transaction of their own")
         locks_fences = is_pessimistic(core) and not is_holding(core)
-        if (locks_fences and not writes) or relations <= self.fenced:
+        if (locks_fences and not writes) or has_all(self.fenced, relations):
             return 0
         locks_fences = locks_fences and not self.trusts_locks
         core.require_open()

@@ -24,7 +24,7 @@ cdef enum:
     WRITE_SET_OPERATION_BYTES = 64
     # up to here a walk over the payload is cheaper than an index
     WRITE_SET_LINEAR_OPERATIONS = 8
-    WRITE_SET_FIRST_INDEX_BYTES = 65536
+    WRITE_SET_FIRST_INDEX_BYTES = 16384
     # Keys of one table or index share a prefix of this length, their area: the keyspace's prefix and an id.
     WRITE_SET_AREA_BYTES = 5
     WRITE_SET_AREAS = 8
