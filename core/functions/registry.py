@@ -16,7 +16,7 @@ which module defines which names.
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import StrEnum
 from functools import cache, partial
 from importlib import import_module
@@ -133,6 +133,9 @@ class Overload(PublicStruct, frozen=True):
     is_linear: bool = False  # its time and its result grow only as the sum of its arguments' lengths: concat()
     # The aggregate for a part of the rows. "combined parts" of this one's name and these results gives its own.
     partial: str = ""
+    # Of a strict function of jsonb: from its further arguments to the names of all members that it may read if the
+    # first is an object. None: any member.
+    members: Callable[..., Iterable[str] | None] | None = None
 
     @property
     def is_bound(self) -> bool:

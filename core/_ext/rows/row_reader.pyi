@@ -3,6 +3,7 @@
 from collections.abc import Callable, Sequence
 from typing import Any, Final, Self
 
+from phantomdb.core._ext.rows.row_expressions import RowExpression
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core._ext.values.field_path import FieldPath
@@ -37,6 +38,9 @@ class RowReader:
         records: RecordCodec,
         outputs: Sequence[tuple[int, int, object, Callable[[Any], object] | FieldPath | None]],
     ) -> Self: ...
+    def with_members(self, names: dict[int, RowExpression]) -> RowReader:
+        """The same reader, but of the objects at these positions it may leave out the members that an expression does
+        not name. If that gives None, all are wanted."""
     def get(self, core: TransactionCore | None, values: Sequence[object], version: bytes | None = None) -> Any:
         """A list with the row whose key has `values` (a list or tuple), an empty list, or STALE."""
     def pair(

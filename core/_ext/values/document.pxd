@@ -31,7 +31,10 @@ cdef int piece_end(const Buffer *out, size_t start, Buffer *ends) noexcept nogil
 # TypeError, OverflowError: not storable; LimitExceeded: nested too deeply.
 cdef int document_append(object value, Buffer *out) except -1
 cdef object document_to_python(const char *p, size_t size)
-# The same with PyMongo's types: datetimes in milliseconds and without a zone (UTC), decimals as Decimal128.
+# The same, but of an object it may leave out the members that are not among the `names`, which are str; None: all.
+cdef object document_members(const char *p, size_t size, tuple names)
+# document_append() and document_to_python() with PyMongo's types: datetimes in milliseconds and without a zone (UTC),
+# decimals as Decimal128.
 cdef int document_append_bson(object value, Buffer *out) except -1
 cdef object document_to_bson(const char *p, size_t size)
 # Encodes a document's members as an object, with the _id first or left out. Decodes them into a dict: all of them, or

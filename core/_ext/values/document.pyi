@@ -20,6 +20,9 @@ def decode(data: Buffer, is_bson: bool = False) -> object:
     """The value. Raises CorruptionError if the data is not a document. `is_bson` follows PyMongo: decimals are
     Decimal128, and datetimes are naive."""
 
+def decode_members(data: Buffer, names: tuple[str, ...] | None) -> object:
+    """decode(), but of an object it may leave out the members that are not among the `names`; None: all."""
+
 def get(data: Buffer, path: tuple[str | int, ...]) -> object:
     """The value at a path of names and positions (negative: from the end), or MISSING."""
 

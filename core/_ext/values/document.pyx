@@ -18,6 +18,7 @@ from libc.string cimport memchr, memcmp, memcpy, memmove
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.long cimport PyLong_CheckExact
+from cpython.unicode cimport PyUnicode_DATA, PyUnicode_GET_LENGTH
 
 from ..storage.keys cimport Input, input_close, input_open
 from ..storage.platform cimport get_u16, get_u32, get_u64, put_u16, put_u32
@@ -39,6 +40,11 @@ cdef enum:
     STACK_ENDS = 64
     LONG_BYTES = 8
     WIDTH_SHIFT = 4                  # of the first byte of a container
+    MOST_MEMBERS = 32                # that are searched one by one
+    CACHED_NAMES = 1024
+    CACHED_NAME_BYTES = 64
+
+cdef list _names = [""] * CACHED_NAMES
 
 
 cdef class _Missing:
@@ -283,6 +289,23 @@ cdef object get_bson_scalar(int kind, const char *p, size_t size):
     return value.replace(tzinfo=None) if kind == VALUE_TIMESTAMPTZ else value
 
 
+cdef object get_name(const char *p, size_t size):
+    """The name of a member. Documents have the same few, so a recent one is used again, with its hash."""
+    cdef size_t slot = size, i
+    if size > CACHED_NAME_BYTES:
+        return scalar_to_python(VALUE_TEXT, p, size)
+    for i in range(size):
+        slot = 31 * slot + <uint8_t> p[i]
+    slot %= CACHED_NAMES
+    name = _names[slot]
+    if PyUnicode_GET_LENGTH(name) == <Py_ssize_t> size and memcmp(PyUnicode_DATA(name), p, size) == 0:
+        return name
+    name = scalar_to_python(VALUE_TEXT, p, size)
+    if PyUnicode_GET_LENGTH(name) == <Py_ssize_t> size:      # ASCII
+        _names[slot] = name
+    return name
+
+
 cdef int get_members(const Container *container, int depth, bint is_bson, dict members) except -1:
     cdef const char *piece
     cdef size_t piece_size
@@ -290,7 +313,7 @@ cdef int get_members(const Container *container, int depth, bint is_bson, dict m
     cdef object name
     for i in range(0, container.piece_count, 2):
         checked(container_piece(container, i, &piece, &piece_size))
-        name = scalar_to_python(VALUE_TEXT, piece, piece_size)
+        name = get_name(piece, piece_size)
         checked(container_piece(container, i + 1, &piece, &piece_size))
         members[name] = get_value(piece, piece_size, depth + 1, is_bson)
     return 0
@@ -352,6 +375,28 @@ cdef int document_to_fields(const char *p, size_t size, tuple projection, dict m
 
 cdef object document_to_python(const char *p, size_t size):
     return get_value(p, size, 0, False)
+
+
+cdef object document_members(const char *p, size_t size, tuple names):
+    cdef Container container
+    cdef const char *name
+    cdef const char *piece
+    cdef Py_ssize_t name_size
+    cdef size_t piece_size
+    cdef dict members = {}
+    if names is None or len(names) > MOST_MEMBERS or size == 0 or is_scalar(<uint8_t> p[0]):
+        return document_to_python(p, size)
+    checked(container_open(p, size, &container))
+    if container.kind != VALUE_JSON:
+        return document_to_python(p, size)
+    for key in names:
+        try:
+            name = text_utf8(key, &name_size)
+        except UnicodeEncodeError:                           # no document has such a name
+            continue
+        if checked(container_find(&container, name, name_size, &piece, &piece_size)):
+            members[key] = get_value(piece, piece_size, 1, False)
+    return members
 
 
 cdef object document_to_bson(const char *p, size_t size):
@@ -608,6 +653,16 @@ def decode(data, bint is_bson=False):
     input_open(&source, data, "a document")
     try:
         return get_value(source.data, source.size, 0, is_bson)
+    finally:
+        input_close(&source)
+
+
+def decode_members(data, tuple names):
+    """decode(), but of an object it may leave out the members that are not among the `names`; None: all."""
+    cdef Input source
+    input_open(&source, data, "a document")
+    try:
+        return document_members(source.data, source.size, names)
     finally:
         input_close(&source)
 

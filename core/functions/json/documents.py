@@ -89,6 +89,8 @@ def _contains(document: object, part: object) -> bool:
 
 
 def _has_element(items: list[object], scalar: object) -> bool:
+    if type(scalar) is str and set(map(type, items)) == {str}:
+        return scalar in items
     key = json_bytes(scalar)
     return any(not _is_container(item) and json_bytes(item) == key for item in items)
 

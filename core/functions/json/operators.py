@@ -180,6 +180,11 @@ def _field(document: object, key: str) -> object:
     return outer(document[key]) if isinstance(document, dict) and key in document else None
 
 
+def _field_text(document: object, key: str) -> str | None:
+    value = document.get(key) if isinstance(document, dict) else None
+    return value if value is None or type(value) is str else text_of(value)
+
+
 def _element(document: object, index: int) -> object:
     # as in PostgreSQL, a scalar is its own element 0
     items = document if isinstance(document, list) else [] if isinstance(document, dict) else [inner(document)]
@@ -213,34 +218,24 @@ def _as_text(python: Callable[..., object]) -> Callable[..., str | None]:
     return function
 
 
-for _second, _python in ((TEXT, _field), (INT, _element)):
-    _register(
-        "->",
-        (JSON, _second),
-        JSON,
-        _python,
-        None,
-        "a field of an object, or an element of an array",
-        operation=Operation.FIELD,
-        is_not_longer=True,
-    )
-    _register(
-        "->>",
-        (JSON, _second),
-        TEXT,
-        _as_text(_python),
-        None,
-        "... as text",
-        operation=Operation.FIELD_AS_TEXT,
-        is_not_longer=True,
-    )
-_register_path = partial(_register, operation=Operation.PATH)
-_register_path("#>", (JSON, TEXTS), JSON, _at_path, None, "the value at a path", is_not_longer=True)
-_register_path("#>>", (JSON, TEXTS), TEXT, _as_text(_at_path), None, "... as text", is_not_longer=True)
-_register_path("jsonb_extract_path", (JSON, TEXT), JSON, _at_steps, None, "the value at a path", is_variadic=True)
-_register_path(
-    "jsonb_extract_path_text", (JSON, TEXT), TEXT, _as_text(_at_steps), None, "... as text", is_variadic=True
+def _first_step(*path: object) -> Iterable[str] | None:
+    """The members of an object that a path of names and indexes leads through."""
+    return [step for step in path[:1] if isinstance(step, str)] if path else None
+
+
+for _second, _python, _text in ((TEXT, _field, _field_text), (INT, _element, _as_text(_element))):
+    _register_step = partial(_register, is_not_longer=True, members=_first_step)
+    _summary = "a field of an object, or an element of an array"
+    _register_step("->", (JSON, _second), JSON, _python, None, _summary, operation=Operation.FIELD)
+    _register_step("->>", (JSON, _second), TEXT, _text, None, "... as text", operation=Operation.FIELD_AS_TEXT)
+_register_path = partial(
+    _register, operation=Operation.PATH, is_not_longer=True, members=lambda path: _first_step(*path)
 )
+_register_path("#>", (JSON, TEXTS), JSON, _at_path, None, "the value at a path")
+_register_path("#>>", (JSON, TEXTS), TEXT, _as_text(_at_path), None, "... as text")
+_register_steps = partial(_register, operation=Operation.PATH, is_variadic=True, members=_first_step)
+_register_steps("jsonb_extract_path", (JSON, TEXT), JSON, _at_steps, None, "the value at a path")
+_register_steps("jsonb_extract_path_text", (JSON, TEXT), TEXT, _as_text(_at_steps), None, "... as text")
 
 
 # ---- tests
@@ -260,6 +255,14 @@ def _has_all(document: object, keys: list[str | None]) -> bool:
     return all(_has_key(document, key) for key in keys if key is not None)
 
 
+def _names(keys: Iterable[object]) -> list[str]:
+    return [key for key in keys if isinstance(key, str)]
+
+
+def _keys_of(part: object) -> list[str]:
+    return _names(part) if isinstance(part, dict) else []
+
+
 _register(
     "@>",
     (JSON, JSON),
@@ -269,6 +272,7 @@ _register(
     "whether the first document contains the second",
     operation=Operation.CONTAINS,
     commutator="<@",
+    members=_keys_of,
 )
 _register(
     "<@",
@@ -280,7 +284,7 @@ _register(
     operation=Operation.CONTAINED,
     commutator="@>",
 )
-_register("jsonb_contains", (JSON, JSON), BOOL, documents.contains, None, "the operator @>")
+_register("jsonb_contains", (JSON, JSON), BOOL, documents.contains, None, "the operator @>", members=_keys_of)
 _register("jsonb_contained", (JSON, JSON), BOOL, lambda a, b: documents.contains(b, a), None, "the operator <@")
 for _name in ("?", "jsonb_exists"):
     _register(
@@ -291,11 +295,30 @@ for _name in ("?", "jsonb_exists"):
         None,
         "whether the document has the key, or the text as an element",
         operation=Operation.HAS_KEY,
+        members=_first_step,
     )
 for _name in ("?|", "jsonb_exists_any"):
-    _register(_name, (JSON, TEXTS), BOOL, _has_any, None, "whether the document has any of the keys", any_of="?")
+    _register(
+        _name,
+        (JSON, TEXTS),
+        BOOL,
+        _has_any,
+        None,
+        "whether the document has any of the keys",
+        any_of="?",
+        members=_names,
+    )
 for _name in ("?&", "jsonb_exists_all"):
-    _register(_name, (JSON, TEXTS), BOOL, _has_all, None, "whether the document has all of the keys", all_of="?")
+    _register(
+        _name,
+        (JSON, TEXTS),
+        BOOL,
+        _has_all,
+        None,
+        "whether the document has all of the keys",
+        all_of="?",
+        members=_names,
+    )
 
 
 def _is_json(kinds: tuple[type, ...]) -> Callable[[str], bool]:
@@ -333,6 +356,7 @@ _register(
     None,
     "object, array, string, number, boolean or null",
     operation=Operation.KIND_OF,
+    members=tuple,
     is_linear=True,
 )
 

@@ -36,6 +36,7 @@ from phantomdb.core.values import BOOL, JSON, TEXT, JsonNull
 from phantomdb.core.values.numbers import EXACT
 
 MAX_WORK, _CHECKED_EACH = 20_000_000, 10_000  # counted in steps and the items they find
+_ROOT = ("root",)
 _PLAIN_STEPS = ("member", "elements")
 _FATAL = (UndefinedObject, StatementTooComplex, StatementCancelled)
 _COMPARE: dict[str, Callable[[Any, Any], bool]] = {
@@ -487,19 +488,34 @@ def _query_array(document: object, path: str, variables: object = None, is_silen
     return find_items(document, path, variables, is_silent) or []
 
 
+def _members(path: str, *_others: object) -> tuple[str, ...] | None:
+    return _first_names(path)
+
+
+@lru_cache(maxsize=500)
+def _first_names(path: str) -> tuple[str, ...] | None:
+    """The members of the document with which the path begins at each $. None: it looks at others, too."""
+    names: list[str] = []
+    waiting = [parse(path)[1]]
+    while waiting:
+        node = waiting.pop()
+        if node == _ROOT:
+            return None
+        if node[:2] == ("member", _ROOT):
+            names.append(node[2])
+        else:
+            waiting += [part for part in node if isinstance(part, tuple)]
+    return tuple(names)
+
+
 _ARGUMENTS = (JSON, TEXT, JSON, BOOL)
-scalar("jsonb_path_exists", _ARGUMENTS, BOOL, _exists, None, "whether an SQL/JSON path finds anything", optional=2)
-scalar("jsonb_path_match", _ARGUMENTS, BOOL, _match, None, "the result of a path's predicate", optional=2)
-scalar(
-    "jsonb_path_query_array",
-    _ARGUMENTS,
-    JSON,
-    _query_array,
-    None,
-    "an array of the items that a path finds",
-    optional=2,
-)
-scalar("jsonb_path_query_first", _ARGUMENTS, JSON, _first, None, "the first item that a path finds", optional=2)
+for _name, _result, _python, _summary in (
+    ("jsonb_path_exists", BOOL, _exists, "whether an SQL/JSON path finds anything"),
+    ("jsonb_path_match", BOOL, _match, "the result of a path's predicate"),
+    ("jsonb_path_query_array", JSON, _query_array, "an array of the items that a path finds"),
+    ("jsonb_path_query_first", JSON, _first, "the first item that a path finds"),
+):
+    scalar(_name, _ARGUMENTS, _result, _python, None, _summary, optional=2, members=_members)
 scalar(
     "@?",
     (JSON, TEXT),
@@ -507,6 +523,7 @@ scalar(
     lambda document, path: _exists(document, path, None, True),
     None,
     "whether a path finds anything; NULL instead of an error",
+    members=_members,
 )
 scalar(
     "@@",
@@ -515,6 +532,7 @@ scalar(
     lambda document, path: _match(document, path, None, True),
     None,
     "the result of a path's predicate; NULL instead of an error",
+    members=_members,
 )
 register(
     Overload(

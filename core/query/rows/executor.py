@@ -80,6 +80,7 @@ Program = tuple[RowProgram, EvaluationContext]
 MOST_COST = 4000.0
 TABLE_SHARE = 0.02
 MOST_REJECTED = 10_000  # rows that plain comparisons drop while DuckDB would plan; they come on top
+MEMBER_SHARE = 0.3  # on top, if it reads members of jsonb: DuckDB calls us for each batch of the table's rows
 SET_COST = 4.0  # times the square of a statement's set operations: DuckDB's planning of 800 takes a second
 UNBATCHED_COST = 20.0  # the limit with a function over batches, which gets each row alone here
 READ_FACTOR = 4  # a run gives up after reading this many times the rows of the limit
@@ -177,7 +178,7 @@ def prepare(
             return None
         most = _most_cost(preparer)
         if root.cost + root.once > most:
-            most += SET_COST * sum(isinstance(part, plan.SetOperation) for part in walk(query.plan)) ** 2
+            most += _cost_of_slow_parts(preparer)
         if root.pair_cost > most and not is_forced and (row_plan := _without_pairs(preparer, root)) is not None:
             return row_plan
         if (
@@ -203,6 +204,20 @@ def prepare(
             table_statistics.update(preparer.table_statistics)
         if deciding is not None:
             deciding.update(preparer.deciding)
+
+
+def _cost_of_slow_parts(preparer: _Preparer) -> float:
+    """What the vector executor spends on set operations, and on the members of jsonb."""
+    parts = list(walk(preparer.query.plan))
+    calls = [part for part in parts if isinstance(part, plan.Call) and part.overload.members is not None]
+    documents = {number for call in calls for number in facts(call).columns}
+    tables = {
+        part.table
+        for part in parts
+        if isinstance(part, plan.Scan) and any(item.column.id in documents for item in part.columns)
+    }
+    rows = sum(statistics.row_count for table, statistics in preparer.table_statistics.items() if table in tables)
+    return SET_COST * sum(isinstance(part, plan.SetOperation) for part in parts) ** 2 + MEMBER_SHARE * rows
 
 
 def _most_cost(preparer: _Preparer) -> float:
@@ -301,6 +316,12 @@ class _Preparer:
         return self._uses[column.id] > sum(
             1 for part in answered if column.id in facts(part).columns and id(part) in self._users
         )
+
+    def expressions(self) -> list[plan.Expression]:
+        """All expressions of the query and of its changes, with its result's columns."""
+        return [
+            part for query in (self.query, *self._nested) for part in chain(_expressions(query.plan), query.columns)
+        ]
 
     def _count_uses(self, query: plan.Query) -> None:
         for part in chain(_expressions(query.plan), query.columns):

@@ -67,7 +67,7 @@ from phantomdb.core.query.rows.parts import (
 )
 from phantomdb.core.query.rows.row_keys import by_ctid
 from phantomdb.core.tables.layout import TableLayout
-from phantomdb.core.values import BYTES, Kind
+from phantomdb.core.values import BYTES, JSON, Kind
 from phantomdb.core.values.ordering import any_key, compared_by, equated_by
 
 if TYPE_CHECKING:
@@ -600,7 +600,7 @@ class _Scan:
         late = [condition for condition in access.rest if facts(condition).columns & keys]
         early = [condition for condition in access.rest if condition not in late]
         tests = [*assembly.is_alive(self.layout, base + width), *assembly.expressions(early)]
-        operator = self._operator(assembly, [*sources, *extra], tests, self._tested_columns(early), base)
+        operator = self._operator(assembly, [*sources, *extra], tests, early, base)
         if late:
             operator = FilterRows(operator, assembly.expressions(late))
         if not access.is_once:
@@ -617,20 +617,37 @@ class _Scan:
             for condition in conditions
         ]
 
+    def _pruned(self, assembly: Assembly, reader: RowReader, users: Conditions | None = None) -> RowReader:
+        """Leaves out the members of jsonb objects that the `users` do not read; by default, that the query does not."""
+        documents = {
+            position: item.column
+            for position, item in enumerate(self.node.columns)
+            if item.column.type == JSON and isinstance(item.source, int)
+        }
+        if not documents:
+            return reader
+        from phantomdb.core.query.rows.members import pruned
+
+        return pruned(assembly, reader, documents, self.preparer.expressions() if users is None else users)
+
     def _operator(
         self,
         assembly: Assembly,
         sources: Sequence[plan.Source | None],
         tests: list[RowExpression],
-        tested: list[list[int]] | None,
+        conditions: Conditions,
         base: int,
     ) -> Operator:
         access, layout = self.access, self.layout
         engine = self.preparer.engine.store.engine
+
+        def rows() -> RowReader:
+            return self._pruned(assembly, layout.reader(engine, sources))
+
         if access.searched:
             from phantomdb.core.query.rows.searches import search_read
 
-            return search_read(assembly, layout, access, layout.reader(engine, sources), tests, base)
+            return search_read(assembly, layout, access, rows(), tests, base)
         index = None if access.index is None else layout.index(access.index.id)
         keys = layout.keys if index is None else index.keys
         if index is not None and len(access.equal) > len(keys.types):  # tenants.py
@@ -643,13 +660,13 @@ class _Scan:
         ]
         operator: Operator
         if index is None and access.is_unique:
-            operator = PointRead(layout.reader(engine, sources), equal, tests, base)
+            operator = PointRead(rows(), equal, tests, base)
         elif index is not None and access.is_unique and not index.owns_by_value:
-            operator = UniqueRead(layout.reader(engine, sources), keys.prefix, keys.codec, equal, tests, base)
+            operator = UniqueRead(rows(), keys.prefix, keys.codec, equal, tests, base)
             if index is layout.primary_index and self.trips is not None:
                 from phantomdb.core.query.rows.tenants import in_tenant_first
 
-                read = partial(PointRead, layout.reader(engine, sources))
+                read = partial(PointRead, rows())
                 operator = in_tenant_first(
                     assembly, layout, self._tenant, lambda key: read([*key, *equal], tests, base), operator
                 )
@@ -657,7 +674,7 @@ class _Scan:
             codec = None if index is None else index.keys.codec
             positions = None if index is None else _entry_positions(layout, index, sources)
             if index is None or positions is None:
-                reader = layout.reader(engine, sources)
+                reader = rows()
             else:
                 reader, codec = _entry_reader(engine, layout, index, positions), None
             bounded = len(access.equal)
@@ -668,7 +685,8 @@ class _Scan:
             marked: tuple[bytes | None, tuple[str | int, ...] | None] = None, None
             if index is not None and access.may_have_arrays and access.order:
                 marked = index.array_mark, index.index.columns[0].path
-            is_reverse = bool(self._direction(access))
+            is_reverse, tested = bool(self._direction(access)), self._tested_columns(conditions)
+            tester = None if tested is None else self._pruned(assembly, reader, conditions)
             reads = [
                 RangeRead(
                     reader,
@@ -686,6 +704,7 @@ class _Scan:
                     *marked,
                     access.skipped,
                     tested,
+                    tester,
                 )
                 for bounds in _ranges(access, is_reverse)
             ]

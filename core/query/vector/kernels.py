@@ -6,7 +6,7 @@ the average of exact numbers. Their results equal those of the definitions in co
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from decimal import Decimal
 from functools import cache, partial, reduce
 from typing import TYPE_CHECKING, Any
@@ -17,7 +17,7 @@ from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, ROUNDED_SC
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Resolved, resolve
 from phantomdb.core.query.vector.arrow.values import Convert, arrow_type, read_document, write_document
-from phantomdb.core.values import JSON, JSON_TEXT, TEXT, Kind, Type
+from phantomdb.core.values import ANY, JSON, JSON_TEXT, TEXT, Kind, Type
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -41,7 +41,7 @@ class Kernel:
 # -------------------------------------------------------------------- documents
 
 
-def json_kernel(resolved: Resolved) -> Kernel | None:
+def json_kernel(resolved: Resolved) -> Definition | None:
     """The same function, which takes and gives jsonb as bytes; None if there is no such variant."""
     operation, arguments = resolved.overload.operation, resolved.arguments
     compute: Callable[[Definition, Sequence[pa.ChunkedArray]], pa.Array]
@@ -59,6 +59,8 @@ def json_kernel(resolved: Resolved) -> Kernel | None:
         compute = _element_counts
     elif operation in _MEMBERS and resolved.result.element is not None:
         compute = partial(_members, operation, resolved.result.element)
+    elif resolved.overload.members is not None and arguments[:2] == (JSON, TEXT):
+        return _of_members(resolved, resolved.overload.members)
     else:
         return None
     of_row = _of_bytes(resolved.overload.python, arguments, resolved.result)
@@ -85,6 +87,17 @@ def _of_bytes(function: Definition, arguments: Sequence[Type], result: Type) -> 
         pairs = zip(values, arguments, strict=False)  # a variadic function is also called with one step
         value = function(*[read_document(value) if type_ == JSON else value for value, type_ in pairs])
         return write_document(value) if result == JSON and value is not None else value
+
+    return call
+
+
+def _of_members(resolved: Resolved, members: Callable[..., Iterable[str] | None]) -> Definition:
+    """A function of a document and a path, for which only the members that it reads are decoded."""
+    of_document = _of_bytes(resolved.overload.python, (ANY, *resolved.arguments[1:]), resolved.result)
+
+    def call(data: bytes, path: str, *others: object) -> object:
+        names = members(path)
+        return of_document(read_document(data, None if names is None else tuple(names)), path, *others)
 
     return call
 

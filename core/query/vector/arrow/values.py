@@ -123,9 +123,10 @@ def item_decoder(type_: Type, numerics_are_texts: bool) -> Convert | None:
     return _DECODERS.get(type_.kind)
 
 
-def read_document(data: bytes) -> object:
-    """Decodes a document. A top-level None becomes JSON's null."""
-    value = document.decode(data)
+def read_document(data: bytes, names: tuple[str, ...] | None = None) -> object:
+    """Decodes a document; of an object at least the members with these `names`. A top-level None becomes JSON's
+    null."""
+    value = document.decode_members(data, names)
     return JSON_NULL if value is None else value
 
 

@@ -48,6 +48,16 @@ def test_an_index_is_kept_where_duckdb_would_compare_all_pairs(db, query, rows):
     assert db.sql(query).fetchall() == rows
 
 
+def test_members_of_jsonb_keep_a_query_in_the_row_executor_for_more_rows():
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE event (id int PRIMARY KEY, tenant int, data jsonb, kind text)")
+        db.sql("INSERT INTO event SELECT n, n % 10, jsonb_build_object('a', n), n FROM generate_series(1, 40000) n")
+        db.sql("CREATE INDEX ON event (tenant); ANALYZE")
+        assert "Executor: rows" in explained(db, "SELECT id FROM event WHERE tenant = 3 AND data ->> 'a' = '3'")
+        assert "Executor: vector" in explained(db, "SELECT id FROM event WHERE tenant = 3 AND lower(kind) = '3'")
+        assert "Executor: vector" in explained(db, "SELECT id FROM event WHERE data ->> 'a' = '3'")
+
+
 def test_a_join_with_an_equality_is_left_to_duckdb(db):
     query = "SELECT count(*) FROM job j JOIN job c ON c.parents @> ARRAY[j.id] AND c.n = j.n"
     assert "Executor: vector" in explained(db, query)

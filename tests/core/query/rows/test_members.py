@@ -1,0 +1,137 @@
+"""A scan decodes only the members of a jsonb object that its query reads, and the answers stay the same."""
+
+from collections.abc import Iterator
+
+import pytest
+
+import phantomdb
+from phantomdb.core._ext.values import document
+from phantomdb.core.functions.json import operators
+from phantomdb.core.query.rows import members
+from tests.support.spies import calls_of
+
+TABLES = """
+CREATE TABLE event (id int PRIMARY KEY, mail text UNIQUE, data jsonb);
+CREATE TABLE copy (data jsonb);
+INSERT INTO event SELECT n, n || '@x', jsonb_build_object('a', n % 3, 'b', jsonb_build_object('c', n % 2), 'é', 'x',
+    'tags', jsonb_build_array('t' || n % 2), 'none', NULL, 'rest', n) FROM generate_series(1, 40) n;
+INSERT INTO event (id, data) VALUES (41, NULL), (42, 'null'), (43, '"a"'), (44, '["a", {"a": 1}]'), (45, '{}'),
+    (46, '1');
+ALTER TABLE event ADD later jsonb DEFAULT '{"a": 1, "rest": 2}';
+CREATE INDEX ON event USING gin (data); CREATE INDEX ON event ((data ->> 'a')); ANALYZE
+"""
+OF_MEMBERS = [
+    "data -> 'a'",
+    "data ->> 'é'",
+    "data -> 'b' ->> 'c'",
+    "data -> 'none'",
+    "data -> 0",
+    "data ->> 'missing'",
+    "data #> '{b,c}'",
+    "data #>> '{1,a}'",
+    "data #> '{}'",
+    "data #> '{NULL}'",
+    "data['b']['c']",
+    "jsonb_extract_path_text(data, 'b', 'c')",
+    "data ? 'a'",
+    "data ?| '{z,b,NULL}'",
+    "data ?& '{a,tags}'",
+    "data ?& '{}'",
+    """data @> '{"a": 1, "tags": ["t0"]}'""",
+    "data @> '{}'",
+    """data @> '"a"'""",
+    "jsonb_typeof(data)",
+    "data IS NULL",
+    "data @? '$.a ? (@ == $.b.c)'",
+    "data @@ '$.tags[0] == \"t1\"'",
+    "data @? '$ ? (@.a == 1)'",
+    "jsonb_path_query_array(data, '$.*')",
+    """jsonb_path_query_first(data, '$.a ? (@ > $n)', '{"n": 0}')""",
+    "later -> 'a'",
+]
+SOME = "data ->> 'a' = '1'"
+WITH_THE_WHOLE = [
+    f"SELECT data FROM event WHERE {SOME}",
+    "SELECT data FROM event WHERE data -> 'b' = '{\"c\": 1}' AND data ? 'a' ORDER BY id DESC LIMIT 3",
+    "SELECT data, data -> 'a' FROM event WHERE id = 4",
+    "SELECT data -> (data ->> 'é'), data -> (SELECT 'rest') FROM event",
+    "SELECT data -> mail, data @> later, later @> data FROM event",
+    f"SELECT count(*) FROM (SELECT DISTINCT data FROM event WHERE {SOME}) x",
+    f"SELECT count(*) FROM (SELECT DISTINCT ON (data) id FROM event WHERE {SOME}) x",
+    f"SELECT count(*) FROM (SELECT data FROM event WHERE {SOME} UNION SELECT data FROM copy) x",
+    f"SELECT data ->> 'a' FROM event WHERE {SOME} GROUP BY data",
+    f"SELECT rank() OVER (PARTITION BY data) FROM event WHERE {SOME}",
+    f"WITH x AS MATERIALIZED (SELECT data FROM event WHERE {SOME}) SELECT data -> 'rest' FROM x",
+    f"""WITH RECURSIVE x AS (SELECT data FROM event WHERE {SOME} UNION SELECT data - 'a' FROM x)
+        SELECT data -> 'rest' FROM x""",
+    f"SELECT ARRAY(SELECT data FROM event WHERE {SOME})",
+    f"SELECT id FROM event WHERE data IN (SELECT data FROM event WHERE {SOME})",
+    f"SELECT id, (SELECT count(*) FROM jsonb_object_keys(data)) FROM event WHERE {SOME}",
+    f"SELECT key FROM event, jsonb_each(data) WHERE {SOME}",
+    f"SELECT to_jsonb(event) FROM event WHERE {SOME}",
+    f"SELECT data FROM event WHERE {SOME} FOR UPDATE",
+    f"UPDATE event SET data = data || '{{\"new\": 1}}' WHERE {SOME} RETURNING data",
+    f"UPDATE event SET mail = data ->> 'rest' WHERE {SOME} RETURNING *",
+    f"DELETE FROM event WHERE {SOME} RETURNING data",
+    f"INSERT INTO copy SELECT data FROM event WHERE {SOME} RETURNING data",
+    f"WITH gone AS (DELETE FROM event WHERE {SOME} RETURNING data) INSERT INTO copy TABLE gone RETURNING data",
+    f"""MERGE INTO copy USING (SELECT data FROM event WHERE {SOME}) e ON false
+        WHEN NOT MATCHED THEN INSERT VALUES (e.data); TABLE copy""",
+]
+
+
+@pytest.fixture(scope="module")
+def db(tmp_path_factory: pytest.TempPathFactory) -> Iterator[phantomdb.Database]:
+    with phantomdb.open(tmp_path_factory.mktemp("members"), durability="none") as db:
+        db.sql(TABLES)
+        yield db
+
+
+def rows_of(db: phantomdb.Database, text: str, executor: str = "row") -> list[str]:
+    with db.session() as session:
+        session.sql(f"BEGIN; SET LOCAL phantomdb.executor = {executor}")
+        return sorted(map(repr, session.sql(text).fetchall()))
+
+
+def unpruned(db: phantomdb.Database, text: str) -> list[str]:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(members, "pruned", lambda assembly, reader, documents, users: reader)
+        return rows_of(db, f"{text} -- planned again")
+
+
+@pytest.mark.parametrize("expression", OF_MEMBERS)
+def test_an_expression_has_the_same_values_for_a_pruned_object(db: phantomdb.Database, expression: str) -> None:
+    for where in ("true", "id = 4", "mail = '4@x'", """data @> '{"a": 1}'""", f"({expression})::text IS NOT NULL"):
+        text = f"SELECT id, {expression} FROM event WHERE {where}"
+        assert rows_of(db, text) == unpruned(db, text) == rows_of(db, text, "vector")
+
+
+@pytest.mark.parametrize("text", WITH_THE_WHOLE)
+def test_whatever_else_reads_an_object_gets_all_of_it(db: phantomdb.Database, text: str) -> None:
+    assert rows_of(db, text) == unpruned(db, text) != []
+
+
+@pytest.mark.parametrize("columns", ["id", "data"])
+def test_a_condition_gets_only_the_members_that_it_reads(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, columns: str
+) -> None:
+    steps = calls_of(monkeypatch, operators, "_field")
+    rows = rows_of(db, f"SELECT {columns} FROM event WHERE id < 41 AND data #> '{{rest}}' = '7'")
+    assert [found for found, _ in steps] == [{"rest": number} for number in range(1, 41)]
+    assert len(rows) == 1 and ("tags" in rows[0]) == (columns == "data")
+
+
+def test_each_run_reads_the_members_that_its_parameters_name(db: phantomdb.Database) -> None:
+    text = "SELECT data ->> ?, data @> ?::jsonb FROM event WHERE id BETWEEN 4 AND 4"
+    for _ in range(3):
+        assert db.sql(text, ["a", '{"rest": 4}']).fetchall() == [("1", True)]
+        assert db.sql(text, ["rest", '{"é": "x"}']).fetchall() == [("4", True)]
+
+
+def test_an_argument_fails_only_where_it_is_reached(db: phantomdb.Database) -> None:
+    text = "SELECT CASE WHEN id < 0 THEN data @> ?::text::jsonb END, data -> 'a' FROM event WHERE id BETWEEN 4 AND 4"
+    assert db.sql(text, ["no JSON"]).fetchall() == [(None, 1)]
+
+
+def test_a_name_that_no_document_can_have_is_passed_over() -> None:
+    assert document.decode_members(document.encode({"a": 1, "b": 2}), ("\ud800", "b", "c")) == {"b": 2}
