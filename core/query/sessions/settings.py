@@ -7,6 +7,7 @@ few that it acts on also in their parsed form.
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import lru_cache
 from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
@@ -25,6 +26,40 @@ ExecutorName = Literal["row", "vector"]
 
 _DEFAULT_STYLES = {"datestyle": "ISO, MDY", "intervalstyle": "postgres", "bytea_output": "hex"}
 _NO_CHANNELS: frozenset[str] = frozenset()
+EXTRA_CHECKS = frozenset(("shadowed_variables", "strict_multi_assignment", "too_many_rows"))
+
+
+class PlpgsqlOptions(Struct, frozen=True, cache_hash=True):
+    """The settings `plpgsql.*`. `checks`: those of EXTRA_CHECKS that are on; `errors`: those that do not only warn."""
+
+    tests_asserts: bool
+    prints_parameters: bool
+    variable_conflict: str
+    checks: frozenset[str]
+    errors: frozenset[str]
+
+
+def checks_in(text: str) -> frozenset[str]:
+    """Returns the words of `plpgsql.extra_errors` or `extra_warnings`."""
+    if text.lower() in ("all", "none", ""):
+        return EXTRA_CHECKS if text.lower() == "all" else frozenset()
+    return frozenset([word.strip().lower() for word in text.split(",")])
+
+
+@lru_cache(maxsize=64)
+def _plpgsql_options(asserts: str, prints: str, conflict: str, errors: str, warnings: str) -> PlpgsqlOptions:
+    raised = checks_in(errors)
+    return PlpgsqlOptions(asserts == "on", prints == "on", conflict, raised | checks_in(warnings), raised)
+
+
+def plpgsql_options(values: dict[str, str]) -> PlpgsqlOptions:
+    return _plpgsql_options(
+        values.get("plpgsql.check_asserts", "on"),
+        values.get("plpgsql.print_strict_params", "off"),
+        values.get("plpgsql.variable_conflict", "error"),
+        values.get("plpgsql.extra_errors", "none"),
+        values.get("plpgsql.extra_warnings", "none"),
+    )
 
 
 class Scope(Struct, frozen=True):
@@ -38,6 +73,7 @@ class Scope(Struct, frozen=True):
     styles: Styles | None  # None: the default formats of dates, intervals and bytes
     role_id: int  # of a role of CREATE ROLE; else 0
     functions_generation: int  # of the Python functions
+    plpgsql: PlpgsqlOptions = plpgsql_options({})
 
     def guard_key(self) -> tuple[AnyRole, bool, Styles | None, int, int]:
         """Returns the fields that still matter once a statement is bound, when core/access adds policies to it."""

@@ -22,7 +22,7 @@ from phantomdb.core.context import Configuration, StatementContext
 from phantomdb.core.errors import TransactionClosed
 from phantomdb.core.query.sessions.call_stack import CallStack
 from phantomdb.core.query.sessions.identity import Identity
-from phantomdb.core.query.sessions.settings import Scope, Settings
+from phantomdb.core.query.sessions.settings import Scope, Settings, plpgsql_options
 from phantomdb.core.query.sessions.transaction_state import TransactionState
 from phantomdb.core.roles import OWNER, AnyRole, Role
 from phantomdb.core.storage.locks.advisory import AdvisoryHolder
@@ -159,6 +159,7 @@ class SessionState(SessionFields):
             settings.styles() if values else None,
             identity.role_ids.get(str(role), 0) if identity.role_ids else 0,
             0 if functions is None else functions.generation,
+            plpgsql_options(values),
         )
         if self.engine.functions is not functions:  # another thread has changed them meanwhile
             self.note_functions()

@@ -60,8 +60,8 @@ cdef class Destination:
         elif (source is not cached_source or frame.types[self.slot] is not own
               or (self.is_field and frame.values[self.slot] is None)):
             frame.assign(self.target, value, source)
-            if value is not None:
-                self.cached = (frame.types[self.slot], source, *frame.conversion(self.target, source))
+            if value is not None and (conversion := frame.conversion(self.target, source)) is not None:
+                self.cached = (frame.types[self.slot], source, *conversion)
         else:
             if value is not None and convert is not None:
                 value = convert(value)
@@ -86,7 +86,11 @@ cdef class RowDestination:
         if len(self.destinations) == 1 and not destination.is_field:
             own = frame.types[destination.slot]
             if destination.is_record or (own.composite is not None and (len(types) != 1 or types[0] != own)):
+                if row is None and not destination.is_record:
+                    values, type_ = (None,) * len(own.composite.types), own
                 return destination.put(frame, values, type_)
+        if len(types) != len(self.destinations) and row is not None:
+            frame.check_widths(len(types), len(self.destinations))
         for position in range(len(self.destinations)):
             destination = self.destinations[position]
             if position < len(types) and types[position].composite is None:

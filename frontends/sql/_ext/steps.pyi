@@ -3,7 +3,6 @@
 from collections.abc import Callable, Iterable
 from typing import TypeAlias
 
-from phantomdb.core.query.result import Result
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql._ext.frames import RowDestination
 from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression, EmbeddedStatement
@@ -44,15 +43,21 @@ class Declare(Step):
 class Assignment(Step):
     def __init__(self, target: Target, expression: EmbeddedExpression) -> None: ...
 
-class Into:
-    """INTO [STRICT] targets. `is_single`: there may be no second row, even without STRICT."""
-
-    def __init__(self, targets: Iterable[Target], is_strict: bool, is_single: bool) -> None: ...
-    def assign(self, frame: Frame, result: Result, type_: Type) -> int:
-        """Assigns the first row, or NULLs. May raise NoDataFound or TooManyRows."""
-
 class SqlStatement(Step):
-    def __init__(self, statement: EmbeddedStatement, into: Into | None, sets_found: bool) -> None: ...
+    def __init__(self, statement: EmbeddedStatement, sets_found: bool) -> None: ...
+
+class Into(Step):
+    """A statement with INTO [STRICT]: it assigns the first row, or NULLs. Before that, `check_count` gets 2 if there
+    are more rows, and 0 if STRICT finds none."""
+
+    def __init__(
+        self,
+        statement: EmbeddedStatement,
+        sets_found: bool,
+        targets: Iterable[Target],
+        is_strict: bool,
+        check_count: Callable[[Frame, int], None],
+    ) -> None: ...
 
 class Return(Step):
     """RETURN, with or without a value; or RETURN NEXT."""

@@ -138,43 +138,46 @@ cdef class Assignment(Step):
 # -------------------------------------------------------------------- SQL
 
 @cython.final
-cdef class Into:
-    cdef RowDestination destination
-    cdef bint is_strict, is_single
+cdef class SqlStatement(Step):
+    cdef StatementRuns statement
+    cdef bint sets_found
 
-    def __init__(self, targets, bint is_strict, bint is_single):
-        self.destination, self.is_strict, self.is_single = RowDestination(targets), is_strict, is_single
+    def __init__(self, StatementRuns statement not None, bint sets_found):
+        self.statement, self.sets_found = statement, sets_found
 
-    cpdef int assign(self, FrameFields frame, ResultFields result, type_) except -1:
-        rows = result._rows if result.names and type(result._rows) is list else frame.first_rows(result)
-        cdef Py_ssize_t count = len(rows)
-        if (count == 0 and self.is_strict) or (count > 1 and (self.is_strict or self.is_single)):
-            frame.refuse_row_count(count)
-        self.destination.assign(frame, rows[0] if count else None, type_)
-        frame.row_count = min(count, 1)
-        return 0
+    cdef Jump run(self, FrameFields frame):
+        cdef ResultFields result = self.statement.run(frame)[0]
+        cdef bint has_rows = result.names or result._source is not None
+        frame.row_count = len(result) if has_rows else max(result.row_count, 0)
+        if self.sets_found:
+            frame.values[FOUND] = frame.row_count > 0
+        if has_rows:
+            frame.refuse_rows()
+        return None
 
 
 @cython.final
-cdef class SqlStatement(Step):
+cdef class Into(Step):
     cdef StatementRuns statement
-    cdef Into into
-    cdef bint sets_found
+    cdef RowDestination destination
+    cdef bint is_strict, sets_found
+    cdef object check_count
 
-    def __init__(self, StatementRuns statement not None, Into into, bint sets_found):
-        self.statement, self.into, self.sets_found = statement, into, sets_found
+    def __init__(self, StatementRuns statement not None, bint sets_found, targets, bint is_strict, check_count):
+        self.statement, self.sets_found, self.destination = statement, sets_found, RowDestination(targets)
+        self.is_strict, self.check_count = is_strict, check_count
 
     cdef Jump run(self, FrameFields frame):
         cdef ResultFields result
         result, type_ = self.statement.run(frame)
-        if self.into is not None:
-            self.into.assign(frame, result, type_)
-        elif result.names or result._source is not None:
-            frame.refuse_rows()
-        else:
-            frame.row_count = max(result.row_count, 0)
-        if self.sets_found:
-            frame.values[FOUND] = frame.row_count > 0
+        rows = result._rows if result.names and type(result._rows) is list else frame.first_rows(result)
+        cdef Py_ssize_t count = len(rows)
+        frame.row_count = min(count, 1)
+        if self.sets_found:                                  # first, since a handler of the errors below may ask
+            frame.values[FOUND] = count > 0
+        if count > 1 or (count == 0 and self.is_strict):
+            self.check_count(frame, min(count, 2))
+        self.destination.assign(frame, rows[0] if count else None, type_)
         return None
 
 

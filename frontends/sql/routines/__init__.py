@@ -4,6 +4,7 @@ definitions.py, triggers.py     CREATE, ALTER and DROP; replacing.py: what follo
 calls.py, overloads.py          a call in a statement; bodies.py: the stored text of a function
 inlining.py                     calls that a plan does better without
 cursors.py                      the cursors of PL/pgSQL; transactions.py: its COMMIT and ROLLBACK
+checks.py                       INTO STRICT, and the checks that the settings `plpgsql.*` switch on
 aggregates/                     CREATE AGGREGATE, and the folding of rows
 operators/                      CREATE OPERATOR, and such operators in expressions
 run.py                          runs a routine: parse.py reads its body, statements.py makes steps of it

@@ -18,6 +18,7 @@ from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import (
     AmbiguousFunction,
     DatatypeMismatch,
+    DuplicateAlias,
     DuplicateFunction,
     FeatureNotSupported,
     InvalidFunctionDefinition,
@@ -30,6 +31,8 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
+from phantomdb.core.query.notices import warning
+from phantomdb.core.query.sessions.settings import checks_in
 from phantomdb.core.types.polymorphic import FAMILIES as POLYMORPHIC_FAMILIES
 from phantomdb.core.types.polymorphic import can_deduce, deduced, is_polymorphic, polymorphic, variadic_element
 from phantomdb.core.values import (
@@ -368,11 +371,23 @@ def _require_same_use(old: Function, new: Function, catalog: Catalog) -> None:
             raise InvalidFunctionDefinition("cannot change return type of existing function; drop it first")
 
 
+def _check_shadowing(ddl: DdlContext, variables: Sequence[str]) -> None:
+    if (configuration := ddl.queries.configuration) is None:
+        return
+    for name in variables:
+        message = f'variable "{name}" shadows a previously defined variable'
+        if "shadowed_variables" in checks_in(configuration.show("plpgsql.extra_errors") or ""):
+            raise DuplicateAlias(message)
+        if "shadowed_variables" in checks_in(configuration.show("plpgsql.extra_warnings") or ""):
+            ddl.notice(warning(message, DuplicateAlias.sqlstate))
+
+
 def _check_body(ddl: DdlContext, catalog: Catalog, function: Function, signature: Signature) -> None:
     """Raises what can be known without running it. The names in PL/pgSQL are looked up when they are reached."""
     program = compiled(function, signature)
     if ddl.queries.configuration is not None and ddl.queries.configuration.show("check_function_bodies") == "off":
         return
+    _check_shadowing(ddl, program.shadowing)
     path = dict(function.settings).get("search_path")
     has_open_types = any(is_polymorphic(type_) or type_ == RECORD for type_ in signature.arguments)
     if path is not None or has_open_types:  # names and types are those of the call

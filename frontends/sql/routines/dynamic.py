@@ -16,10 +16,12 @@ from phantomdb.core.plans.facts import VOLATILE, traits_of
 from phantomdb.core.query.result import Result
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import BOOL, TEXT, VOID, Type, record
+from phantomdb.frontends.sql._ext.frames import RowDestination
 from phantomdb.frontends.sql.parameters import Parameters, parameter_values
 from phantomdb.frontends.sql.routines import cursors
+from phantomdb.frontends.sql.routines.checks import row_count_error
 from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression, EmbeddedStatement, embedded, paused
-from phantomdb.frontends.sql.routines.frame import Frame, Namespace, Variable
+from phantomdb.frontends.sql.routines.frame import Frame, Namespace, Target, Variable
 from phantomdb.frontends.sql.syntax.parse import Statement, change_at_cursor, split
 
 if TYPE_CHECKING:
@@ -42,11 +44,22 @@ class Dynamic:
 
     def run(self, frame: Frame) -> tuple[Result, Type]:
         """Runs the statements of the text. Returns the result of the last, and the type of its rows."""
-        return self._execute(frame, lambda statement, inner: statement.run(inner), _at_once)
+        return self._execute(*self._evaluated(frame), lambda statement, inner: statement.run(inner), _at_once)
+
+    def run_into(self, frame: Frame, destination: RowDestination, is_strict: bool, prints: bool | None) -> None:
+        """Runs EXECUTE ... INTO. `prints`: as row_count_error() has it."""
+        written, inner = self._evaluated(frame)
+        result, row = self._execute(written, inner, lambda statement, inner: statement.run(inner), _at_once)
+        frame.row_count = len(result) if result.has_rows else max(0, result.row_count)
+        rows = frame.first_rows(result)
+        if is_strict and len(rows) != 1:
+            using = ((name, inner.text_of(Target(variable))) for name, variable in self._namespace.variables.items())
+            raise row_count_error(frame, len(rows), using, prints)
+        destination.assign(frame, rows[0] if rows else None, row)
 
     def open(self, frame: Frame) -> tuple[LazyRows | Result, Type]:
         """Does what run() does, for a loop."""
-        return self._execute(frame, lambda statement, inner: statement.open(inner), _lazily)
+        return self._execute(*self._evaluated(frame), lambda statement, inner: statement.open(inner), _lazily)
 
     def open_cursor(self, frame: Frame) -> cursors.Opened:
         written, inner = self._evaluated(frame)
@@ -58,14 +71,14 @@ class Dynamic:
 
     def _execute(
         self,
-        frame: Frame,
+        written: str,
+        inner: Frame,
         run_last: Callable[[EmbeddedStatement, Frame], tuple[R, Type]],
         run_shared: Callable[[Frame, BoundStatement, Sequence[object]], R],
     ) -> tuple[R | Result, Type]:
-        written, inner = self._evaluated(frame)
         if (statements := self._statements.get(written)) is None:
             parts = split(written)
-            may_share = len(parts) == 1 and parts[0].is_about_rows and not (self._using or frame.tables)
+            may_share = len(parts) == 1 and parts[0].is_about_rows and not (self._using or inner.tables)
             if may_share and (rows := _by_shared_plan(inner, parts[0].text, run_shared)) is not None:
                 return rows, record(rows.names, rows.types)
             statements = self._statements.put(written, [embedded(part.text, self._namespace) for part in parts])

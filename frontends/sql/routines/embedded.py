@@ -9,7 +9,7 @@ nothing to do with. An expression that reads no table is evaluated without an ex
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from copy import deepcopy
 from functools import partial
@@ -54,6 +54,7 @@ from phantomdb.frontends.sql.routines.calls import bind_procedure
 from phantomdb.frontends.sql.routines.frame import FOUND, Frame, Namespace, Target, converted, held_value
 from phantomdb.frontends.sql.routines.inlining import inlined
 from phantomdb.frontends.sql.routines.overloads import Invocation
+from phantomdb.frontends.sql.routines.parse import CONFLICTS
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, names_of, nodes_in
 
 if TYPE_CHECKING:
@@ -67,20 +68,23 @@ NEWEST_PLANS = 4  # of those, which stay when the stored catalog changes, and ma
 _OF_STEP = FOUND, IS_NULL  # holds the place of a parameter whose value a step gives
 _NO_TABLE = plan.Values((), ((),))
 _OF_A_BINDING = (
-    *("arguments", "evaluate", "row", "type", "dependencies"),
+    *("arguments", "evaluate", "row", "type", "dependencies", "named"),
     *("is_volatile", "needs_context", "needs_session", "writes_beside_calls"),
 )
 _Input = tuple[int, int]  # (slot, field)
+_MostRows = Callable[[Frame], int]  # the same for all frames of one scope
 _Mismatches = Mapping[tuple[str, ...], int]  # how often a field of a collection has had another type
 
 
 class FrameVariables(Variables):
     """The variables as parameters of one plan. `inputs`: what each parameter is; `types`: of the variables that were
-    looked at, by slot."""
+    looked at, by slot; `named`: those, or their fields."""
 
     def __init__(self, builder: Builder, frame: Frame, namespace: Namespace, statement: Statement) -> None:
         self._builder, self._frame, self._namespace, self._statement = builder, frame, namespace, statement
-        self.conflict, self.routine = namespace.conflict, frame.function
+        self.conflict = namespace.conflict or CONFLICTS[frame.session.scope.plpgsql.variable_conflict]
+        self.routine = frame.function
+        self.named: list[Target] = []
         self.inputs: list[_Input] = []
         self.types: dict[int, Type | None] = {}
 
@@ -105,6 +109,7 @@ class FrameVariables(Variables):
     def _value(self, target: Target) -> plan.Expression:
         slot = target.variable.slot
         type_ = self.types[slot] = self._frame.types[slot]
+        self.named.append(target)
         if target.field is not None:
             row, position = self._frame.field(target.variable, target.field)
             return self._parameter((slot, position), row.types[position])
@@ -126,8 +131,9 @@ class FrameVariables(Variables):
 class Plan(PlanFields):
     """One binding of a statement. `dependencies`: by which it may serve other catalogs, too."""
 
-    __slots__ = ("dependencies", "invocation", "stored_version", "writes_beside_calls")
+    __slots__ = ("dependencies", "invocation", "named", "stored_version", "writes_beside_calls")
     invocation: Invocation
+    named: list[Target]
 
     def __init__(self, frame: Frame) -> None:
         super().__init__(frame)
@@ -158,7 +164,7 @@ class EmbeddedStatement(StatementRuns):
 
     REBINDING = StalePlan, FieldMismatch  # after which a run binds the statement again
 
-    def __init__(self, text: str | Statement, namespace: Namespace, most_rows: int | None = None) -> None:
+    def __init__(self, text: str | Statement, namespace: Namespace, most_rows: _MostRows | None = None) -> None:
         self.statement = Statement(text) if isinstance(text, str) else text
         self.namespace, self._most_rows = namespace, most_rows
         kind, node = self.statement.kind, self.statement.node
@@ -198,6 +204,12 @@ class EmbeddedStatement(StatementRuns):
         """Raises the errors of planning a query, without running it."""
         self._plan(frame)
 
+    def parameters(self, frame: Frame) -> Iterator[tuple[str, str | None]]:
+        """Yields the names and the values of the variables that the statement has just used."""
+        named = dict.fromkeys(self._plan(frame).named if self._is_planned else ())
+        for target in sorted(named, key=lambda item: (item.field is not None, item.variable.slot)):
+            yield target.field or target.variable.name, frame.text_of(target)
+
     def _counted(self, error: Exception, mismatches: _Mismatches | None) -> _Mismatches | None:
         if not isinstance(error, FieldMismatch):
             return mismatches
@@ -218,7 +230,7 @@ class EmbeddedStatement(StatementRuns):
         variables = queries.variables = FrameVariables(queries.builder, frame, self.namespace, self.statement)
         with frame.sql.binding(queries.names):
             self._bind(frame, queries, planned)
-        planned.arguments = Arguments(variables.inputs)
+        planned.arguments, planned.named = Arguments(variables.inputs), variables.named
         planned.types.extend(variables.types.items())
         if frame.function is not None and planned.evaluate is None and frame.session.engine.store.is_sharded:
             _note_for_routes(frame, frame.function, self.statement.text, planned.bound.statement, variables.inputs)
@@ -226,8 +238,9 @@ class EmbeddedStatement(StatementRuns):
 
     def _bind(self, frame: Frame, queries: BaseQueryBinder, planned: Plan) -> None:
         tree = queries.statement(self.statement.node)
-        if isinstance(tree, plan.Query) and self._most_rows and (not _is_short(tree.plan, queries.names.catalog)):
-            tree = replace(tree, plan=plan.Limit(tree.plan, plan.Literal(BIGINT, self._most_rows)))
+        most_rows = self._most_rows and self._most_rows(frame)
+        if isinstance(tree, plan.Query) and most_rows and (not _is_short(tree.plan, queries.names.catalog)):
+            tree = replace(tree, plan=plan.Limit(tree.plan, plan.Literal(BIGINT, most_rows)))
         self._keep(frame, queries, planned, tree)
 
     def _keep(self, frame: Frame, queries: BaseQueryBinder, planned: Plan, tree: plan.Query | plan.Change) -> None:
@@ -444,7 +457,7 @@ class EmbeddedCall(EmbeddedStatement):
         planned.dependencies = None  # moved() knows nothing of the invocation
 
 
-def embedded(text: str, namespace: Namespace, most_rows: int | None = None) -> EmbeddedStatement:
+def embedded(text: str, namespace: Namespace, most_rows: _MostRows | None = None) -> EmbeddedStatement:
     """Compiles a statement of any kind. May raise SyntaxFailure or FeatureNotSupported."""
     kind = EmbeddedCall if Statement(text).word == "CALL" else EmbeddedStatement
     return kind(text, namespace, most_rows)

@@ -110,7 +110,7 @@ def _raise_again(frame: Frame) -> None:
 
 def asserting(condition: EmbeddedExpression, message: EmbeddedExpression | None) -> Callable[[Frame], None]:
     def run(frame: Frame) -> None:
-        if not condition.holds(frame):
+        if frame.session.scope.plpgsql.tests_asserts and not condition.holds(frame):
             raise AssertFailure(None if message is None else message.value_as(frame, TEXT))
 
     return run

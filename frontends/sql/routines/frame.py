@@ -14,11 +14,9 @@ from phantomdb.core.catalog.objects import Domain
 from phantomdb.core.errors.statements import (
     DatatypeMismatch,
     FeatureNotSupported,
-    NoDataFound,
     NotInThatState,
     NullValueNotAllowed,
     SyntaxFailure,
-    TooManyRows,
     UndefinedColumn,
 )
 from phantomdb.core.query.fast.attempts import NeedsSession
@@ -28,6 +26,7 @@ from phantomdb.core.values.casts import caster, fields_of, keeps_values, output_
 from phantomdb.core.values.coercion import Context as CastContext
 from phantomdb.core.values.coercion import can_cast
 from phantomdb.frontends.sql._ext.frames import FrameFields
+from phantomdb.frontends.sql.routines.checks import check_widths
 
 FOUND = 0  # the slot of that variable
 Conversion = Callable[[Any], object]  # of a value that is not NULL
@@ -51,12 +50,12 @@ class Target(NamedTuple):
 
 
 class Namespace(NamedTuple):
-    """The variables that one block declares. `conflict`: as scope.Variables has it."""
+    """The variables that one block declares. `conflict`: as scope.Variables has it; None: by the setting."""
 
     label: str
     variables: dict[str, Variable]
     outer: Namespace | None = None
-    conflict: str = "error"
+    conflict: str | None = "error"
 
     def inner(self, label: str, *variables: Variable) -> Namespace:
         return Namespace(label, {variable.name: variable for variable in variables}, self, self.conflict)
@@ -116,6 +115,8 @@ class Frame(FrameFields):
             if source is not type_:
                 if source.element is not None and type_.element is not None and dimensions(source) != dimensions(type_):
                     type_ = self.types[slot] = _as_deep(type_, source)
+                if value is not None and (widths := _other_widths(source, type_)):
+                    self.check_widths(*widths)
                 value = converted(value, source, type_)
         elif source.composite is not None:
             self.types[slot] = source
@@ -132,14 +133,17 @@ class Frame(FrameFields):
             self.require_domains(value, type_, self.domains[slot])
         self.values[slot] = value
 
-    def conversion(self, target: Target, source: Type) -> tuple[int, Conversion | None]:
-        """Returns how assign() has just converted a value: the position of the field, and the function or None."""
+    def conversion(self, target: Target, source: Type) -> tuple[int, Conversion | None] | None:
+        """Returns how assign() has just converted a value: the position of the field, and the function or None. Returns
+        None if assign() has to see each such value."""
         variable, field = target
         if field is not None:
             row, position = self.field(variable, field)
             return position, _needed(_field_converter(source, row.types[position]))
         type_ = self.types[variable.slot]
         assert type_ is not None
+        if _other_widths(source, type_):
+            return None
         return 0, None if source is type_ else _needed(_converter(source, type_))
 
     def assign_column(self, target: Target, row: Row, types: Sequence[Type], position: int) -> None:
@@ -155,8 +159,15 @@ class Frame(FrameFields):
             raise SyntaxFailure("INTO used with a command that cannot return data")
         return result.fetchmany(2)
 
-    def refuse_row_count(self, count: int) -> NoReturn:
-        raise TooManyRows if count else NoDataFound
+    def check_widths(self, sources: int, targets: int) -> None:
+        check_widths(self, sources, targets)
+
+    def text_of(self, target: Target) -> str | None:
+        value, type_ = self.values[target.variable.slot], self.types[target.variable.slot] or TEXT
+        if value is not None and target.field is not None:
+            row, position = self.field(target.variable, target.field)
+            return None if value[position] is None else output_text(value[position], row.types[position])
+        return None if value is None else output_text(sql_value(value, type_), type_)
 
     def refuse_rows(self) -> NoReturn:
         raise SyntaxFailure("query has no destination for result data; use PERFORM instead")
@@ -189,6 +200,12 @@ class Frame(FrameFields):
 
 def dimensions(type_: Type) -> int:
     return 0 if type_.element is None else 1 + dimensions(type_.element)
+
+
+def _other_widths(source: Type, target: Type) -> tuple[int, int] | None:
+    """Returns the numbers of fields of two types of rows, if they differ."""
+    own, other = source.composite, target.composite
+    return (len(own.types), len(other.types)) if own and other and len(own.types) != len(other.types) else None
 
 
 def _as_deep(type_: Type, other: Type) -> Type:

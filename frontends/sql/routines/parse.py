@@ -28,7 +28,7 @@ NO_VALUE = "(DEFAULT)"  # stands for the missing expression of RETURN NEXT;
 _BEFORE_STATEMENT = {"", ";", ">>", "begin", "then", "else", "loop"}
 _AFTER_TYPE = {"collate", "not", ":", "=", "default", ";"}
 _SCALARS = {"int", "integer", "bigint", "smallint", "boolean", "real", "decimal", "character", "char"}
-_CONFLICTS = {"error": "error", "use_column": "column", "use_variable": "variable"}
+CONFLICTS = {"error": "error", "use_column": "column", "use_variable": "variable"}
 _ERRORS = {  # of the parser, other than those of syntax, by words of their messages
     "unrecognized exception": UndefinedObject,
     "must be of type cursor": DatatypeMismatch,
@@ -55,13 +55,14 @@ class Declaration(NamedTuple):
 class Body(NamedTuple):
     """`statements`: its outermost block. `datums`: the variables, as the tree numbers them. `declarations`: by the line
     of their block. `conflict`: what a name means that is both a variable and a column. `lines`: for each line that
-    the tree names, the line as it was written."""
+    the tree names, the line as it was written. `conflict` and `prints_parameters` are None if the settings decide."""
 
     statements: list[pl.Node]
     datums: list[pl.Node]
     declarations: dict[int, list[Declaration]]
-    conflict: str
+    conflict: str | None
     lines: list[int]
+    prints_parameters: bool | None
 
 
 def parse_body(text: str, label: str, variables: Mapping[str, bool], cursors: Collection[str] = ()) -> Body:
@@ -96,7 +97,7 @@ def parse_body(text: str, label: str, variables: Mapping[str, bool], cursors: Co
         raise SyntaxFailure("the body of a function in PL/pgSQL is one block: BEGIN ... END")
     if editor.stand_ins:
         _put_back(statements, editor.stand_ins)
-    return Body(statements, function["datums"], editor.declarations, editor.conflict, editor.lines)
+    return Body(statements, function["datums"], editor.declarations, editor.conflict, editor.lines, editor.prints)
 
 
 def _without_comments_in_texts(text: str) -> str:
@@ -155,7 +156,8 @@ class _Editor:
         ]
         self.declarations: dict[int, list[Declaration]] = {}
         self.stand_ins: dict[str, str] = {}
-        self.conflict = "error"
+        self.conflict: str | None = None
+        self.prints: bool | None = None
         self._out: list[bytes] = []
         self._copied, self._written_line = 0, 1
         self.lines = [0, 0, 1]  # see Body; the text begins in line 2
@@ -178,10 +180,13 @@ class _Editor:
         return b"".join(self._out).decode()
 
     def _option(self, name: str, value: str) -> None:
-        if name == "variable_conflict" and value in _CONFLICTS:
-            self.conflict = _CONFLICTS[value]
-        elif name not in ("print_strict_params", "option"):
-            raise SyntaxFailure(f'syntax error at or near "{value if name == "variable_conflict" else name}"')
+        if name == "variable_conflict" and value in CONFLICTS:
+            self.conflict = CONFLICTS[value]
+        elif name == "print_strict_params" and value in ("on", "off"):
+            self.prints = value == "on"
+        elif (name, value) != ("option", "dump"):  # PostgreSQL prints the tree to the output of its server
+            is_known = name in ("variable_conflict", "print_strict_params", "option")
+            raise SyntaxFailure(f'syntax error at or near "{value if is_known else name}"')
 
     def _statement(self, index: int) -> int:
         """Edits the statement that may begin at a token. Returns the next token to look at."""

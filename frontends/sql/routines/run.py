@@ -71,12 +71,14 @@ _NO_RESULT = Result(), TEXT  # of a body without statements
 
 
 class Program(NamedTuple):
-    """A compiled body. `width`: of its frames. `types`: the look-ups of the types that it declares."""
+    """A compiled body. `width`: of its frames. `types`: the look-ups of the types that it declares. `shadowing`: the
+    variables that it declares with the name of an outer one."""
 
     run: Run
     width: int
     outputs: tuple[Variable, ...] = ()
     types: Sequence[Callable[[Names], Declared]] = ()
+    shadowing: Sequence[str] = ()
 
 
 class Entry(FunctionRuns):
@@ -203,7 +205,7 @@ def _of_plpgsql(function: Function, signature: Signature, text: str) -> Program:
     body = parse_body(text, function.name, {name: name in rows for name in variables}, cursors)
     compiler = Compiler(body, 1 + len(given), Returns(function.is_set, outputs, nothing))
     run = compiler.outermost(Namespace(function.name, variables, None, body.conflict))
-    return Program(run, compiler.width, outputs, compiler.types)
+    return Program(run, compiler.width, outputs, compiler.types, compiler.shadowing)
 
 
 def _may_be_row(type_: Type) -> bool:
@@ -219,7 +221,7 @@ def _of_sql(function: Function, signature: Signature, text: str) -> Program:
             variables |= dict.fromkeys([f"${parameter.passed + 1}", parameter.name], Variable(parameter.name, slot))
     namespace, texts = Namespace(function.name, variables, None, "column"), split(text)
     has_result = signature.result != VOID
-    most_rows = 1 if has_result and not function.is_set else None
+    most_rows = (lambda _: 1) if has_result and not function.is_set else None
     statements = [embedded(item.text, namespace, most_rows if item is texts[-1] else None) for item in texts]
     fitting: tuple[Type | None, Callable[[Row], object]] = None, tuple
 

@@ -33,7 +33,7 @@ from phantomdb.frontends.sql._ext import steps
 from phantomdb.frontends.sql._ext.frames import RowDestination
 from phantomdb.frontends.sql._ext.steps import Jump
 from phantomdb.frontends.sql.binding.names import Names
-from phantomdb.frontends.sql.routines import cursors, exceptions, transactions
+from phantomdb.frontends.sql.routines import checks, cursors, exceptions, transactions
 from phantomdb.frontends.sql.routines.declarations import Declared, declaring, is_record
 from phantomdb.frontends.sql.routines.dynamic import Dynamic
 from phantomdb.frontends.sql.routines.embedded import (
@@ -83,11 +83,13 @@ def outputs_of(frame: Frame, outputs: Sequence[Variable]) -> object:
 
 
 class Compiler:
-    """Compiles one body. `width`: the slots that its frames need; `types`: the look-ups of the types it declares."""
+    """Compiles one body. `width`: the slots that its frames need; `types`: the look-ups of the types it declares;
+    `shadowing`: the variables that it declares with the name of an outer one."""
 
     def __init__(self, body: Body, width: int, returns: Returns) -> None:
         self.body, self.width, self.returns = body, width, returns
         self.types: list[Callable[[Names], Declared]] = []
+        self.shadowing: list[str] = []
         self._cursors: dict[int, cursors.BoundCursor] = {}  # by the slots of their variables
 
     def outermost(self, names: Namespace) -> Run:
@@ -142,6 +144,7 @@ class Compiler:
         label, declarations = node.get("label", ""), list[Run]()
         names = names.inner(label)
         for declaration in self.body.declarations.get(node.get("lineno", 0), ()):
+            self.shadowing += [item.name for item in (declaration, *declaration.arguments) if names.find([item.name])]
             if declaration.alias:
                 if (other := names.find(declaration.alias)) is None or other.field is not None:
                     raise UndefinedObject(f'variable "{".".join(declaration.alias)}" does not exist')
@@ -226,15 +229,30 @@ class Compiler:
     # ---------------------------------------------------------------- SQL
 
     def _execsql(self, node: pl.StmtExecsql, names: Namespace) -> Run:
-        is_strict = "strict" in node
-        statement = embedded(_text(node["sqlstmt"]), names, 1 + is_strict if "into" in node else None)
+        is_strict, prints = "strict" in node, self.body.prints_parameters
+
+        def most_rows(frame: Frame) -> int:
+            return 1 + (is_strict or "too_many_rows" in frame.session.scope.plpgsql.checks)
+
+        statement = embedded(_text(node["sqlstmt"]), names, most_rows if "into" in node else None)
         if statement.statement.node.get("VariableSetStmt", {}).get("name") in ("TRANSACTION", "transaction_isolation"):
             return partial(transactions.set_modes, statement.run)
         if change_at_cursor(statement.statement.node) is not None:
             statement = cursors.ChangeAtCursor(statement.statement, names, self._variable(cursors.CURRENT_ROW))
         is_change = statement.statement.kind != "SelectStmt"
-        into = steps.Into(self._targets(node["target"], names), is_strict, is_change) if "into" in node else None
-        return steps.SqlStatement(statement, into, not is_change or statement.statement.kind in CHANGES)
+        sets_found = not is_change or statement.statement.kind in CHANGES
+        if "into" not in node:
+            return steps.SqlStatement(statement, sets_found)
+
+        def check_count(frame: Frame, count: int) -> None:
+            if is_change or most_rows(frame) > 1:
+                frame.row_count = count
+                new_error = partial(checks.row_count_error, frame, count, statement.parameters(frame), prints)
+                if is_strict or is_change:
+                    raise new_error()
+                checks.report(frame, "too_many_rows", new_error)
+
+        return steps.Into(statement, sets_found, self._targets(node["target"], names), is_strict, check_count)
 
     def _perform(self, node: pl.StmtPerform, names: Namespace) -> Run:
         statement = EmbeddedStatement(_text(node["expr"]), names)
@@ -276,13 +294,13 @@ class Compiler:
         return partial(transactions.end_transaction, commits=False, is_chained="chain" in node)
 
     def _dynexecute(self, node: pl.StmtDynexecute, names: Namespace) -> Run:
-        execute = _dynamic(node["query"], node, names).run
-        into = steps.Into(self._targets(node["target"], names), "strict" in node, False) if "into" in node else None
+        dynamic = _dynamic(node["query"], node, names)
+        if "into" in node:
+            into, prints = RowDestination(self._targets(node["target"], names)), self.body.prints_parameters
+            return partial(dynamic.run_into, destination=into, is_strict="strict" in node, prints=prints)
 
         def run(frame: Frame) -> None:
-            result, row = execute(frame)
-            if into is not None:
-                into.assign(frame, result, row)
+            result, _ = dynamic.run(frame)
             frame.row_count = len(result) if result.has_rows else max(0, result.row_count)
 
         return run

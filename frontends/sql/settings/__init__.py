@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Container, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime, timedelta
 from functools import partial
@@ -26,6 +26,7 @@ from phantomdb.core.errors.statements import (
     UndefinedObject,
 )
 from phantomdb.core.query.result import Result, result_of
+from phantomdb.core.query.sessions.settings import EXTRA_CHECKS, checks_in
 from phantomdb.core.roles import Role
 from phantomdb.core.storage.locks import LOCK_TIMEOUT_S
 from phantomdb.core.storage.transactions import Isolation
@@ -133,6 +134,17 @@ def _replication_role(text: str) -> str:
     return one_of("session_replication_role", ("origin", "local", "replica"), text)
 
 
+def _conflict(name: str, text: str) -> str:
+    return one_of(name, ("error", "use_variable", "use_column"), text)
+
+
+def _extra_checks(name: str, text: str) -> str:
+    if not checks_in(text) <= EXTRA_CHECKS:
+        allowed = f"all, none, or a list of {', '.join(sorted(EXTRA_CHECKS))}"
+        raise InvalidParameterValue(f'invalid value for parameter "{name}": "{text}"; allowed: {allowed}')
+    return text
+
+
 # -------------------------------------------------------------------- effects
 
 
@@ -174,6 +186,10 @@ def _default_isolation(session: Session, value: str) -> None:
 
 def _threshold(name: str, default: str, operator: str) -> dict[str, Setting]:
     return {name: Setting(default, partial(share, name), f"least similarity at which {operator} is true")}
+
+
+def _of_plpgsql(word: str, default: str, check: Callable[[str, str], str], meaning: str) -> dict[str, Setting]:
+    return {f"plpgsql.{word}": Setting(default, partial(check, f"plpgsql.{word}"), meaning, _scope)}
 
 
 def _server_version() -> str:
@@ -245,6 +261,11 @@ SETTINGS: dict[str, Setting] = {
         "phantomdb.routing", "on", "whether transactions go to the node of their rows, in a sharded cluster"
     ),
     "password_encryption": only("password_encryption", "scram-sha-256", "how the passwords of roles are stored"),
+    **_of_plpgsql("check_asserts", "on", boolean, "whether ASSERT tests its condition"),
+    **_of_plpgsql("extra_errors", "none", _extra_checks, "checks of PL/pgSQL that raise errors"),
+    **_of_plpgsql("extra_warnings", "none", _extra_checks, "checks of PL/pgSQL that warn"),
+    **_of_plpgsql("print_strict_params", "off", boolean, "whether an error of INTO STRICT shows the parameters"),
+    **_of_plpgsql("variable_conflict", "error", _conflict, "what a name of both a variable and a column means"),
     "role": Setting("none", anything, "the role whose rights apply; none: that of the user", _role),
     "row_security": Setting(
         "on", partial(boolean, "row_security"), "off: a statement to which policies would apply is an error", _scope
@@ -272,6 +293,11 @@ SETTINGS: dict[str, Setting] = {
 
 
 _OF_THE_USER = ("session_authorization", "role")
+_OF_THE_ADMIN = {  # values, and what others may not do
+    ("session_replication_role", "replica"): "switch triggers and foreign keys off",
+    ("plpgsql.variable_conflict", "use_column"): "set plpgsql.variable_conflict",
+    ("plpgsql.variable_conflict", "use_variable"): "set plpgsql.variable_conflict",
+}
 
 
 def _tuning() -> dict[str, Setting]:
@@ -348,9 +374,9 @@ def set_value(
     if name == "datestyle" and value is not None:  # it keeps the part that is not named
         value = _date_style(value, setting.default if is_reset else value_of(session, name))
     shown = setting.default if value is None else setting.check(value)
-    if name == "session_replication_role" and shown == "replica" and not is_reset:  # the admin has set that default
+    if (name, shown) in _OF_THE_ADMIN and not is_reset:  # the admin has set that default
         with nullcontext() if is_tried else session.failing():
-            session.identity.require(Role.ADMIN, "switch triggers and foreign keys off")
+            session.identity.require(Role.ADMIN, _OF_THE_ADMIN[name, shown])
     if name == "client_encoding" and shown != "UTF8" and not (configuration and configuration.converts_text):
         raise FeatureNotSupported(f'client_encoding "{value}": outside PostgreSQL\'s protocol it is always UTF8')
 

@@ -1,0 +1,4 @@
+create table t (id int primary key, n int);
+insert into t values (1, 10), (2, 20), (3, 30);
+create function after_error(kind int) returns text language plpgsql as $$ declare x int; n bigint; begin perform 1 from t where kind = 2; begin case kind when 1 then select id into strict x from t; when 2 then select id into strict x from t where false; when 3 then update t set id = id returning id into x; when 4 then select 'a' into x; when 5 then execute 'select id from t' into strict x; when 6 then select id from t; when 7 then update t set id = id returning id; when 8 then execute 'select ''a''' into x; end case; exception when others then get diagnostics n = row_count; return concat_ws(' ', sqlstate, found, n); end; end $$;
+select kind, after_error(kind) from generate_series(1, 8) kind order by 1;

@@ -1,0 +1,84 @@
+create table t (id int primary key, n int);
+insert into t values (1, 10), (2, 20), (3, 30);
+create function asserts(n int) returns int language plpgsql as $$ begin assert 1 / n > 1; return n; end $$;
+select asserts(1);
+set plpgsql.check_asserts = false;
+show plpgsql.check_asserts;
+select asserts(1), asserts(0);
+select asserts(n) from t;
+do $$ begin assert false; end $$;
+set plpgsql.check_asserts = maybe;
+reset plpgsql.check_asserts;
+select asserts(1);
+begin;
+set local plpgsql.check_asserts = off;
+select asserts(1);
+rollback;
+select asserts(1);
+alter function asserts set plpgsql.check_asserts = off;
+select asserts(n) from t, generate_series(1, 3);
+do $$ begin perform asserts(1); assert false; end $$;
+select current_setting('plpgsql.check_asserts'), current_setting('plpgsql.variable_conflict') a, current_setting('plpgsql.print_strict_params') b, current_setting('plpgsql.extra_errors') c, current_setting('plpgsql.extra_warnings') d;
+set plpgsql.variable_conflict = use_column;
+create function by_column(n int) returns int language plpgsql as $$ begin return (select max(n) from t); end $$;
+create function by_body(n int) returns int language plpgsql as $$ #variable_conflict error
+begin return (select max(n) from t); end $$;
+select by_column(1);
+select by_body(1);
+do $$ declare n int := 1; begin assert (select max(n) from t) = 30; end $$;
+set plpgsql.variable_conflict = use_variable;
+do $$ declare n int := 1; begin assert (select max(n) from t) = 30; end $$;
+create function in_sql(n int) returns int language sql as $$ select max(n) from t $$;
+select in_sql(1);
+set plpgsql.variable_conflict = other;
+reset plpgsql.variable_conflict;
+do $$ declare n int := 1; begin assert (select max(n) from t) = 30; end $$;
+create function by_clause(n int) returns int language plpgsql set plpgsql.variable_conflict = use_variable as $$ begin return (select max(n) from t); end $$;
+select by_clause(1);
+create function first_of() returns int language plpgsql as $$ declare x int; begin select n into x from t order by id; return x; end $$;
+select first_of();
+set plpgsql.extra_errors = 'nothing';
+set plpgsql.extra_errors = 'all, too_many_rows';
+set plpgsql.extra_errors = '';
+set plpgsql.extra_errors = 'Too_Many_Rows';
+show plpgsql.extra_errors;
+select first_of();
+do $$ declare x int; begin execute 'select n from t' into x; select n into x from t where id = 1; select 1, 2 into x; end $$;
+set plpgsql.extra_errors = strict_multi_assignment, shadowed_variables;
+select first_of();
+do $$ declare x int; y int; r t; o record; begin select 1, 2 into x, y; select 1, 2 into r; select 1 into o; select 1 into x, y where false; select 1 into r where false; end $$;
+do $$ declare x int; y int; begin select 1 into x, y; end $$;
+do $$ declare x int; begin execute 'select 1, 2' into x; end $$;
+do $$ declare r t; begin select 1, 2, 3 into r; end $$;
+do $$ declare r t; begin r := row(1); end $$;
+do $$ declare x int; begin for x in select * from t loop end loop; end $$;
+do $$ declare x int; c cursor for select * from t; begin open c; fetch c into x; end $$;
+create function shadows(a int) returns int language plpgsql as $$ declare a int; begin return 1; end $$;
+create function shadows() returns int language plpgsql as $$ declare a int; begin declare a int; begin return 1; end; end $$;
+create function shadows() returns int language plpgsql as $$ declare a int; c cursor (a int) for select 1; begin return 1; end $$;
+create function shadows() returns int language plpgsql as $$ declare found int; begin return 1; end $$;
+create function shadows() returns int language plpgsql as $$ declare i int; begin for i in 1..2 loop end loop; declare a int; begin end; declare a int; begin return 1; end; end $$;
+do $$ declare a int; begin declare a int; begin end; end $$;
+set plpgsql.extra_errors = none;
+create function narrow() returns int language plpgsql as $$ declare r t; begin select 1 into r; return r.id; end $$;
+select narrow();
+set plpgsql.extra_errors = 'all';
+select narrow();
+reset plpgsql.extra_errors;
+set plpgsql.extra_warnings = 'all';
+select narrow(), first_of();
+create function shadows(a int) returns int language plpgsql as $$ declare a int; begin return 1; end $$;
+reset plpgsql.extra_warnings;
+create function detail_of(block text) returns text language plpgsql as $$ declare d text; begin execute format('do %L', block); return 'none'; exception when others then get stacked diagnostics d = pg_exception_detail; return sqlstate || d; end $$;
+create table blocks (id serial, block text);
+insert into blocks (block) values
+    ('declare x int; a int := 5; b text := ''it''''s''; c date; begin select n into strict x from t where b <> '''' and c is null and n > a; end'),
+    ('declare x int; a int := 50; begin select n into strict x from t where n > a; end'),
+    ('declare x int; r t := (1, 2); begin update t set n = n where n > r.n and r is not null returning n into x; end'),
+    ('declare x int; begin select n into strict x from t; end'),
+    ('declare x int; begin execute ''select n from t where n > $1 or $2'' into strict x using 1, null::bool; end'),
+    ('declare x int; begin execute ''select n from t where false'' into strict x; end');
+select id, detail_of(block), detail_of('#print_strict_params on ' || block) d from blocks order by id;
+set plpgsql.print_strict_params = on;
+select id, detail_of(block), detail_of('#print_strict_params off ' || block) d from blocks order by id;
+reset plpgsql.print_strict_params;
