@@ -117,8 +117,7 @@ def cursor_in(frame: Frame, variable: Variable) -> Cursor:
 
 
 def close_cursor(frame: Frame, variable: Variable) -> None:
-    cursor_in(frame, variable)
-    del frame.session.cursors[frame.values[variable.slot]]
+    cursors.close(frame.sql, _name_in(frame, variable))
 
 
 def next_row(cursor: Cursor, direction: str = DIRECTIONS[0], how_many: int = 1) -> Row | None:

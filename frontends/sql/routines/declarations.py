@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import (
@@ -12,7 +13,7 @@ from phantomdb.core.errors.statements import (
     UndefinedColumn,
     UndefinedTable,
 )
-from phantomdb.core.values import Type, array, composed
+from phantomdb.core.values import RECORD, Type, array, composed
 from phantomdb.frontends.sql._ext.steps import Declare
 from phantomdb.frontends.sql.binding.datatypes import column_type, name_of_type, variable_type
 from phantomdb.frontends.sql.binding.names import Names
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
 
 Declared = tuple[Type | None, int | None]  # a type, and its domain; None: a record
 _Resolve = Callable[[Names], Declared]
+_Note = Callable[[_Resolve], None]
 _Find = Callable[[Frame], Declared]
 
 
@@ -33,16 +35,24 @@ def is_record(declaration: Declaration) -> bool:
     return declaration.type.lower() == "record"
 
 
-def declaring(declaration: Declaration, variable: Variable, namespace: Namespace, checked: list[_Resolve]) -> Declare:
+def require_scalar(variable: Variable, type_: Type | None) -> None:
+    if variable.is_record or (type_ is not None and type_.name == RECORD.name):
+        raise SyntaxFailure(f'"{variable.name}" is not a scalar variable')
+
+
+def declaring(
+    declaration: Declaration, variable: Variable, namespace: Namespace, checked: dict[int, _Resolve]
+) -> Declare:
     """Returns what entering its block does for a variable. Adds the look-up of its type to `checked`. Raises
     SyntaxFailure or NullValueNotAllowed."""
     if declaration.is_required and not declaration.default:
         raise NullValueNotAllowed(f'variable "{variable.name}" is declared NOT NULL, so it needs a default value')
     default = EmbeddedExpression(declaration.default, namespace) if declaration.default else None
-    return Declare(Target(variable), *_type(declaration, namespace, checked), default)
+    note = partial(checked.__setitem__, variable.slot)
+    return Declare(Target(variable), *_type(declaration, namespace, note), default)
 
 
-def _type(declaration: Declaration, namespace: Namespace, checked: list[_Resolve]) -> tuple[_Find, bool]:
+def _type(declaration: Declaration, namespace: Namespace, note: _Note) -> tuple[_Find, bool]:
     """Returns what finds the declared type, and whether that needs nothing but the catalog."""
     if is_record(declaration):
         return lambda _frame: (None, None), True
@@ -52,7 +62,7 @@ def _type(declaration: Declaration, namespace: Namespace, checked: list[_Resolve
         type_name = _value(f"CAST(NULL AS {written})", "TypeCast")["TypeCast"]["typeName"]
         if name_of_type(type_name) == "record":
             raise FeatureNotSupported(f'variable "{declaration.name}" has pseudo-type record[]')
-        return _in_catalog(lambda names: variable_type(type_name, names), checked)
+        return _in_catalog(lambda names: variable_type(type_name, names), note)
     is_numbered = written.strip()[:1] == "$"
     path = [written.strip()] if is_numbered else names_of(_value(written, "ColumnRef")["ColumnRef"]["fields"])
     if mark not in ("type", "rowtype"):
@@ -74,7 +84,7 @@ def _type(declaration: Declaration, namespace: Namespace, checked: list[_Resolve
     if mark == "type" and len(path) == 1:
         raise UndefinedColumn(f'variable "{path[0]}" does not exist')
     return _in_catalog(
-        lambda names: _listed(column_type(names, path) if mark == "type" else _row(names, path), is_array), checked
+        lambda names: _listed(column_type(names, path) if mark == "type" else _row(names, path), is_array), note
     )
 
 
@@ -97,6 +107,6 @@ def _listed(declared: Declared, is_array: bool) -> Declared:
     return (array(declared[0]), None) if is_array and declared[0] is not None else declared
 
 
-def _in_catalog(resolve: _Resolve, checked: list[_Resolve]) -> tuple[_Find, bool]:
-    checked.append(resolve)
+def _in_catalog(resolve: _Resolve, note: _Note) -> tuple[_Find, bool]:
+    note(resolve)
     return lambda frame: resolve(frame.sql.names()), True

@@ -56,6 +56,7 @@ from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, only, option_flag, option_text
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.tables import is_in_temporary_schema, temporary_schema
+from phantomdb.frontends.sql.routines.declarations import require_scalar
 from phantomdb.frontends.sql.routines.embedded import unplaced
 from phantomdb.frontends.sql.routines.inlining import inside, result_types
 from phantomdb.frontends.sql.routines.overloads import functions_named, json_names, own_names
@@ -393,9 +394,13 @@ def _check_body(ddl: DdlContext, catalog: Catalog, function: Function, signature
     if path is not None or has_open_types:  # names and types are those of the call
         return
     names = ddl.names_in(catalog)
-    for find_type in program.types:
+    given = [RECORD, RECORD] if function.is_trigger else [parameter.type for parameter in signature.parameters]
+    by_slot: dict[int, Type | None] = dict(enumerate(given, 1))
+    for slot, find_type in program.types.items():
         with suppress(UndefinedObject, UndefinedTable):  # a later statement of the migration may create it
-            find_type(names)
+            by_slot[slot], _ = find_type(names)
+    for variable in program.scalars:
+        require_scalar(variable, by_slot.get(variable.slot))
     statements = split(function.text) if function.language == "sql" else []
     is_query = len(statements) == 1 and statements[0].kind == "SelectStmt"
     types: list[Type | None] = []

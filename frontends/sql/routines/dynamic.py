@@ -42,14 +42,14 @@ class Dynamic:
         self._statements: Bounded[str, list[EmbeddedStatement]] = Bounded(KEPT_TEXTS)
         self._queries: Bounded[str, cursors.Query] = Bounded(KEPT_TEXTS)
 
-    def run(self, frame: Frame) -> tuple[Result, Type]:
-        """Runs the statements of the text. Returns the result of the last, and the type of its rows."""
-        return self._execute(*self._evaluated(frame), lambda statement, inner: statement.run(inner), _at_once)
+    def run(self, frame: Frame) -> list[tuple[Result, Type]]:
+        """Runs the statements of the text. Returns the result of each with the type of its rows; at least one."""
+        return self._run(*self._evaluated(frame))
 
     def run_into(self, frame: Frame, destination: RowDestination, is_strict: bool, prints: bool | None) -> None:
         """Runs EXECUTE ... INTO. `prints`: as row_count_error() has it."""
         written, inner = self._evaluated(frame)
-        result, row = self._execute(written, inner, lambda statement, inner: statement.run(inner), _at_once)
+        result, row = self._run(written, inner)[-1]
         frame.row_count = len(result) if result.has_rows else max(0, result.row_count)
         rows = frame.first_rows(result)
         if is_strict and len(rows) != 1:
@@ -58,8 +58,13 @@ class Dynamic:
         destination.assign(frame, rows[0] if rows else None, row)
 
     def open(self, frame: Frame) -> tuple[LazyRows | Result, Type]:
-        """Does what run() does, for a loop."""
-        return self._execute(*self._evaluated(frame), lambda statement, inner: statement.open(inner), _lazily)
+        """Begins the query of a loop. May raise InvalidCursorDefinition."""
+        written, inner = self._evaluated(frame)
+        if not isinstance(found := self._statements_or_rows(written, inner, _lazily), list):
+            return found, record(found.names, found.types)
+        if len(found) != 1:
+            raise InvalidCursorDefinition("FOR needs exactly one query")
+        return found[0].open(inner)
 
     def open_cursor(self, frame: Frame) -> cursors.Opened:
         written, inner = self._evaluated(frame)
@@ -69,22 +74,22 @@ class Dynamic:
             query = self._queries.put(written, cursors.Query(statements[0].text, self._namespace))
         return query.run(inner)
 
-    def _execute(
-        self,
-        written: str,
-        inner: Frame,
-        run_last: Callable[[EmbeddedStatement, Frame], tuple[R, Type]],
-        run_shared: Callable[[Frame, BoundStatement, Sequence[object]], R],
-    ) -> tuple[R | Result, Type]:
-        if (statements := self._statements.get(written)) is None:
-            parts = split(written)
-            may_share = len(parts) == 1 and parts[0].is_about_rows and not (self._using or inner.tables)
-            if may_share and (rows := _by_shared_plan(inner, parts[0].text, run_shared)) is not None:
-                return rows, record(rows.names, rows.types)
-            statements = self._statements.put(written, [embedded(part.text, self._namespace) for part in parts])
-        for statement in statements[:-1]:
-            statement.run(inner)
-        return run_last(statements[-1], inner) if statements else (Result(), TEXT)
+    def _run(self, written: str, inner: Frame) -> list[tuple[Result, Type]]:
+        if not isinstance(found := self._statements_or_rows(written, inner, _at_once), list):
+            return [(found, record(found.names, found.types))]
+        return [statement.run(inner) for statement in found] or [(Result(), TEXT)]
+
+    def _statements_or_rows(
+        self, written: str, inner: Frame, run_shared: Callable[[Frame, BoundStatement, Sequence[object]], R]
+    ) -> list[EmbeddedStatement] | R:
+        """Returns the statements of a text, or what `run_shared` gives if a shared plan serves it."""
+        if (statements := self._statements.get(written)) is not None:
+            return statements
+        parts = split(written)
+        may_share = len(parts) == 1 and parts[0].is_about_rows and not (self._using or inner.tables)
+        if may_share and (rows := _by_shared_plan(inner, parts[0].text, run_shared)) is not None:
+            return rows
+        return self._statements.put(written, [embedded(part.text, self._namespace) for part in parts])
 
     def _evaluated(self, frame: Frame) -> tuple[str, Frame]:
         """Returns the text, and the frame in which its statements run."""

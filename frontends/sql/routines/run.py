@@ -5,7 +5,7 @@ The session is already inside the statement that calls it (core/query/sessions/r
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -71,14 +71,14 @@ _NO_RESULT = Result(), TEXT  # of a body without statements
 
 
 class Program(NamedTuple):
-    """A compiled body. `width`: of its frames. `types`: the look-ups of the types that it declares. `shadowing`: the
-    variables that it declares with the name of an outer one."""
+    """A compiled body. `width`: of its frames. The last three are for CREATE FUNCTION, as Compiler has them."""
 
     run: Run
     width: int
     outputs: tuple[Variable, ...] = ()
-    types: Sequence[Callable[[Names], Declared]] = ()
+    types: Mapping[int, Callable[[Names], Declared]] = {}
     shadowing: Sequence[str] = ()
+    scalars: Sequence[Variable] = ()
 
 
 class Entry(FunctionRuns):
@@ -205,7 +205,7 @@ def _of_plpgsql(function: Function, signature: Signature, text: str) -> Program:
     body = parse_body(text, function.name, {name: name in rows for name in variables}, cursors)
     compiler = Compiler(body, 1 + len(given), Returns(function.is_set, outputs, nothing))
     run = compiler.outermost(Namespace(function.name, variables, None, body.conflict))
-    return Program(run, compiler.width, outputs, compiler.types, compiler.shadowing)
+    return Program(run, compiler.width, outputs, compiler.types, compiler.shadowing, compiler.scalars)
 
 
 def _may_be_row(type_: Type) -> bool:

@@ -34,7 +34,7 @@ from phantomdb.frontends.sql._ext.frames import RowDestination
 from phantomdb.frontends.sql._ext.steps import Jump
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.routines import checks, cursors, exceptions, transactions
-from phantomdb.frontends.sql.routines.declarations import Declared, declaring, is_record
+from phantomdb.frontends.sql.routines.declarations import Declared, declaring, is_record, require_scalar
 from phantomdb.frontends.sql.routines.dynamic import Dynamic
 from phantomdb.frontends.sql.routines.embedded import (
     ChangedElement,
@@ -83,12 +83,14 @@ def outputs_of(frame: Frame, outputs: Sequence[Variable]) -> object:
 
 
 class Compiler:
-    """Compiles one body. `width`: the slots that its frames need; `types`: the look-ups of the types it declares;
-    `shadowing`: the variables that it declares with the name of an outer one."""
+    """Compiles one body. `width`: the slots that its frames need; `types`: the look-ups of the types it declares,
+    by slot; `shadowing`: the variables that it declares with the name of an outer one; `scalars`: those that must not
+    be rows."""
 
     def __init__(self, body: Body, width: int, returns: Returns) -> None:
         self.body, self.width, self.returns = body, width, returns
-        self.types: list[Callable[[Names], Declared]] = []
+        self.types: dict[int, Callable[[Names], Declared]] = {}
+        self.scalars: list[Variable] = []
         self.shadowing: list[str] = []
         self._cursors: dict[int, cursors.BoundCursor] = {}  # by the slots of their variables
 
@@ -201,9 +203,12 @@ class Compiler:
             (self._targets(self.body.datums[item.get("target", 0)], names)[0], exceptions.diagnostic(item["kind"]))
             for item in (item["PLpgSQL_diag_item"] for item in node["diag_items"])
         ]
+        self.scalars += [target.variable for target, _ in items if target.field is None]
 
         def run(frame: Frame) -> None:
             for target, value in items:
+                if target.field is None:
+                    require_scalar(target.variable, frame.types[target.variable.slot])
                 frame.assign(target, *value(frame))
 
         return run
@@ -300,7 +305,7 @@ class Compiler:
             return partial(dynamic.run_into, destination=into, is_strict="strict" in node, prints=prints)
 
         def run(frame: Frame) -> None:
-            result, _ = dynamic.run(frame)
+            result, _ = dynamic.run(frame)[-1]
             frame.row_count = len(result) if result.has_rows else max(0, result.row_count)
 
         return run
@@ -338,22 +343,13 @@ class Compiler:
         query = _dynamic(node["dynquery"], node, names) if "dynquery" in node else embedded(_text(node["query"]), names)
 
         def run(frame: Frame) -> None:
-            (result, row), wanted = query.run(frame), frame.result
-            if not result.has_rows:
+            results = query.run(frame) if isinstance(query, Dynamic) else [query.run(frame)]
+            if not results[-1][0].has_rows:
                 raise SyntaxFailure("RETURN QUERY needs a statement that returns rows")
-            if wanted == RECORD:
-                raise FeatureNotSupported("RETURN QUERY needs a call in FROM, with a list of column definitions")
-            if frame.function is None and wanted.composite and tuple(result.types) != wanted.composite.types:
-                # the block of a built-in function such as ts_stat(), which converts nothing
-                raise InvalidParameterValue(f"the query must return ({', '.join(map(str, wanted.composite.types))})")
-            if len(result.types) != (1 if wanted.composite is None else len(wanted.composite.types)):
-                raise DatatypeMismatch("structure of query does not match function result type")
-            rows, first = result.fetchall(), result.types[0]
-            frame.returned += (
-                [converted(values, row, wanted) for values in rows]
-                if wanted.composite is not None
-                else [converted(held_value(value, first), first, wanted) for (value,) in rows]
-            )
+            rows = list[object]()
+            for result, row in results:
+                rows += _as_results(frame, result, row) if result.has_rows else ()
+            frame.returned += rows
             frame.row_count, frame.values[FOUND] = len(rows), bool(rows)
 
         return run
@@ -664,6 +660,24 @@ def _assigning(target: Target, expression: EmbeddedExpression) -> Run:
     if target.field is None:
         expression.assigned_slot = target.variable.slot
     return steps.Assignment(target, expression)
+
+
+def _as_results(frame: Frame, result: Result, row: Type) -> list[object]:
+    """Returns the rows of RETURN QUERY as results of the function."""
+    wanted = frame.result
+    if wanted == RECORD:
+        raise FeatureNotSupported("RETURN QUERY needs a call in FROM, with a list of column definitions")
+    if frame.function is None and wanted.composite and tuple(result.types) != wanted.composite.types:
+        # the block of a built-in function such as ts_stat(), which converts nothing
+        raise InvalidParameterValue(f"the query must return ({', '.join(map(str, wanted.composite.types))})")
+    if len(result.types) != (1 if wanted.composite is None else len(wanted.composite.types)):
+        raise DatatypeMismatch("structure of query does not match function result type")
+    rows, first = result.fetchall(), result.types[0]
+    return (
+        [converted(values, row, wanted) for values in rows]
+        if wanted.composite is not None
+        else [converted(held_value(value, first), first, wanted) for (value,) in rows]
+    )
 
 
 def _no_case(_frame: Frame) -> None:

@@ -320,11 +320,23 @@ def _fetch(sql: BaseSqlSession, node: pg.FetchStmt) -> Result:
 def _close(sql: BaseSqlSession, node: pg.ClosePortalStmt) -> Result:
     """Runs CLOSE name and CLOSE ALL."""
     if "portalname" not in node:
+        for name, cursor in sql.session.cursors.items():
+            _require_free(name, cursor)
         sql.session.cursors.clear()
         return Result(tag="CLOSE CURSOR ALL")
-    find(sql, node["portalname"])
-    del sql.session.cursors[node["portalname"]]
+    close(sql, node["portalname"])
     return Result(tag="CLOSE CURSOR")
+
+
+def close(sql: BaseSqlSession, name: str) -> None:
+    """May raise UndefinedCursor or InvalidCursorState."""
+    _require_free(name, find(sql, name))
+    del sql.session.cursors[name]
+
+
+def _require_free(name: str, cursor: object) -> None:
+    if isinstance(cursor, Cursor) and cursor.is_in_loop:
+        raise InvalidCursorState(f'cannot close cursor "{name}" inside the FOR loop over it')
 
 
 def find(sql: BaseSqlSession, name: str) -> Cursor:
