@@ -371,11 +371,9 @@ class ExpressionBinder(BaseExpressionBinder):
         if (
             "A_ArrayExpr" in argument
             and target.element is not None
-            and (_converts_each(argument, target.element) or self._has_only_untyped_parameters(argument))
+            and (_converts_each(argument, target.innermost) or self._has_only_untyped_parameters(argument))
         ):
-            elements = argument["A_ArrayExpr"].get("elements", ())
-            items = [self.builder.cast(self.bind(node), target.element, position=position) for node in elements]
-            value: plan.Expression = plan.Call(target, "array", tuple(items))
+            value = self._converted_items(argument["A_ArrayExpr"], target.innermost, position)
         elif target.composite is not None and "RowExpr" in argument:
             value = self.rows.as_type(self.bind(argument), target, position)
         else:
@@ -392,6 +390,19 @@ class ExpressionBinder(BaseExpressionBinder):
         if (domain := domain_of(type_name, self.queries.names)) is not None:
             return self._as_domain(value, domain)
         return value
+
+    def _converted_items(self, body: pg.A_ArrayExpr, element: Type, position: int | None) -> plan.Expression:
+        """Binds ARRAY[...] of any depth, with each of its innermost items cast to `element`."""
+        items = []
+        for node in body.get("elements", ()):
+            if "A_ArrayExpr" in node:
+                items.append(self._converted_items(node["A_ArrayExpr"], element, position))
+            else:
+                item = self.bind(node)
+                items.append(self.builder.cast(item, _as_deep(element, item.type), position=position))
+        if any(item.type.element is not None for item in items):
+            return self.builder.array(items, position)
+        return plan.Call(array(element), "array", tuple(items))
 
     def _as_standard_domain(self, body: pg.TypeCast) -> plan.Expression:
         """Binds a cast to a domain of information_schema."""
@@ -414,7 +425,7 @@ class ExpressionBinder(BaseExpressionBinder):
     def _has_only_untyped_parameters(self, array_node: pg.Node) -> bool:
         """Returns whether all items are parameters without a type, as in ARRAY[$1, $2]::vector[], where the cast gives
         them one."""
-        nodes = array_node["A_ArrayExpr"].get("elements", ())
+        nodes = _innermost_items(array_node)
         return bool(nodes) and all("ParamRef" in node and self.bind(node).type.kind is Kind.NULL for node in nodes)
 
     def _as_domain(self, value: plan.Expression, domain: Domain) -> plan.Expression:
@@ -581,10 +592,20 @@ def _is_escaped_match(operator: str, pattern: pg.Node) -> bool:
     return names_of(pattern["FuncCall"]["funcname"])[-1] == _ESCAPED[operator][1]
 
 
+def _innermost_items(node: pg.Node) -> list[pg.Node]:
+    if "A_ArrayExpr" not in node:
+        return [node]
+    return [item for inner in node["A_ArrayExpr"].get("elements", ()) for item in _innermost_items(inner)]
+
+
+def _as_deep(element: Type, other: Type) -> Type:
+    return element if other.element is None else array(_as_deep(element, other.element))
+
+
 def _converts_each(array_node: pg.Node, element: Type) -> bool:
     """Returns whether a cast of ARRAY[...] converts each item, since the items may have no common type: rows, and
     quoted literals beside other constants, as in ARRAY[1, 'NaN']::float8[]."""
-    constants = [node["A_Const"] for node in array_node["A_ArrayExpr"].get("elements", ()) if "A_Const" in node]
+    constants = [node["A_Const"] for node in _innermost_items(array_node) if "A_Const" in node]
     are_quoted = {"sval" in constant for constant in constants if "isnull" not in constant}
     return element.composite is not None or len(are_quoted) == 2
 
