@@ -96,7 +96,7 @@ def type_of(type_name: pg.TypeName, names: Names | None = None, *, tests_element
     type_ = _element(type_name, names)
     if names is not None and not tests_elements and (domain := element_domain_of(type_name, names)) and domain.checks:
         raise FeatureNotSupported(
-            f"an array of domain {domain.name} is supported as a column, as a field and in a cast, but not here",
+            f"an array of domain {domain.name} is supported as a column, field or variable and in a cast, but not here",
             position=type_name.get("location"),
         )
     for _ in type_name.get("arrayBounds", ()):  # lengths of arrays have no effect, as in PostgreSQL
@@ -182,7 +182,15 @@ def stored_type(type_name: pg.TypeName, names: Names, *, tests_elements: bool = 
 
 
 def variable_type(type_name: pg.TypeName, names: Names) -> tuple[Type, int | None]:
-    """Returns the type of a routine's parameter or variable, and its domain."""
+    """Returns the type of a routine's variable, and its domain or that of its elements."""
+    of_elements = element_domain_of(type_name, names)
+    if of_elements is None or of_elements.type.element is not None:  # a variable's dimensions would not tell which
+        return parameter_type(type_name, names)
+    return type_of(type_name, names, tests_elements=True), of_elements.id
+
+
+def parameter_type(type_name: pg.TypeName, names: Names) -> tuple[Type, int | None]:
+    """Returns the type of a routine's parameter or result, and its domain."""
     domain = domain_of(type_name, names)
     return type_of(type_name, names), None if domain is None else domain.id
 
@@ -197,8 +205,9 @@ def within_domains_of(type_name: pg.TypeName, names: Names, value: plan.Expressi
     return within_domains(names.catalog, value, None if domain is None else domain.id)
 
 
-def column_type(names: Names, path: list[str]) -> tuple[Type, int | None]:
-    """Returns the type of table.column%TYPE, and its domain. May raise UndefinedTable or UndefinedColumn."""
+def column_type(names: Names, path: list[str], *, tests_elements: bool = False) -> tuple[Type, int | None]:
+    """Returns the type of table.column%TYPE, and its domain; with `tests_elements`, as variable_type() does. May raise
+    UndefinedTable or UndefinedColumn."""
     *table, name = path
     row = names.composite(table) if table else None
     if row is None:
@@ -206,7 +215,12 @@ def column_type(names: Names, path: list[str]) -> tuple[Type, int | None]:
     if name not in row.names:
         raise UndefinedColumn(f'column "{name}" of relation "{row.name}" does not exist', column=name)
     position, owner = row.names.index(name), names.catalog.get(row.id)
-    return row.types[position], owner.columns[position].domain if isinstance(owner, Table) else None
+    if not isinstance(owner, Table):
+        return row.types[position], None
+    domain, of_elements = owner.columns[position].domain, owner.columns[position].element_domain
+    if tests_elements and of_elements is not None and names.catalog.domain(of_elements).type.element is None:
+        domain = of_elements
+    return row.types[position], domain
 
 
 def domain_of(type_name: pg.TypeName, names: Names) -> Domain | None:

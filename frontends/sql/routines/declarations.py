@@ -76,16 +76,15 @@ def _type(declaration: Declaration, namespace: Namespace, note: _Note) -> tuple[
 
         def of_field(frame: Frame) -> Declared:
             if frame.types[variable.slot] is None or not frame.is_row(variable):
-                return _listed(column_type(frame.sql.names(), path), is_array)
+                return _listed(column_type(frame.sql.names(), path, tests_elements=True), is_array)
             row, position = frame.field(variable, field)
             return _listed((row.types[position], None), is_array)
 
         return of_field, False
     if mark == "type" and len(path) == 1:
         raise UndefinedColumn(f'variable "{path[0]}" does not exist')
-    return _in_catalog(
-        lambda names: _listed(column_type(names, path) if mark == "type" else _row(names, path), is_array), note
-    )
+    find = partial(column_type, tests_elements=True) if mark == "type" else _row
+    return _in_catalog(lambda names: _listed(find(names, path), is_array), note)
 
 
 def _value(text: str, kind: str) -> pg.Node:

@@ -49,7 +49,7 @@ from phantomdb.core.values import (
     Type,
     with_documents,
 )
-from phantomdb.frontends.sql.binding.datatypes import column_type, name_of_type, variable_type
+from phantomdb.frontends.sql.binding.datatypes import column_type, name_of_type, parameter_type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.definitions import expressions as x
@@ -166,7 +166,7 @@ def declared_type(names: Names, type_name: pg.TypeName, *, is_of_aggregate: bool
             f"functions that take or return {name}{'[]' * ('arrayBounds' in type_name)} are not supported",
             position=type_name.get("location"),
         )
-    return variable_type({**type_name, "setof": False}, names)
+    return parameter_type({**type_name, "setof": False}, names)
 
 
 def with_parameters(ddl: DdlContext, function: Function, nodes: Sequence[pg.Node]) -> Function:

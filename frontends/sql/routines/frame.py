@@ -191,7 +191,8 @@ class Frame(FrameFields):
     def require_domains(self, value: object, type_: Type, number: int | None) -> None:
         """Raises NotNullViolation or CheckViolation if a domain does not allow a held value, or a part of it."""
         domain = None if number is None else self.rows.catalog.get(number)
-        type_ = domain.type if isinstance(domain, Domain) else type_  # a variable's type grows with its dimensions
+        if isinstance(domain, Domain) and domain.type.element is not None:
+            type_ = domain.type  # a variable's type grows with its dimensions
         require_domains(self.rows.catalog, sql_value(value, type_), type_, number)
 
 
