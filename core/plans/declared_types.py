@@ -38,6 +38,14 @@ def with_lifting_shown(converted: plan.Expression, target: Type) -> plan.Express
     return plan.Cast(converted.type, converted, False) if is_lifted and not is_constant else converted
 
 
+def with_lifting_hidden(part: object) -> object:
+    """Takes the step of with_lifting_shown() away, which would keep an index of the value from serving."""
+    match part:
+        case plan.Cast(is_explicit=False) if part.type.kind is Kind.DECIMAL and part.type == part.argument.type:
+            return part.argument
+    return part
+
+
 def _origins(node: plan.Node) -> dict[int, Sequence[plan.Expression]]:
     """Returns the expressions from which each column that is not stored takes its values."""
     parts, origins, items = list(walk(node)), dict[int, Sequence[plan.Expression]](), list[plan.Item]()

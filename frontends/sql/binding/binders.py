@@ -57,7 +57,7 @@ class BaseQueryBinder(ABC):
         self.without_returning: set[int] = set()  # the numbers of changes in WITH that cannot be read
         self.untyped: dict[int, plan.Literal | plan.Parameter] = {}  # output columns that were quoted literals
         self.asks_system_columns = False  # the text names ctid or xmax
-        self.makes_table = False  # its outputs declare the columns of a new table
+        self.makes_table = False  # its outputs declare the columns of a new table or view
         self.stars: Stars | None = None  # filled for a caller that sets it
         self.variables: Variables | None = None  # of the routine that the statement belongs to
         self.calls_routines = False  # it may call a user's function

@@ -187,6 +187,7 @@ def view_definition(
     names = queries.names
     used, before, has_rights = names.used, (names.keeps_views, names.runs_as), is_invoker or is_roles
     names.used, names.keeps_views, names.runs_as = set(), has_rights, None
+    queries.makes_table = True
     try:
         query = queries.resolve_types(queries.bind(node))
         views = tuple(number for number in sorted(names.used) if isinstance(names.catalog.get(number), View))

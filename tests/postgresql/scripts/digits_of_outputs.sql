@@ -25,3 +25,11 @@ SELECT kept::text, price::text, rate::text, constant::text FROM lifted ORDER BY 
 SELECT price::numeric, count(*) INTO grouped FROM line WHERE rate::numeric > 0 GROUP BY price::numeric;
 INSERT INTO grouped VALUES (1.23456, 1);
 SELECT price::text, count FROM grouped ORDER BY 1;
+create table priced (id int primary key, price numeric(8, 2));
+insert into priced values (1, 1.5);
+create view lifted as select id, price::numeric, (select price::numeric from priced) as inner_one, price as same from priced;
+create view over_lifted as select price from lifted;
+create materialized view kept_lifted as select price::numeric from priced;
+create table from_lifted as select price from lifted;
+select relname, attname, format_type(atttypid, atttypmod) from pg_attribute join pg_class c on c.oid = attrelid where attnum > 0 and relname like '%lifted' order by 1, 2;
+select price::text from lifted where price = 1.5;
