@@ -15,7 +15,7 @@ from collections.abc import Sequence
 
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.functions.duckdb_sql import IS_UTC, LOCAL, PYTHON, fast, local, once, timestamptz_of
-from phantomdb.core.values import JSON_TEXT, TEXT, Kind, Type
+from phantomdb.core.values import JSON_TEXT, TEXT, Kind, Type, decimal
 from phantomdb.core.values.casts import caster, keeps_values
 from phantomdb.core.values.json_text import START
 
@@ -125,8 +125,10 @@ def native_cast(sql: str, source: Type, target: Type, is_explicit: bool) -> str 
     if target.kind is Kind.TEXT:
         if source.kind in _TEXT_ALIKE:
             return f"CAST({sql} AS VARCHAR)"
-        if source.kind is Kind.DECIMAL and source.precision is not None and (source.scale or 0) >= 0:
-            return f"CAST(CAST({sql} AS {duckdb_type(source)}) AS VARCHAR)"
+        scale = source.scale or 0
+        if source.kind is Kind.DECIMAL and source.precision is not None and 0 <= scale < DECIMAL_DIGITS_MAX:
+            wide = decimal(max(source.precision, scale + 1), scale)  # or DuckDB writes no zero before the point
+            return f"CAST(CAST({sql} AS {duckdb_type(wide)}) AS VARCHAR)"
     return None
 
 

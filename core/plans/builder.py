@@ -714,7 +714,7 @@ def _numeric_as_text(expression: plan.Expression, target: Type, is_explicit: boo
         case plan.Call(operation=Operation.ROUND, arguments=(number, plan.Literal(value=int() as digits))) if (
             number.type.precision is not None
         ):
-            whole = number.type.precision - (number.type.scale or 0) + 1
+            whole = max(number.type.precision - (number.type.scale or 0), 0) + 1
             if whole + max(digits, 0) <= MAX_DECIMAL_PRECISION:
                 expression = plan.Cast(decimal(whole + max(digits, 0), max(digits, 0)), expression)
     return plan.Cast(target, expression, is_explicit)

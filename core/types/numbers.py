@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from decimal import Decimal
 from typing import Any, ClassVar
 
-from phantomdb.core.errors.statements import InvalidParameterValue
+from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue
 from phantomdb.core.types import TYPMOD_HEADER, Primitive, Type
 from phantomdb.core.types.registry import register
 from phantomdb.core.values import (
@@ -115,11 +115,13 @@ class Numeric(Primitive):
         if not modifiers:
             return NUMERIC
         precision, scale = modifiers[0], modifiers[1] if len(modifiers) > 1 else 0
-        if not 1 <= precision <= MAX_DECIMAL_PRECISION or not 0 <= scale <= precision:
+        if not 1 <= precision <= MAX_DECIMAL_PRECISION or abs(scale) > MAX_DECIMAL_PRECISION:
             raise InvalidParameterValue(
                 f"numeric({precision},{scale}): precision must be from 1 to "
-                f"{MAX_DECIMAL_PRECISION}, scale from 0 to precision"
+                f"{MAX_DECIMAL_PRECISION}, scale from 0 to {MAX_DECIMAL_PRECISION}"
             )
+        if scale < 0:
+            raise FeatureNotSupported(f"numeric({precision},{scale}): a negative scale is not supported; use round()")
         return decimal(precision, scale)
 
     @property

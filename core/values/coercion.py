@@ -271,7 +271,7 @@ def union_of_digits(a: Type, b: Type, more: int = 0) -> Type:
     if a.precision is None or b.precision is None:
         return NUMERIC
     scale = max(a.scale or 0, b.scale or 0)
-    whole = max(a.precision - (a.scale or 0), b.precision - (b.scale or 0))
+    whole = max(a.precision - (a.scale or 0), b.precision - (b.scale or 0), 0)
     return _decimal(whole + scale + more, scale)
 
 
@@ -284,7 +284,8 @@ def product_of_digits(a: Type, b: Type) -> Type:
     """The numeric type of a * b."""
     if a.precision is None or b.precision is None:
         return NUMERIC
-    return _decimal(a.precision + b.precision, (a.scale or 0) + (b.scale or 0))
+    scales = a.scale or 0, b.scale or 0
+    return _decimal(max(a.precision, scales[0]) + max(b.precision, scales[1]), sum(scales))
 
 
 def _decimal(precision: int, scale: int) -> Type:

@@ -145,9 +145,10 @@ def _exact_sql(symbol: str) -> DuckDBSql:
             return None if symbol == "*" else f"({left} {symbol} {right})"
         if not 0 <= (result.scale or 0) <= 38 or any((type_.scale or 0) < 0 for type_ in types):
             return None
-        if max(type_.precision or 0 for type_ in types) <= _SMALL_DIGITS < result.precision:
+        widths = [max(type_.precision or 0, type_.scale or 0) for type_ in types]
+        if max(widths) <= _SMALL_DIGITS < result.precision:
             # the comment is for vector/narrowing.py
-            left = f"CAST({left} AS DECIMAL({_SMALL_DIGITS + 1}/*for {types[0].precision}*/,{types[0].scale or 0}))"
+            left = f"CAST({left} AS DECIMAL({_SMALL_DIGITS + 1}/*for {widths[0]}*/,{types[0].scale or 0}))"
         return f"({left} {symbol} {right})"
 
     return to_sql

@@ -199,10 +199,15 @@ class _OtherScale(Exception):
     """A numeric column without a declared scale has a value that needs more digits: read again."""
 
 
+def _width(type_: Type) -> int:
+    """The digits of a numeric in Arrow, which counts the zeros behind the point of numeric(2,5), too."""
+    return max(type_.precision or 0, type_.scale or 0)
+
+
 def _is_free(type_: Type) -> bool:
     while type_.element is not None:
         type_ = type_.element
-    return type_.kind is Kind.DECIMAL and (type_.precision is None or type_.precision > DECIMAL_DIGITS)
+    return type_.kind is Kind.DECIMAL and (type_.precision is None or _width(type_) > DECIMAL_DIGITS)
 
 
 def arrow_column(layout: TableLayout, name: str, source: plan.Source, type_: Type, scale: int) -> ArrowColumn:
@@ -244,6 +249,6 @@ def _typed(name: str, source: int, position: int, type_: Type, scale: int, defau
     if type_.kind is Kind.ARRAY and type_.element is not None:
         element = _typed("item", source, position, type_.element, scale)
     precision = DECIMAL_DIGITS
-    if type_.kind is Kind.DECIMAL and type_.precision is not None and type_.precision <= DECIMAL_DIGITS:
-        precision, scale = type_.precision, type_.scale or 0
+    if type_.kind is Kind.DECIMAL and type_.precision is not None and _width(type_) <= DECIMAL_DIGITS:
+        precision, scale = _width(type_), type_.scale or 0
     return ArrowColumn(name, source, position, int(type_.kind), type_.bits or 64, precision, scale, element, default)

@@ -121,7 +121,7 @@ def may_round(types: Sequence[Type]) -> bool:
     numbers = [type_.innermost for type_ in types if type_.innermost.kind is not Kind.NULL]
     if len(types) < 2 or any(type_.kind not in (Kind.INT, Kind.DECIMAL) for type_ in numbers):
         return False
-    whole = max([(type_.precision or BIGINT_DIGITS) - (type_.scale or 0) for type_ in numbers], default=0)
+    whole = max([(type_.precision or BIGINT_DIGITS) - (type_.scale or 0) for type_ in numbers] + [0])
     return NUMERIC in numbers or any(whole + (type_.scale or 0) > DECIMAL_DIGITS_MAX for type_ in numbers)
 
 

@@ -1,0 +1,26 @@
+-- in both executors
+create table t (id int primary key, s numeric(8, 9), u numeric(2, 5) unique, w numeric(17, 25), f numeric(3, 3), a numeric(2, 3)[]);
+insert into t values (1, 0.0123456789, 0.000126, 1e-9, 0.5, '{0.0125}'), (2, -0.09, -0.00099, -3e-25, -0.25, '{}'), (3, 0, null, 0, 0, null);
+insert into t (id, s) values (4, 0.1);
+insert into t (id, s) values (4, 1);
+select * from t order by id;
+select s::text, u::text, w::text, f::text, to_jsonb(s)::text j from t order by id;
+select s + s, s - u, s * u, u * u, s + 1, -u, abs(s), u * id, w + 1, w * id, s / 3, u % 0.0001, s % u from t order by id;
+select round(s), round(s, 2), round(u, 4), round(u, 1), round(u, 2), trunc(u, 4), ceil(s), floor(s), sign(u), round(u, -1) from t order by id;
+select sum(s), avg(s), min(u), max(u), sum(u), sum(w) from t;
+select id, sum(u) over (order by id) from t order by id;
+select coalesce(u, s), coalesce(u, 5), greatest(u, w), case when id = 1 then u else id end from t order by id;
+select u from t union select s from t order by 1;
+select id from t where u < 7 and u > -0.000991 order by id;
+select id from t where u = 0.00013;
+select id from t where u in (1, 0.000126, -0.00099);
+select s::float8, u::int, s::numeric(3, 4), s::numeric(5, 2), (id / 1000.0)::numeric(1, 3) from t order by id;
+select id::numeric(2, 3) from t;
+select s::numeric(2, 4) from t;
+select '0.001'::numeric(1, 3), 0::numeric(1, 9)::text, 0.00001::float8::numeric(1, 5);
+select 1::numeric(1, 1001);
+update t set u = u / 2 where id < 3 returning u;
+alter table t alter s type numeric(3, 4);
+select s from t order by id;
+select attname, atttypmod, format_type(atttypid, atttypmod) from pg_attribute where attrelid = 't'::regclass and attnum > 0 order by attnum;
+do $$ declare x numeric(8, 9) := 0.01234567891; begin assert x::text = '0.012345679'; x := 0.1; end $$;
