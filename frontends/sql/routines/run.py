@@ -54,6 +54,7 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 CACHED_PROGRAMS = 1000
+CACHED_BLOCKS, LONGEST_CACHED_BLOCK = 64, 10_000  # most blocks run once, and the long ones are migrations
 _OF_TRIGGERS = {
     "tg_op": TEXT,
     "tg_name": TEXT,
@@ -168,6 +169,13 @@ class Programs(Bounded[Hashable, Entry]):
         is_same = entry is not None and (entry.function, entry.signature) == (function, signature)
         program = entry.program if entry is not None and is_same else compiled(function, signature)
         return self.put(key, Entry(function, catalog, signature, program))
+
+
+class Blocks(Bounded[tuple[int, str], Program]):
+    """The last blocks of DO, by database and text."""
+
+    def __init__(self) -> None:
+        super().__init__(CACHED_BLOCKS)
 
 
 def compiled(function: Function, signature: Signature) -> Program:
@@ -352,7 +360,10 @@ def run_block(sql: BaseSqlSession, text: str) -> None:
     function = Function(0, 0, "inline_code_block", (), VOID, text, language="plpgsql")
 
     def work() -> None:
-        program = compiled(function, _NOTHING)
+        blocks, key = sql.session.engine.shared(Blocks), (sql.names().database.id, text)
+        program = blocks.get(key) or compiled(function, _NOTHING)
+        if len(text) <= LONGEST_CACHED_BLOCK:
+            blocks.put(key, program)
         declared = [None] * (program.width - 1)
         _run(function, program, Frame(sql, [False, *declared], [BOOL, *declared], VOID))
 
