@@ -10,15 +10,16 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import DatatypeMismatch, NoDataFound, QueryError, TooManyRows
+from phantomdb.core.query.fast.attempts import NeedsSession
 from phantomdb.core.query.notices import Notice
 
 if TYPE_CHECKING:
-    from phantomdb.frontends.sql.routines.frame import Frame
+    from phantomdb.frontends.sql._ext.frames import FrameFields
 
 Parameters = Iterable[tuple[str, str | None]]  # the names and the texts of the values that a statement has got
 
 
-def row_count_error(frame: Frame, count: int, parameters: Parameters, prints: bool | None) -> QueryError:
+def row_count_error(frame: FrameFields, count: int, parameters: Parameters, prints: bool | None) -> QueryError:
     """Returns the error for no row or several. `prints`: what #print_strict_params of the body says."""
     is_printed = frame.session.scope.plpgsql.prints_parameters if prints is None else prints
     shown = ", ".join([f"{name} = {_quoted(text)}" for name, text in parameters]) if is_printed else ""
@@ -29,18 +30,18 @@ def _quoted(text: str | None) -> str:
     return "NULL" if text is None else "'" + text.replace("'", "''") + "'"
 
 
-def report(frame: Frame, check: str, new_error: Callable[[], QueryError]) -> None:
+def report(frame: FrameFields, check: str, new_error: Callable[[], QueryError]) -> None:
     """Raises the error of a check that is on, or warns of it. No variable holds a raised one: that would be a cycle."""
     if check in frame.session.scope.plpgsql.errors:
         raise new_error()
     if frame.attempt is not None:
-        frame.need_session()
+        raise NeedsSession
     error = new_error()
     frame.session.call_stack.volatile_steps += 1
     frame.session.notices.append(Notice(str(error), "WARNING", error.sqlstate, error.detail))
 
 
-def check_widths(frame: Frame, sources: int, targets: int) -> None:
+def check_widths(frame: FrameFields, sources: int, targets: int) -> None:
     """Reports each target that a row has no value for, or once that values are left over."""
     options, check = frame.session.scope.plpgsql, "strict_multi_assignment"
     if check in options.checks:
