@@ -18,6 +18,7 @@ from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import (
     AmbiguousFunction,
     DatatypeMismatch,
+    DuplicateAlias,
     DuplicateFunction,
     FeatureNotSupported,
     InvalidFunctionDefinition,
@@ -30,6 +31,8 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
+from phantomdb.core.query.notices import warning
+from phantomdb.core.query.sessions.settings import checks_in
 from phantomdb.core.types.polymorphic import FAMILIES as POLYMORPHIC_FAMILIES
 from phantomdb.core.types.polymorphic import can_deduce, deduced, is_polymorphic, polymorphic, variadic_element
 from phantomdb.core.values import (
@@ -46,13 +49,14 @@ from phantomdb.core.values import (
     Type,
     with_documents,
 )
-from phantomdb.frontends.sql.binding.datatypes import column_type, name_of_type, variable_type
+from phantomdb.frontends.sql.binding.datatypes import column_type, name_of_type, parameter_type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, only, option_flag, option_text
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.tables import is_in_temporary_schema, temporary_schema
+from phantomdb.frontends.sql.routines.declarations import require_scalar
 from phantomdb.frontends.sql.routines.embedded import unplaced
 from phantomdb.frontends.sql.routines.inlining import inside, result_types
 from phantomdb.frontends.sql.routines.overloads import functions_named, json_names, own_names
@@ -162,7 +166,7 @@ def declared_type(names: Names, type_name: pg.TypeName, *, is_of_aggregate: bool
             f"functions that take or return {name}{'[]' * ('arrayBounds' in type_name)} are not supported",
             position=type_name.get("location"),
         )
-    return variable_type({**type_name, "setof": False}, names)
+    return parameter_type({**type_name, "setof": False}, names)
 
 
 def with_parameters(ddl: DdlContext, function: Function, nodes: Sequence[pg.Node]) -> Function:
@@ -368,19 +372,35 @@ def _require_same_use(old: Function, new: Function, catalog: Catalog) -> None:
             raise InvalidFunctionDefinition("cannot change return type of existing function; drop it first")
 
 
+def _check_shadowing(ddl: DdlContext, variables: Sequence[str]) -> None:
+    if (configuration := ddl.queries.configuration) is None:
+        return
+    for name in variables:
+        message = f'variable "{name}" shadows a previously defined variable'
+        if "shadowed_variables" in checks_in(configuration.show("plpgsql.extra_errors") or ""):
+            raise DuplicateAlias(message)
+        if "shadowed_variables" in checks_in(configuration.show("plpgsql.extra_warnings") or ""):
+            ddl.notice(warning(message, DuplicateAlias.sqlstate))
+
+
 def _check_body(ddl: DdlContext, catalog: Catalog, function: Function, signature: Signature) -> None:
     """Raises what can be known without running it. The names in PL/pgSQL are looked up when they are reached."""
     program = compiled(function, signature)
     if ddl.queries.configuration is not None and ddl.queries.configuration.show("check_function_bodies") == "off":
         return
+    _check_shadowing(ddl, program.shadowing)
     path = dict(function.settings).get("search_path")
     has_open_types = any(is_polymorphic(type_) or type_ == RECORD for type_ in signature.arguments)
     if path is not None or has_open_types:  # names and types are those of the call
         return
     names = ddl.names_in(catalog)
-    for find_type in program.types:
+    given = [RECORD, RECORD] if function.is_trigger else [parameter.type for parameter in signature.parameters]
+    by_slot: dict[int, Type | None] = dict(enumerate(given, 1))
+    for slot, find_type in program.types.items():
         with suppress(UndefinedObject, UndefinedTable):  # a later statement of the migration may create it
-            find_type(names)
+            by_slot[slot], _ = find_type(names)
+    for variable in program.scalars:
+        require_scalar(variable, by_slot.get(variable.slot))
     statements = split(function.text) if function.language == "sql" else []
     is_query = len(statements) == 1 and statements[0].kind == "SelectStmt"
     types: list[Type | None] = []

@@ -5,7 +5,7 @@ The session is already inside the statement that calls it (core/query/sessions/r
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -54,6 +54,7 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 CACHED_PROGRAMS = 1000
+CACHED_BLOCKS, LONGEST_CACHED_BLOCK = 64, 10_000  # most blocks run once, and the long ones are migrations
 _OF_TRIGGERS = {
     "tg_op": TEXT,
     "tg_name": TEXT,
@@ -71,12 +72,14 @@ _NO_RESULT = Result(), TEXT  # of a body without statements
 
 
 class Program(NamedTuple):
-    """A compiled body. `width`: of its frames. `types`: the look-ups of the types that it declares."""
+    """A compiled body. `width`: of its frames. The last three are for CREATE FUNCTION, as Compiler has them."""
 
     run: Run
     width: int
     outputs: tuple[Variable, ...] = ()
-    types: Sequence[Callable[[Names], Declared]] = ()
+    types: Mapping[int, Callable[[Names], Declared]] = {}
+    shadowing: Sequence[str] = ()
+    scalars: Sequence[Variable] = ()
 
 
 class Entry(FunctionRuns):
@@ -168,6 +171,13 @@ class Programs(Bounded[Hashable, Entry]):
         return self.put(key, Entry(function, catalog, signature, program))
 
 
+class Blocks(Bounded[tuple[int, str], Program]):
+    """The last blocks of DO, by database and text."""
+
+    def __init__(self) -> None:
+        super().__init__(CACHED_BLOCKS)
+
+
 def compiled(function: Function, signature: Signature) -> Program:
     """Raises the errors of the body's syntax, and FeatureNotSupported."""
     language, text = body_of(function)
@@ -203,7 +213,7 @@ def _of_plpgsql(function: Function, signature: Signature, text: str) -> Program:
     body = parse_body(text, function.name, {name: name in rows for name in variables}, cursors)
     compiler = Compiler(body, 1 + len(given), Returns(function.is_set, outputs, nothing))
     run = compiler.outermost(Namespace(function.name, variables, None, body.conflict))
-    return Program(run, compiler.width, outputs, compiler.types)
+    return Program(run, compiler.width, outputs, compiler.types, compiler.shadowing, compiler.scalars)
 
 
 def _may_be_row(type_: Type) -> bool:
@@ -219,7 +229,7 @@ def _of_sql(function: Function, signature: Signature, text: str) -> Program:
             variables |= dict.fromkeys([f"${parameter.passed + 1}", parameter.name], Variable(parameter.name, slot))
     namespace, texts = Namespace(function.name, variables, None, "column"), split(text)
     has_result = signature.result != VOID
-    most_rows = 1 if has_result and not function.is_set else None
+    most_rows = (lambda _: 1) if has_result and not function.is_set else None
     statements = [embedded(item.text, namespace, most_rows if item is texts[-1] else None) for item in texts]
     fitting: tuple[Type | None, Callable[[Row], object]] = None, tuple
 
@@ -350,7 +360,10 @@ def run_block(sql: BaseSqlSession, text: str) -> None:
     function = Function(0, 0, "inline_code_block", (), VOID, text, language="plpgsql")
 
     def work() -> None:
-        program = compiled(function, _NOTHING)
+        blocks, key = sql.session.engine.shared(Blocks), (sql.names().database.id, text)
+        program = blocks.get(key) or compiled(function, _NOTHING)
+        if len(text) <= LONGEST_CACHED_BLOCK:
+            blocks.put(key, program)
         declared = [None] * (program.width - 1)
         _run(function, program, Frame(sql, [False, *declared], [BOOL, *declared], VOID))
 

@@ -33,8 +33,8 @@ from phantomdb.frontends.sql._ext import steps
 from phantomdb.frontends.sql._ext.frames import RowDestination
 from phantomdb.frontends.sql._ext.steps import Jump
 from phantomdb.frontends.sql.binding.names import Names
-from phantomdb.frontends.sql.routines import cursors, exceptions, transactions
-from phantomdb.frontends.sql.routines.declarations import Declared, declaring, is_record
+from phantomdb.frontends.sql.routines import checks, cursors, exceptions, transactions
+from phantomdb.frontends.sql.routines.declarations import Declared, declaring, is_record, require_scalar
 from phantomdb.frontends.sql.routines.dynamic import Dynamic
 from phantomdb.frontends.sql.routines.embedded import (
     ChangedElement,
@@ -83,11 +83,15 @@ def outputs_of(frame: Frame, outputs: Sequence[Variable]) -> object:
 
 
 class Compiler:
-    """Compiles one body. `width`: the slots that its frames need; `types`: the look-ups of the types it declares."""
+    """Compiles one body. `width`: the slots that its frames need; `types`: the look-ups of the types it declares,
+    by slot; `shadowing`: the variables that it declares with the name of an outer one; `scalars`: those that must not
+    be rows."""
 
     def __init__(self, body: Body, width: int, returns: Returns) -> None:
         self.body, self.width, self.returns = body, width, returns
-        self.types: list[Callable[[Names], Declared]] = []
+        self.types: dict[int, Callable[[Names], Declared]] = {}
+        self.scalars: list[Variable] = []
+        self.shadowing: list[str] = []
         self._cursors: dict[int, cursors.BoundCursor] = {}  # by the slots of their variables
 
     def outermost(self, names: Namespace) -> Run:
@@ -142,6 +146,7 @@ class Compiler:
         label, declarations = node.get("label", ""), list[Run]()
         names = names.inner(label)
         for declaration in self.body.declarations.get(node.get("lineno", 0), ()):
+            self.shadowing += [item.name for item in (declaration, *declaration.arguments) if names.find([item.name])]
             if declaration.alias:
                 if (other := names.find(declaration.alias)) is None or other.field is not None:
                     raise UndefinedObject(f'variable "{".".join(declaration.alias)}" does not exist')
@@ -198,9 +203,12 @@ class Compiler:
             (self._targets(self.body.datums[item.get("target", 0)], names)[0], exceptions.diagnostic(item["kind"]))
             for item in (item["PLpgSQL_diag_item"] for item in node["diag_items"])
         ]
+        self.scalars += [target.variable for target, _ in items if target.field is None]
 
         def run(frame: Frame) -> None:
             for target, value in items:
+                if target.field is None:
+                    require_scalar(target.variable, frame.types[target.variable.slot])
                 frame.assign(target, *value(frame))
 
         return run
@@ -226,15 +234,30 @@ class Compiler:
     # ---------------------------------------------------------------- SQL
 
     def _execsql(self, node: pl.StmtExecsql, names: Namespace) -> Run:
-        is_strict = "strict" in node
-        statement = embedded(_text(node["sqlstmt"]), names, 1 + is_strict if "into" in node else None)
+        is_strict, prints = "strict" in node, self.body.prints_parameters
+
+        def most_rows(frame: Frame) -> int:
+            return 1 + (is_strict or "too_many_rows" in frame.session.scope.plpgsql.checks)
+
+        statement = embedded(_text(node["sqlstmt"]), names, most_rows if "into" in node else None)
         if statement.statement.node.get("VariableSetStmt", {}).get("name") in ("TRANSACTION", "transaction_isolation"):
             return partial(transactions.set_modes, statement.run)
         if change_at_cursor(statement.statement.node) is not None:
             statement = cursors.ChangeAtCursor(statement.statement, names, self._variable(cursors.CURRENT_ROW))
         is_change = statement.statement.kind != "SelectStmt"
-        into = steps.Into(self._targets(node["target"], names), is_strict, is_change) if "into" in node else None
-        return steps.SqlStatement(statement, into, not is_change or statement.statement.kind in CHANGES)
+        sets_found = not is_change or statement.statement.kind in CHANGES
+        if "into" not in node:
+            return steps.SqlStatement(statement, sets_found)
+
+        def check_count(frame: Frame, count: int) -> None:
+            if is_change or most_rows(frame) > 1:
+                frame.row_count = count
+                new_error = partial(checks.row_count_error, frame, count, statement.parameters(frame), prints)
+                if is_strict or is_change:
+                    raise new_error()
+                checks.report(frame, "too_many_rows", new_error)
+
+        return steps.Into(statement, sets_found, self._targets(node["target"], names), is_strict, check_count)
 
     def _perform(self, node: pl.StmtPerform, names: Namespace) -> Run:
         statement = EmbeddedStatement(_text(node["expr"]), names)
@@ -276,13 +299,13 @@ class Compiler:
         return partial(transactions.end_transaction, commits=False, is_chained="chain" in node)
 
     def _dynexecute(self, node: pl.StmtDynexecute, names: Namespace) -> Run:
-        execute = _dynamic(node["query"], node, names).run
-        into = steps.Into(self._targets(node["target"], names), "strict" in node, False) if "into" in node else None
+        dynamic = _dynamic(node["query"], node, names)
+        if "into" in node:
+            into, prints = RowDestination(self._targets(node["target"], names)), self.body.prints_parameters
+            return partial(dynamic.run_into, destination=into, is_strict="strict" in node, prints=prints)
 
         def run(frame: Frame) -> None:
-            result, row = execute(frame)
-            if into is not None:
-                into.assign(frame, result, row)
+            result, _ = dynamic.run(frame)[-1]
             frame.row_count = len(result) if result.has_rows else max(0, result.row_count)
 
         return run
@@ -320,22 +343,13 @@ class Compiler:
         query = _dynamic(node["dynquery"], node, names) if "dynquery" in node else embedded(_text(node["query"]), names)
 
         def run(frame: Frame) -> None:
-            (result, row), wanted = query.run(frame), frame.result
-            if not result.has_rows:
+            results = query.run(frame) if isinstance(query, Dynamic) else [query.run(frame)]
+            if not results[-1][0].has_rows:
                 raise SyntaxFailure("RETURN QUERY needs a statement that returns rows")
-            if wanted == RECORD:
-                raise FeatureNotSupported("RETURN QUERY needs a call in FROM, with a list of column definitions")
-            if frame.function is None and wanted.composite and tuple(result.types) != wanted.composite.types:
-                # the block of a built-in function such as ts_stat(), which converts nothing
-                raise InvalidParameterValue(f"the query must return ({', '.join(map(str, wanted.composite.types))})")
-            if len(result.types) != (1 if wanted.composite is None else len(wanted.composite.types)):
-                raise DatatypeMismatch("structure of query does not match function result type")
-            rows, first = result.fetchall(), result.types[0]
-            frame.returned += (
-                [converted(values, row, wanted) for values in rows]
-                if wanted.composite is not None
-                else [converted(held_value(value, first), first, wanted) for (value,) in rows]
-            )
+            rows = list[object]()
+            for result, row in results:
+                rows += _as_results(frame, result, row) if result.has_rows else ()
+            frame.returned += rows
             frame.row_count, frame.values[FOUND] = len(rows), bool(rows)
 
         return run
@@ -646,6 +660,24 @@ def _assigning(target: Target, expression: EmbeddedExpression) -> Run:
     if target.field is None:
         expression.assigned_slot = target.variable.slot
     return steps.Assignment(target, expression)
+
+
+def _as_results(frame: Frame, result: Result, row: Type) -> list[object]:
+    """Returns the rows of RETURN QUERY as results of the function."""
+    wanted = frame.result
+    if wanted == RECORD:
+        raise FeatureNotSupported("RETURN QUERY needs a call in FROM, with a list of column definitions")
+    if frame.function is None and wanted.composite and tuple(result.types) != wanted.composite.types:
+        # the block of a built-in function such as ts_stat(), which converts nothing
+        raise InvalidParameterValue(f"the query must return ({', '.join(map(str, wanted.composite.types))})")
+    if len(result.types) != (1 if wanted.composite is None else len(wanted.composite.types)):
+        raise DatatypeMismatch("structure of query does not match function result type")
+    rows, first = result.fetchall(), result.types[0]
+    return (
+        [converted(values, row, wanted) for values in rows]
+        if wanted.composite is not None
+        else [converted(held_value(value, first), first, wanted) for (value,) in rows]
+    )
 
 
 def _no_case(_frame: Frame) -> None:
