@@ -2,9 +2,8 @@
 and read or write few rows.
 
 An Attempt stands for the statement's context (context.py), and for the session in which a trigger's function runs. It
-has the attributes of both that can be read without an effect. Asking for another of theirs, as a notice, an
-exception handler or a statement that is not bound yet does, raises NeedsSession. The change is then undone, and runs in
-the session.
+has the attributes of both that can be read without an effect. Asking for another of theirs, as a notice or a
+statement that is not bound yet does, raises NeedsSession. The change is then undone, and runs in the session.
 """
 
 from __future__ import annotations
@@ -168,10 +167,11 @@ class QueryAttempt(Attempt):
         if self._depth >= MAX_DEPTH:
             raise NeedsSession
         self._depth += 1
-        called = function_called(self.catalog, function, types)
-        value = cast("CallingSession", self.caller).interpreter().call(called, arguments, columns, self)
-        self._depth -= 1
-        return value
+        try:
+            called = function_called(self.catalog, function, types)
+            return cast("CallingSession", self.caller).interpreter().call(called, arguments, columns, self)
+        finally:
+            self._depth -= 1
 
     def use(self, relations: frozenset[int], fences: tuple[bytes, ...], written: int | None = None) -> None:
         raise NeedsSession

@@ -29,7 +29,7 @@ class PlanFields:
         """Whether the frame has its scope, and the variables their types."""
 
 class StatementRuns:
-    """Its subclass has REBINDING, _counted(), _new_plan() and _run_unplanned()."""
+    """Its subclass has REBINDING, STATEMENT_ERRORS, _counted(), _new_plan() and _run_unplanned()."""
 
     _plans: list[Plan]
     _is_planned: bool

@@ -39,9 +39,13 @@ cdef class StatementRuns:
         cdef SessionFields session
         cdef dict mismatches = None
         if frame.attempt is not None:
-            bound = planned.bound
-            if bound.fast is None or bound.fields or (
-                    result := bound.fast.run_in(frame.attempt, planned.arguments.value(frame.values))) is None:
+            bound, result = planned.bound, None
+            try:
+                if bound.fast is not None and not bound.fields:
+                    result = bound.fast.run_in(frame.attempt, planned.arguments.value(frame.values))
+            except self.STATEMENT_ERRORS:                    # no handler must see those of a fast statement
+                pass
+            if result is None:
                 frame.need_session()
             return result, planned
         session = frame.session

@@ -4,7 +4,7 @@
 
 Each is bound when it first runs, with its variables as typed parameters, and again only after the catalog, the search
 path or the type of a record has changed. A query or an expression also outlasts the definitions of tables that it has
-nothing to do with. An expression that reads no table is evaluated without an executor.
+nothing to do with. An expression that reads no table is evaluated without an executor, also after SELECT or PERFORM.
 """
 
 from __future__ import annotations
@@ -162,6 +162,7 @@ class EmbeddedStatement(StatementRuns):
     """A statement of a body. `most_rows`: those of a query that are wanted. May raise SyntaxFailure or
     FeatureNotSupported."""
 
+    STATEMENT_ERRORS = QueryError  # which the session may not raise, or not in the same words
     REBINDING = StalePlan, FieldMismatch  # after which a run binds the statement again
 
     def __init__(self, text: str | Statement, namespace: Namespace, most_rows: _MostRows | None = None) -> None:
@@ -291,7 +292,84 @@ def _is_short(node: plan.Node, catalog: Catalog) -> bool:
     return isinstance(node, plan.Limit) or below == _NO_TABLE or (isinstance(below, plan.Aggregate) and not below.keys)
 
 
-class EmbeddedExpression(EmbeddedStatement, ExpressionRuns):
+def _only_value(query: plan.Query) -> plan.Expression | None:
+    """Returns the expression of a query that has one column, and neither a table nor a subquery."""
+    tree = query.plan
+    if len(query.columns) != 1 or not isinstance(tree, plan.Project) or facts(tree).traits & SUBQUERY:
+        return None
+    below, value = tree.input, tree.items[0].expression
+    if isinstance(below, plan.Project) and isinstance(value, plan.Literal):  # an untyped literal has become a text
+        below = below.input
+    return value if below == _NO_TABLE else None
+
+
+class _Evaluated(EmbeddedStatement, ExpressionRuns):
+    """A SELECT whose plan may be a compiled expression, which needs no executor."""
+
+    def _compile(
+        self, frame: Frame, queries: BaseQueryBinder, planned: Plan, query: plan.Query, value: plan.Expression
+    ) -> None:
+        value = inlined(queries, value) if queries.calls_routines else value
+        assert isinstance(queries.variables, FrameVariables)
+        inputs = queries.variables.inputs
+        planned.evaluate, planned.type = self._in_place(frame, value, inputs) or (
+            _compiled(value, inputs),
+            query.columns[0].type,
+        )
+        planned.needs_context, planned.needs_session = bool(facts(value).traits & CONTEXT), needs_session(value)
+        planned.is_volatile = bool(facts(value).traits & VOLATILE)
+        planned.dependencies = frame.sql.dependencies(queries.names, query)
+        planned.writes_beside_calls = (
+            bool(facts(value).traits & WRITES) and len([*filter(plan.called_routine, walk(value))]) > 1
+        )
+
+    def _in_place(
+        self, _frame: Frame, _value: plan.Expression, _inputs: Sequence[_Input]
+    ) -> tuple[RowExpression, Type] | None:
+        return None
+
+    def _value_in_context(self, frame: Frame, planned: Plan) -> object:
+        evaluate = planned.evaluate
+        assert evaluate is not None
+        if planned.is_volatile:
+            frame.session.call_stack.volatile_steps += 1
+        if planned.writes_beside_calls:
+            return frame.session.computed(frame.rows, partial(evaluate, frame.values))
+        if _is_current(context.current(), frame):
+            return evaluate(frame.values)
+        with frame.session.context(frame.rows):
+            return evaluate(frame.values)
+
+
+class EmbeddedSelect(_Evaluated):
+    """The query of SELECT ... INTO or PERFORM, which often only computes a value."""
+
+    def __init__(self, text: str | Statement, namespace: Namespace, most_rows: _MostRows | None = None) -> None:
+        super().__init__(text, namespace, most_rows)
+        self._slot = -1
+
+    def run(self, frame: Frame) -> tuple[Result, Type]:
+        if not self._is_planned:
+            return self._run_unplanned(frame)
+        if (planned := self._plan(frame)).evaluate is None:
+            result, planned = self._run(frame, planned)
+            return result, planned.row
+        row = planned.row.composite
+        assert row is not None
+        return Result(row.names, row.types, [self.value(frame)[:1]], None, "SELECT", 1), planned.row
+
+    def _keep(self, frame: Frame, queries: BaseQueryBinder, planned: Plan, tree: plan.Query | plan.Change) -> None:
+        """It stays a statement if it may have to wait for a lock and run again, or may tell the route of its caller."""
+        assert isinstance(tree, plan.Query)
+        value = None if frame.session.engine.store.is_sharded else _only_value(tree)
+        if value is None or value.type.composite is not None or needs_session(value, tries_functions=True):
+            super()._keep(frame, queries, planned, tree)
+            return
+        planned.row = record(tree.names, [tree.columns[0].type])
+        self._compile(frame, queries, planned, tree, value)
+
+
+class EmbeddedExpression(_Evaluated):
     """An expression of a body, which is the rest of a SELECT."""
 
     def __init__(self, text: str, namespace: Namespace) -> None:
@@ -323,18 +401,6 @@ class EmbeddedExpression(EmbeddedStatement, ExpressionRuns):
             raise CardinalityViolation("query returned more than one row")
         return held_value(rows[0][0] if rows else None, planned.type), planned.type
 
-    def _value_in_context(self, frame: Frame, planned: Plan) -> object:
-        evaluate = planned.evaluate
-        assert evaluate is not None
-        if planned.is_volatile:
-            frame.session.call_stack.volatile_steps += 1
-        if planned.writes_beside_calls:
-            return frame.session.computed(frame.rows, partial(evaluate, frame.values))
-        if _is_current(context.current(), frame):
-            return evaluate(frame.values)
-        with frame.session.context(frame.rows):
-            return evaluate(frame.values)
-
     def _bind(self, frame: Frame, queries: BaseQueryBinder, planned: Plan) -> None:
         target = self.namespace.find(self._names, frame.is_row) if self._names else None
         if target and target.field is None:  # label.variable
@@ -346,29 +412,10 @@ class EmbeddedExpression(EmbeddedStatement, ExpressionRuns):
         if len(query.columns) != 1:
             raise SyntaxFailure(f"query returned {len(query.columns)} columns")
         planned.type = query.columns[0].type
-        tree = query.plan
-        if (
-            isinstance(tree, plan.Project)
-            and isinstance(inner := tree.input, plan.Project)
-            and isinstance(tree.items[0].expression, plan.Literal)
-        ):  # RETURN 'a': an untyped literal has become a text
-            tree = plan.Project(inner.input, tree.items)
-        if not isinstance(tree, plan.Project) or tree.input != _NO_TABLE or (facts(tree).traits & SUBQUERY):
+        if (value := _only_value(query)) is None:
             self._keep(frame, queries, planned, query)
-            return
-        value = inlined(queries, tree.items[0].expression) if queries.calls_routines else tree.items[0].expression
-        assert isinstance(queries.variables, FrameVariables)
-        inputs = queries.variables.inputs
-        planned.evaluate, planned.type = self._in_place(frame, value, inputs) or (
-            _compiled(value, inputs),
-            planned.type,
-        )
-        planned.needs_context, planned.needs_session = bool(facts(value).traits & CONTEXT), needs_session(value)
-        planned.is_volatile = bool(facts(value).traits & VOLATILE)
-        planned.dependencies = frame.sql.dependencies(queries.names, query)
-        planned.writes_beside_calls = (
-            bool(facts(value).traits & WRITES) and len([*filter(plan.called_routine, walk(value))]) > 1
-        )
+        else:
+            self._compile(frame, queries, planned, query, value)
 
     def _in_place(
         self, frame: Frame, value: plan.Expression, inputs: Sequence[_Input]
@@ -459,8 +506,17 @@ class EmbeddedCall(EmbeddedStatement):
 
 def embedded(text: str, namespace: Namespace, most_rows: _MostRows | None = None) -> EmbeddedStatement:
     """Compiles a statement of any kind. May raise SyntaxFailure or FeatureNotSupported."""
-    kind = EmbeddedCall if Statement(text).word == "CALL" else EmbeddedStatement
+    statement = Statement(text)
+    if most_rows is not None and statement.kind == "SelectStmt":
+        return selected(statement, namespace, most_rows)
+    kind = EmbeddedCall if statement.word == "CALL" else EmbeddedStatement
     return kind(text, namespace, most_rows)
+
+
+def selected(statement: Statement, namespace: Namespace, most_rows: _MostRows | None = None) -> EmbeddedStatement:
+    """Compiles a query whose rows are all computed at once."""
+    has_tables = "fromClause" in statement.node["SelectStmt"]
+    return (EmbeddedStatement if has_tables else EmbeddedSelect)(statement, namespace, most_rows)
 
 
 def unplaced(error: QueryError) -> None:

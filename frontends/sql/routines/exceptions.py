@@ -16,7 +16,7 @@ from phantomdb.core.errors.statements import (
     StatementCancelled,
     SyntaxFailure,
 )
-from phantomdb.core.query.fast.attempts import NeedsSession
+from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
 from phantomdb.core.query.notices import Notice
 from phantomdb.core.values import BIGINT, TEXT, Type
 from phantomdb.core.values.casts import output_text
@@ -29,6 +29,8 @@ T = TypeVar("T")
 _INFO, _ERROR = 17, 21  # levels, as PostgreSQL's elog.h numbers them
 _SEVERITIES = {15: "LOG", 17: "INFO", 18: "NOTICE", 19: "WARNING"}
 OPTIONS = ("errcode", "message", "detail", "hint", "column", "constraint", "datatype", "table", "schema")
+# Errors that do not depend on where an expression runs: of values, of domains, of PL/pgSQL, and of an unknown setting.
+_CAUGHT_IN_ATTEMPTS = ("22", "23", "P0", "42704")
 _STACKED: Mapping[str, Callable[[QueryError, Frame], str | None]] = {
     "MESSAGE_TEXT": lambda error, _: str(error),
     "RETURNED_SQLSTATE": lambda error, _: error.sqlstate,
@@ -128,6 +130,8 @@ def diagnostic(kind: str) -> Callable[[Frame], tuple[object, Type]]:
     def of_error(frame: Frame) -> tuple[object, Type]:
         if not frame.errors:
             raise NoActiveHandler("GET STACKED DIAGNOSTICS cannot be used outside an exception handler")
+        if frame.attempt is not None and kind not in ("MESSAGE_TEXT", "RETURNED_SQLSTATE"):
+            raise NeedsSession
         return _STACKED[kind](frame.errors[-1], frame) or "", TEXT
 
     return of_error
@@ -140,6 +144,10 @@ def _context(frame: Frame) -> tuple[object, Type]:
     return context_text(calls_of(frame)), TEXT
 
 
+def _written(attempt: Attempt) -> int:
+    return 0 if attempt.core is None else attempt.core.mark()
+
+
 def guarded(
     body: Callable[[Frame], T],
     handlers: Sequence[tuple[Sequence[str], Callable[[Frame], T]]],
@@ -147,32 +155,40 @@ def guarded(
     sqlerrm: int,
 ) -> Callable[[Frame], T]:
     """Returns a body with the handlers of EXCEPTION, each for some conditions. An error undoes what the body has done
-    to the database, but not to variables. `sqlstate` and `sqlerrm`: the slots of those variables."""
+    to the database, but not to variables. `sqlstate` and `sqlerrm`: the slots of those variables.
+
+    An attempt has no savepoints, so it catches an error only if there is nothing to undo."""
     name = f"block {id(body)}"
 
+    def handler_of(error: QueryError) -> Callable[[Frame], T] | None:
+        for conditions, handler in handlers:
+            for condition in conditions:
+                if matches(condition, error.sqlstate):
+                    return handler
+        return None
+
     def run(frame: Frame) -> T:
-        session, place = frame.session, frame.place
-        session.savepoint(name)
+        session, place, attempt = frame.session, frame.place, frame.attempt
+        written = None if attempt is None else _written(attempt)
+        if attempt is None:
+            session.savepoint(name)
         try:
             return body(frame)
         except QueryError as caught:
             error = caught
-            calls_at(error, frame)
-            handler = next(
-                (
-                    handler
-                    for conditions, handler in handlers
-                    if any(matches(condition, error.sqlstate) for condition in conditions)
-                ),
-                None,
-            )
-            if handler is None:
+            if attempt is None:
+                calls_at(error, frame)
+            elif not error.sqlstate.startswith(_CAUGHT_IN_ATTEMPTS) or _written(attempt) != written:
+                raise NeedsSession from None
+            if (handler := handler_of(error)) is None:
                 raise
-            if isinstance(error, StatementCancelled) and session.cancellation is not None:
-                session.cancellation.note_caught()
-            session.rollback_to(name)
+            if attempt is None:
+                if isinstance(error, StatementCancelled) and session.cancellation is not None:
+                    session.cancellation.note_caught()
+                session.rollback_to(name)
         finally:
-            session.release(name)
+            if attempt is None:
+                session.release(name)
         frame.values[sqlstate], frame.values[sqlerrm] = error.sqlstate, str(error)
         frame.types[sqlstate] = frame.types[sqlerrm] = TEXT
         frame.errors.append(error)

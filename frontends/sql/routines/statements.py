@@ -42,6 +42,7 @@ from phantomdb.frontends.sql.routines.embedded import (
     EmbeddedExpression,
     EmbeddedStatement,
     embedded,
+    selected,
 )
 from phantomdb.frontends.sql.routines.frame import (
     FOUND,
@@ -260,7 +261,7 @@ class Compiler:
         return steps.Into(statement, sets_found, self._targets(node["target"], names), is_strict, check_count)
 
     def _perform(self, node: pl.StmtPerform, names: Namespace) -> Run:
-        statement = EmbeddedStatement(_text(node["expr"]), names)
+        statement = selected(Statement(_text(node["expr"])), names)
 
         def run(frame: Frame) -> None:
             frame.row_count = len(statement.run(frame)[0])

@@ -10,6 +10,7 @@ import pytest
 import phantomdb
 from phantomdb.core.query.sessions.routines import SessionRoutines
 from phantomdb.frontends.sql.frontend import SqlSession
+from tests.support.spies import calls_of
 
 TABLES = """
 CREATE ROLE ann; CREATE ROLE bob;
@@ -155,3 +156,52 @@ def test_the_interpreter_of_a_plug_in_need_not_offer_attempts(
     monkeypatch.delattr(SqlSession, "attempted_calls")
     create(db, f"BEGIN RETURN {OWNER}; END")
     assert values(db) == ["bob", "ann"] * 6
+
+
+CAUGHT = "DECLARE v text; BEGIN {}; RETURN v; EXCEPTION WHEN {} THEN RETURN SQLSTATE; END"
+
+
+@pytest.mark.parametrize(
+    ("statement", "sqlstate", "calls_in_session"),
+    [
+        ("v := 1 / ($1 % 2)", "22012", 2),
+        ("SELECT 1 / ($1 % 2) INTO v", "22012", 2),
+        ("SELECT CASE WHEN $1 % 2 = 0 THEN current_setting('app.unset') ELSE '1' END INTO v", "42704", 2),
+        ("v := 1; IF $1 % 2 = 0 THEN RAISE 'even'; END IF", "P0001", 2),
+        ("SELECT 1 INTO STRICT v FROM n WHERE i = $1 % 2", "P0002", 2),
+        ("SELECT 1 / (i % 2) INTO v FROM n WHERE i = $1", "22012", None),
+        ("v := 1; IF $1 % 2 = 0 THEN RAISE SQLSTATE '55000'; END IF", "55000", None),
+    ],
+)
+def test_a_late_call_catches_errors_of_values_without_the_session(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, statement: str, sqlstate: str, calls_in_session: int | None
+) -> None:
+    calls = calls_of(monkeypatch, SessionRoutines, "run")
+    create(db, CAUGHT.format(statement, "OTHERS"))
+    assert values(db) == ["1", sqlstate] * 6
+    assert len(calls) == calls_in_session if calls_in_session else len(calls) > 6
+
+
+def test_a_late_call_passes_on_what_it_does_not_catch(db: phantomdb.Database) -> None:
+    create(db, CAUGHT.format("v := 1 / (9 - $1)", "no_data_found"))
+    with pytest.raises(phantomdb.PhantomError, match="division by zero"):
+        values(db)
+
+
+def test_a_late_call_tells_where_its_error_has_happened(db: phantomdb.Database) -> None:
+    handler = "GET STACKED DIAGNOSTICS v = PG_EXCEPTION_CONTEXT; RETURN v"
+    create(db, f"DECLARE v text; BEGIN RETURN $1 / 0; EXCEPTION WHEN OTHERS THEN {handler}; END")
+    assert set(values(db)) == {"PL/pgSQL function f(integer) line 1 at RETURN"}
+
+
+def test_a_handler_in_a_trigger_undoes_what_its_block_has_written(db: phantomdb.Database) -> None:
+    db.sql("""CREATE FUNCTION noted() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+        BEGIN INSERT INTO log VALUES (NEW.i); PERFORM 1 / (NEW.i % 5); EXCEPTION WHEN division_by_zero THEN END;
+        BEGIN INSERT INTO note VALUES (NEW.i / 2); EXCEPTION WHEN unique_violation THEN NEW.i := -NEW.i; END;
+        RETURN NEW; END $$;
+        CREATE TRIGGER noted BEFORE INSERT ON n FOR EACH ROW EXECUTE FUNCTION noted()""")
+    numbers = [*range(100, 160, 2), 159]
+    for number in numbers:
+        db.sql("INSERT INTO n VALUES (?)", [number])
+    assert values(db, "SELECT i FROM log ORDER BY i") == [number for number in numbers if number % 5]
+    assert values(db, "SELECT i FROM n WHERE i < 0") == [-159]
