@@ -44,21 +44,36 @@ def like_test(pattern: str, escape: str, is_case_blind: bool) -> Callable[[str],
             parts.append([])
         else:
             parts[-1].append(None if letter == "_" else letter)
-    if not is_case_blind and not any(None in part for part in parts):
-        match ["".join(filter(None, part)) for part in parts]:  # these need no regular expression, which takes long
-            case [whole]:
-                return lambda text: text == whole
-            case [start, ""]:
-                return methodcaller("startswith", start)
-            case ["", end]:
-                return methodcaller("endswith", end)
-            case ["", inner, ""]:
-                return lambda text: inner in text
+    if not is_case_blind:
+        return _plain_test(parts, str) or _general_test(parts, re.NOFLAG)
+    general = _general_test(parts, re.IGNORECASE)
+    if not pattern.isascii() or (plain := _plain_test(parts, str.lower)) is None:
+        return general
+    return lambda text: plain(text.lower()) if text.isascii() else general(text)
+
+
+def _plain_test(parts: list[list[str | None]], fold: Callable[[str], str]) -> Callable[[str], bool] | None:
+    """The test for the usual patterns, which need no regular expression. That takes many times as long."""
+    match [None if None in part else fold("".join(filter(None, part))) for part in parts]:
+        case [str(whole)]:
+            return lambda text: text == whole
+        case [str(start), ""]:
+            return methodcaller("startswith", start)
+        case ["", str(end)]:
+            return methodcaller("endswith", end)
+        case ["", str(inner), ""]:
+            return lambda text: inner in text
+    return None
+
+
+def _general_test(parts: list[list[str | None]], flags: int) -> Callable[[str], object]:
     first, *others = ["".join(["." if letter is None else re.escape(letter) for letter in part]) for part in parts]
+    if len(others) == 2 and not first and not others[1]:
+        return re.compile(others[0], re.DOTALL | flags).search
     # If the first position of a part does not lead to a match, no later one does. Atomic groups say so, which keeps a
     # failing match from trying them all.
     rest = "".join(f"(?>.*?{part})" for part in others[:-1] if part) + ".*" + others[-1] if others else ""
-    return re.compile(first + rest, re.DOTALL | (re.IGNORECASE if is_case_blind else 0)).fullmatch
+    return re.compile(first + rest, re.DOTALL | flags).fullmatch
 
 
 # -------------------------------------------------------------------- SIMILAR TO

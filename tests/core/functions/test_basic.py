@@ -309,8 +309,10 @@ def test_like_agrees_with_its_definition_for_all_short_patterns() -> None:
             return text[:1] == pattern[1] and matches(text[1:], pattern[2:])
         return bool(text) and pattern[0] in ("_", text[0]) and matches(text[1:], pattern[1:])
 
-    like = registry.resolve("like", (TEXT, TEXT)).overload.python
-    texts = ["".join(letters) for size in range(4) for letters in itertools.product("a%\n", repeat=size)]
+    like, ilike = (registry.resolve(name, (TEXT, TEXT)).overload.python for name in ("like", "ilike"))
+    texts = ["".join(letters) for size in range(4) for letters in itertools.product("aAÄ%\n", repeat=size)]
     for size in range(5):
-        for pattern in map("".join, itertools.product(("a", "%", "_", "\\%"), repeat=size)):
+        for pattern in map("".join, itertools.product(("A", "ä", "%", "_", "\\%"), repeat=size)):
             assert [like(text, pattern) for text in texts] == [matches(text, pattern) for text in texts], pattern
+            blind = [matches(text.lower(), pattern.lower()) for text in texts]
+            assert [ilike(text, pattern) for text in texts] == blind, pattern
