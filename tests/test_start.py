@@ -44,7 +44,7 @@ STATEMENT = {
     "core._ext.plans": "walks",
     "core._ext.rows": """
         call_checks common_rows plan_runs result_fields row_collectors row_expressions row_operators
-        row_reader statement_runs work_limit writes""",
+        row_reader statement_runs undecoded work_limit writes""",
     "core._ext.sessions": "backend_runs session_fields session_runs statement_fields statement_statistics",
     "core._ext.text": "deep_calls parse_trees sql_text",
     "core._ext.values": "document field_path giving_up json_order key_tuple key_values objects record scalars",

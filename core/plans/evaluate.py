@@ -14,7 +14,7 @@ three-valued logic. CASE, COALESCE, "and" and "or" evaluate their arguments from
 from __future__ import annotations
 
 import operator
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import (
@@ -40,6 +40,7 @@ from phantomdb.core._ext.rows.row_expressions import (
     SetMembership,
     number_comparison,
 )
+from phantomdb.core._ext.rows.undecoded import DecodedMembers, DecodedValue
 from phantomdb.core.context import running
 from phantomdb.core.errors.statements import CardinalityViolation, FeatureNotSupported, QueryError, StatementTooComplex
 from phantomdb.core.functions import registry
@@ -77,17 +78,19 @@ def compile_expression(
     has_runs: bool = False,
     only_reads: bool = False,
     has_effects: bool = False,
+    undecoded: Container[int] = (),
 ) -> RowExpression:
     """A function that computes `expression` for a row. `columns`: the position of each column in the row, by id.
     `has_runs`: `context.end_run()` follows each statement, so now() and what follows from it can be kept till then.
     `only_reads`: nothing in such a run changes a row or a setting, so the results of STABLE functions can be kept too.
     `has_effects`: it may change a setting, so even a STABLE function without arguments is called for each row.
+    `undecoded`: the positions at which a row may hold the bytes of a value (_ext/rows/undecoded.pyx).
 
     Errors: StatementTooComplex beyond MAX_NESTING levels; FeatureNotSupported for a subquery without a hook. The
     function raises what the expression's functions raise, and CardinalityViolation for a scalar subquery of many rows.
     """
     try:
-        return _Compiler(columns, context, has_runs, only_reads, has_effects).compile(expression, 0)
+        return _Compiler(columns, context, has_runs, only_reads, has_effects, undecoded).compile(expression, 0)
     except RecursionError:  # the caller was deeply nested already
         raise StatementTooComplex from None
 
@@ -145,16 +148,18 @@ class _Compiler:
         has_runs: bool,
         only_reads: bool,
         has_effects: bool,
+        undecoded: Container[int],
     ) -> None:
         self.columns, self.context, self.has_runs, self.only_reads = columns, context, has_runs, only_reads
-        self.has_effects = has_effects
+        self.has_effects, self.undecoded = has_effects, undecoded
 
     def compile(self, expression: Expression, depth: int) -> RowExpression:
         if depth > MAX_NESTING:
             raise StatementTooComplex(f"an expression is nested more than {MAX_NESTING} levels deep")
         match expression:
             case Column():
-                return ColumnValue(self.columns[expression.id])
+                position = self.columns[expression.id]
+                return DecodedValue(position) if position in self.undecoded else ColumnValue(position)
             case Literal():
                 return Constant(expression.value)
             case Parameter():
@@ -202,6 +207,8 @@ class _Compiler:
         overload, result = call.overload, call.type
         if not overload.is_bound:
             overload = registry.resolve(call.name, [argument.type for argument in call.arguments]).overload
+        if overload.members is not None:
+            arguments = [self.members(overload.members, *arguments), *arguments[1:]]
         compiled: RowExpression = FunctionValue(overload.python, arguments, overload.is_strict)
         is_plain_number = result.kind is Kind.INT or (result.kind is Kind.FLOAT and result.bits == 64)
         if (
@@ -228,6 +235,18 @@ class _Compiler:
         is_steady = overload.volatility is Volatility.STABLE and overload.depends_on in _STEADY
         is_steady = is_steady or (is_stable_routine and not self.has_effects)
         return self.once_per_run(compiled, arguments) if is_steady else compiled
+
+    def members(
+        self, names_of: Callable[..., Iterable[str] | None], document: RowExpression, *others: RowExpression
+    ) -> RowExpression:
+        """The first argument of a call that reads only some members of an object, so that no others are decoded."""
+        if not isinstance(document, DecodedValue) or not all(map(_is_fixed, others)):
+            return document
+
+        def names(*values: object) -> tuple[str, ...] | None:
+            return None if (found := names_of(*values)) is None else tuple(found)
+
+        return DecodedMembers(document.position, self.computed_once(FunctionValue(names, others, True), others))
 
     def computed_once(self, expression: RowExpression, arguments: Sequence[RowExpression]) -> RowExpression:
         """`expression`, which is immutable, computed now if its arguments are constant, or once per run if they depend
@@ -309,7 +328,10 @@ class _Compiler:
         return Negation(self.compile(call.arguments[0], depth))
 
     def null_test(self, call: Call, depth: int) -> RowExpression:
-        return NullTest(self.compile(call.arguments[0], depth), call.operation is Operation.IS_NULL)
+        argument = self.compile(call.arguments[0], depth)
+        if isinstance(argument, DecodedValue):
+            argument = ColumnValue(argument.position)
+        return NullTest(argument, call.operation is Operation.IS_NULL)
 
     def distinct(self, call: Call, depth: int) -> RowExpression:
         equal = comparison("=", *(argument.type for argument in call.arguments))

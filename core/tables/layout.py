@@ -10,14 +10,14 @@ depend on the row.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any, cast
 
 from msgspec.structs import replace
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
 from phantomdb.core._ext.rows.row_format import RowFormat
-from phantomdb.core._ext.rows.row_reader import (
+from phantomdb.core._ext.rows.row_reader import (UNDECODED, 
     FROM_KEY,
     FROM_NOTHING,
     FROM_RECORD,
@@ -179,12 +179,15 @@ class TableLayout:
         is_alike = table.columns is own.columns and rest == own  # equal types may still have different names
         return {id(layout.index): layout for layout in self.indexes} if is_alike else {}
 
-    def reader(self, engine: Engine, sources: Sequence[Source | None]) -> RowReader:
+    def reader(self, engine: Engine, sources: Sequence[Source | None], undecoded: Iterable[int] = ()) -> RowReader:
         """Reads, for each row, the stored columns with these ids, and fields; ROW_KEY and ROW_RECORD stand for the
-        row's key and record, None for no value."""
-        return RowReader(
-            engine, self.keys.prefix, self.keys.codec, self.record_codec, [self._output(source) for source in sources]
-        )
+        row's key and record, None for no value. `undecoded`: the positions of the values that may stay bytes."""
+        outputs = [self._output(source) for source in sources]
+        for position in undecoded:
+            origin, place, missing, restore = outputs[position]
+            if origin == FROM_RECORD and restore is None:
+                outputs[position] = origin, place, missing, UNDECODED
+        return RowReader(engine, self.keys.prefix, self.keys.codec, self.record_codec, outputs)
 
     def document_rows(self, engine: Engine) -> DocumentRows | None:
         """Reads the rows of a collection as documents. None: the table is not a collection, or has a feature

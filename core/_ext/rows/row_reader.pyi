@@ -3,7 +3,6 @@
 from collections.abc import Callable, Sequence
 from typing import Any, Final, Self
 
-from phantomdb.core._ext.rows.row_expressions import RowExpression
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core._ext.values.field_path import FieldPath
@@ -16,6 +15,7 @@ FROM_ROW_KEY: Final[int]
 FROM_NOTHING: Final[int]
 FROM_WHOLE_RECORD: Final[int]
 STALE: Final[object]
+UNDECODED: Final[Callable[[object], object]]  # only a mark
 
 class RowReader:
     """Reads some values of the rows of one table. `prefix`: of its keys. `outputs` has a tuple for each value:
@@ -23,8 +23,8 @@ class RowReader:
     source     FROM_KEY or FROM_RECORD; FROM_ROW_KEY: the encoded primary key; FROM_WHOLE_RECORD; FROM_NOTHING: None
     position   in the codec of the key or record
     default    the value if the record was written without this field
-    restore    None; a function from the form in the key to the value; or a FieldPath, which selects a field of the
-               document stored there and may raise FieldMismatch
+    restore    None; a function from the form in the key to the value; a FieldPath, which selects a field of the
+               document stored there and may raise FieldMismatch; or UNDECODED, for the bytes (undecoded.pyx)
 
     `core`: an open transaction, which tracks the reads. If it is None, the newest commit is read, and the result is
     STALE if `version` is set and differs from the catalog's version row. Rows that have expired are not filtered
@@ -38,9 +38,6 @@ class RowReader:
         records: RecordCodec,
         outputs: Sequence[tuple[int, int, object, Callable[[Any], object] | FieldPath | None]],
     ) -> Self: ...
-    def with_members(self, names: dict[int, RowExpression]) -> RowReader:
-        """The same reader, but of the objects at these positions it may leave out the members that an expression does
-        not name. If that gives None, all are wanted."""
     def get(self, core: TransactionCore | None, values: Sequence[object], version: bytes | None = None) -> Any:
         """A list with the row whose key has `values` (a list or tuple), an empty list, or STALE."""
     def pair(

@@ -13,7 +13,6 @@ needs no transaction, yet never uses an outdated definition.
 Bytes are copied out of the engine and decoded outside of the read guard: a Python object made inside could start the
 garbage collector, which could close a database, and closing waits for all readers.
 """
-cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.object cimport PyObject
 from cpython.ref cimport Py_INCREF, Py_XDECREF
@@ -38,15 +37,14 @@ from ..storage.value_log.values cimport ValuePointer, value_log_read
 from ..storage.sharding cimport Sharding
 from ..storage.tree.view cimport View, view_get, view_prefetch
 from ..storage.transactions.write_set cimport write_set_get
-from ..values.document cimport document_members
 from ..values.field_path cimport FIELD_OTHER, FieldPath, path_find
 from ..values.field_path import FieldMismatch
 from ..values.key_tuple cimport KeyCodec, key_read
 from ..values.key_values cimport KeyReader, read_int
-from ..values.objects cimport json_null
 from ..values.record cimport (FIELD_MISSING, FIELD_NULL, FIELD_VALUE, Record, RecordCodec, record_get, record_open,
                               value_to_python)
-from ..values.scalars cimport VALUE_INT, VALUE_JSON, Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
+from ..values.scalars cimport VALUE_INT, Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
+from .undecoded cimport undecoded
 
 FROM_KEY = ROW_FROM_KEY
 FROM_RECORD = ROW_FROM_RECORD
@@ -54,8 +52,9 @@ FROM_ROW_KEY = ROW_FROM_ROW_KEY
 FROM_NOTHING = ROW_FROM_NOTHING
 FROM_WHOLE_RECORD = ROW_FROM_WHOLE_RECORD
 STALE = object()
+UNDECODED = object()
 
-cdef object _stale = STALE
+cdef object _stale = STALE, _undecoded = UNDECODED
 cdef bytes VERSION_KEY = b"cv"       # core/catalog/keys.py has the same: prefix and key of the catalog's version
 cdef uint64_t VERSION_HASH = key_hash(PyBytes_AS_STRING(VERSION_KEY), 2)
 
@@ -193,17 +192,6 @@ cdef bint is_current(Engine engine, uint64_t snapshot, bytes version) except -1:
 
 # -------------------------------------------------------------------- rows
 
-@cython.final
-cdef class _Members:
-    """Decodes a document, but of an object only the members with the names that `names(None)` gives."""
-
-    cdef object names
-
-    cdef object of(self, const char *p, size_t size):
-        document = document_members(p, size, self.names(None))
-        return json_null() if document is None else document
-
-
 cdef class RowReader:
     """Reads some values of the rows of one table."""
 
@@ -249,21 +237,6 @@ cdef class RowReader:
             if i not in positions:
                 part.outputs[i].source = ROW_FROM_ELSEWHERE
         return part
-
-    def with_members(self, dict names not None):
-        cdef uint32_t i
-        cdef _Members members
-        cdef RowReader pruned = self.only(range(self.count))
-        cdef list restores = list(self.restores)
-        for i, names_of in names.items():
-            if i >= self.count:
-                raise IndexError(f"output {i} of {self.count}")
-            if self.outputs[i].source == ROW_FROM_RECORD and (
-                    self.records.kind_array[self.outputs[i].position] == VALUE_JSON):
-                restores[i] = members = _Members.__new__(_Members)
-                members.names = names_of
-        pruned.restores = tuple(restores)
-        return pruned
 
     # ---- snapshots
 
@@ -507,10 +480,10 @@ cdef class RowReader:
 
     cdef object value(self, uint32_t output, int kind, const char *p, size_t size):
         cdef object restore = <object> PyTuple_GET_ITEM(self.restores, output)
+        if restore is _undecoded:
+            return undecoded(kind, p, size)
         if type(restore) is FieldPath:
             return self.field(<FieldPath> restore, p, size)
-        if type(restore) is _Members:
-            return (<_Members> restore).of(p, size)
         return value_to_python(kind, p, size) if restore is None else restore(value_to_python(kind, p, size))
 
     cdef object field(self, FieldPath path, const char *p, size_t size):

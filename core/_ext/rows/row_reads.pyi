@@ -51,8 +51,7 @@ class RangeRead(Operator):
 
     `skipped`: the position of a key column that `equal` leaves out; there is a range for each of its values (a skip
     scan). `tested`: for each test the positions of the outputs that it reads; a value is then decoded only if the
-    tests before have passed. `tester`: decodes them for the tests instead of `reader`, which then decodes the objects
-    again that it has pruned (RowReader.with_members)."""
+    tests before have passed."""
 
     def __init__(
         self,
@@ -72,7 +71,6 @@ class RangeRead(Operator):
         label: object = None,
         skipped: int | None = None,
         tested: Iterable[Iterable[int]] | None = None,
-        tester: RowReader | None = None,
     ) -> None: ...
     @property
     def is_one_scan(self) -> bool:

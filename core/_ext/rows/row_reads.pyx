@@ -217,8 +217,7 @@ cdef class RangeRead(Operator):
 
     `skipped`: the position of a key column that `equal` leaves out; there is a range for each of its values (a skip
     scan). `tested`: for each test the positions of the outputs that it reads; a value is then decoded only if the
-    tests before have passed. `tester`: decodes them for the tests instead of `reader`, which then decodes the objects
-    again that it has pruned (RowReader.with_members).
+    tests before have passed.
 
     OFFSET skips rows without decoding them. The key of every MILESTONE_ROWS-th row is kept from run to run, so a later
     page need not begin at the first row again, as long as nothing before it has changed.
@@ -259,8 +258,7 @@ cdef class RangeRead(Operator):
 
     def __init__(self, RowReader reader not None, bytes prefix not None, KeyCodec codec not None, KeyCodec index, equal,
                  RowExpression low, RowExpression high, tuple bounds, tests, Py_ssize_t base, bint is_reverse,
-                 uint32_t first_rows=0, bytes array_mark=None, label=None, skipped=None, tested=None,
-                 RowReader tester=None):
+                 uint32_t first_rows=0, bytes array_mark=None, label=None, skipped=None, tested=None):
         self.array_mark, self.label = array_mark, label
         self.skipped = -1 if skipped is None else skipped
         self.reader, self.prefix, self.codec, self.index = reader, prefix, codec, index
@@ -270,7 +268,7 @@ cdef class RangeRead(Operator):
         if not -1 <= self.skipped <= min(len(self.equal), <Py_ssize_t> codec.count - 1):
             raise ValueError(f"the key has no column {skipped} to skip")
         if tested is not None:
-            self.decoders = decoders_for(reader, reader if tester is None else tester, tested)
+            self.decoders = decoders_for(reader, tested)
             if len(self.decoders) != len(self.tests) + 1:
                 raise ValueError("`tested` needs an item for each test")
 
@@ -553,15 +551,14 @@ cdef class RangeRead(Operator):
         return 0 if self.rows is None or self.rows.scan is None else self.rows.pause(is_last)
 
 
-cdef tuple decoders_for(RowReader reader, RowReader tester, object tested):
+cdef tuple decoders_for(RowReader reader, object tested):
     cdef list decoders = []
     cdef set decoded = set(), added
-    for positions in tested:
+    for positions in (*tested, range(reader.count)):
         added = set(positions) - decoded
-        decoders.append(tester.only(added) if added else None)
+        decoders.append(reader.only(added) if added else None)
         decoded |= added
-    added = {i for i in range(reader.count) if i not in decoded or tester.restores[i] is not reader.restores[i]}
-    return (*decoders, reader.only(added) if added else None)
+    return tuple(decoders)
 
 
 @cython.final

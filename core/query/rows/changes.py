@@ -56,7 +56,7 @@ def modify(preparer: Preparer, node: plan.Modify) -> PhysicalNode:
     def make(assembly: Assembly) -> Operator:
         read_source = None
         if source is not None and program.query is not None:
-            read_source = assembly.all_rows(assembly.operator(source), program.query.columns)
+            read_source = assembly.all_rows(assembly.lazy_operator(source), program.query.columns)
         subqueries = [
             _Subquery(assembly, subquery, subplan)
             for subquery, subplan in zip(program.subqueries, subplans, strict=True)

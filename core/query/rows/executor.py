@@ -317,12 +317,6 @@ class _Preparer:
             1 for part in answered if column.id in facts(part).columns and id(part) in self._users
         )
 
-    def expressions(self) -> list[plan.Expression]:
-        """All expressions of the query and of its changes, with its result's columns."""
-        return [
-            part for query in (self.query, *self._nested) for part in chain(_expressions(query.plan), query.columns)
-        ]
-
     def _count_uses(self, query: plan.Query) -> None:
         for part in chain(_expressions(query.plan), query.columns):
             self._users.add(id(part))
@@ -624,7 +618,7 @@ class _Preparer:
             return below
 
         def make(assembly: Assembly) -> Operator:
-            operator, tests = assembly.operator(below), assembly.expressions(conditions)
+            operator, tests = assembly.lazy_operator(below), assembly.expressions(conditions)
             return FilterRows(ahead(assembly, below, operator, without_effects(subplans, conditions)), tests)
 
         subplans = self.subplans(conditions)
@@ -659,7 +653,7 @@ class _Preparer:
         is_volatile = any(facts(item.expression).traits & VOLATILE for item in computed)
 
         def make(assembly: Assembly) -> Operator:
-            operator, slots = assembly.operator(below), assembly.slots
+            operator, slots = assembly.lazy_operator(below), assembly.slots
             items: list[tuple[int, RowExpression]] = []
             new_slots: dict[int, int] = {}
             for item in node.items:

@@ -28,7 +28,7 @@ def gated(preparer: Preparer, below: PhysicalNode, gates: Sequence[plan.Expressi
 
     def make(assembly: Assembly) -> Operator:
         passed = FilterRows(ValuesRows([[]], assembly.width), assembly.expressions(gates))
-        return NestedLoop(passed, assembly.operator(below), INNER, (), ())
+        return NestedLoop(passed, assembly.lazy_operator(below), INNER, (), ())
 
     subplans, share = preparer.subplans(gates), counted_share(preparer, below.cost)
     return PhysicalNode(

@@ -243,7 +243,7 @@ def _nested(
         preparer.is_repeated = before
 
     def make(assembly: Assembly) -> Operator:
-        before, after = assembly.operator(left), assembly.operator(inner)
+        before, after = assembly.lazy_operator(left), assembly.lazy_operator(inner)
         if not facts(right).traits & (VOLATILE | ROUTINE | LOCKS):
             before = ahead(assembly, left, before, without_effects([inner], conditions), batch_rows)
         return NestedLoop(before, after, mode, (), assembly.unique_slots(inner.columns) if mode == LEFT else ())
@@ -284,7 +284,7 @@ def _hashed(
         inner = min(whole, preparer.under(right, [*pushed, *implied]), key=lambda one: one.cost + one.once)
 
     def make(assembly: Assembly) -> Operator:
-        before, after = assembly.operator(left), assembly.operator(inner)
+        before, after = assembly.lazy_operator(left), assembly.lazy_operator(inner)
         ones, others = zip(*pairs, strict=True)
         return HashJoin(
             before,

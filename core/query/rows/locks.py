@@ -33,7 +33,7 @@ def locked(preparer: Preparer, node: plan.Lock, below: PhysicalNode) -> Physical
     demand = None if preparer.engine.store.engine.routing is None else _demand(preparer.query.plan, node)
 
     def make(assembly: Assembly) -> Operator:
-        operator = assembly.operator(below)
+        operator = assembly.lazy_operator(below)
         if _is_queue(node):
             operator = UntrackedRows(operator)
         layouts = map(preparer.engine.tables.layouts.of, tables)

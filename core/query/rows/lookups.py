@@ -76,9 +76,9 @@ def lookup(
                 raise TooManyRows
             return found
 
-        base = assembly.block(whole.columns)
+        base, undecoded = assembly.scan_block(whole.columns)
         return KeyedRead(
-            layout.reader(engine.store.engine, [item.source for item in node.columns]),
+            layout.reader(engine.store.engine, [item.source for item in node.columns], undecoded),
             RowFunction(keys),
             assembly.expressions(conditions),
             base,

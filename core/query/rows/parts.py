@@ -27,6 +27,9 @@ from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import EFFECTS, MODIFIES, VOLATILE, facts
+from phantomdb.core._ext.rows.row_operators import ComputeRows
+from phantomdb.core._ext.rows.undecoded import DecodedValue
+from phantomdb.core.values import Kind
 from phantomdb.core.values.ordering import equated_by
 
 if TYPE_CHECKING:
@@ -248,8 +251,10 @@ class Preparer(Protocol):
     def subplans(self, expressions: Iterable[plan.Expression]) -> list[PhysicalNode]: ...
     def statistics(self, table: int) -> PlannerStatistics: ...
     def tries_another(self, node: plan.Node, physical: PhysicalNode, row_count: float = 0.0) -> bool: ...
-    def expressions(self) -> list[plan.Expression]: ...
     def is_used(self, column: plan.Column, answered: Sequence[plan.Expression]) -> bool: ...
+
+
+_SLOW_TO_DECODE = (Kind.JSON, Kind.ARRAY)
 
 
 class Assembly:
@@ -261,6 +266,7 @@ class Assembly:
         self._only_reads, self._has_effects = not traits & (EFFECTS | MODIFIES), bool(traits & EFFECTS)
         self.context = EvaluationContext(subquery=self._subquery)
         self.slots: dict[int, int] = {}
+        self._undecoded: set[int] = set()  # slots that may hold bytes in place of a document or an array
         self.made: dict[PhysicalNode, Operator] = {}
         self.width = 0
         self.subqueries: list[SubqueryRows] = []
@@ -272,8 +278,25 @@ class Assembly:
         self.changes: Changes | None = None
 
     def operator(self, physical: PhysicalNode) -> Operator:
+        """The node's operator, which leaves the values of its columns in their slots."""
+        return self._decoding(self.lazy_operator(physical), physical.columns)
+
+    def _decoding(self, operator: Operator, columns: Iterable[plan.Column]) -> Operator:
+        slots = self._undecoded and self._undecoded.intersection([self.slots.get(column.id) for column in columns])
+        return ComputeRows(operator, [(slot, DecodedValue(slot)) for slot in slots]) if slots else operator
+
+    def lazy_operator(self, physical: PhysicalNode) -> Operator:
+        """operator(), but documents and arrays may still be bytes (_ext/rows/undecoded.pyx). It serves a node that
+        reads them only by expression(), and keeps them in the same slots."""
         self.made[physical] = physical.operator = created = physical.make(self)
         return created
+
+    def scan_block(self, columns: Sequence[plan.Column], extra: int = 0) -> tuple[int, list[int]]:
+        """block() for the columns of a scan. Also returns the positions of those that it need not decode."""
+        first = self.block(columns, extra)
+        positions = [position for position, column in enumerate(columns) if column.type.kind in _SLOW_TO_DECODE]
+        self._undecoded.update([first + position for position in positions])
+        return first, positions
 
     def new_slot(self) -> int:
         self.width += 1
@@ -305,6 +328,7 @@ class Assembly:
                 has_runs=True,
                 only_reads=self._only_reads,
                 has_effects=self._has_effects,
+                undecoded=self._undecoded,
             )
         except (KeyError, FeatureNotSupported):
             raise NotForRows from None
@@ -325,7 +349,7 @@ class Assembly:
 
     def kept(self, operator: Operator, columns: Sequence[plan.Column]) -> CommonRows:
         """The rows of an operator, computed at most once in a run."""
-        self.kept_rows.append(CommonRows(operator, self.slots_of(columns)))
+        self.kept_rows.append(CommonRows(self._decoding(operator, columns), self.slots_of(columns)))
         return self.kept_rows[-1]
 
     def completion(self, table: CommonRows, columns: Sequence[plan.Column]) -> SubqueryRows:
@@ -341,6 +365,7 @@ class Assembly:
         self, operator: Operator, columns: Sequence[plan.Column], kind: plan.SubqueryKind, is_correlated: bool
     ) -> SubqueryRows:
         limit = {plan.SubqueryKind.EXISTS: 1, plan.SubqueryKind.SCALAR: 2}.get(kind, 0)
+        operator = self._decoding(operator, columns)
         self.subqueries.append(SubqueryRows(operator, self.slots_of(columns), limit, is_correlated))
         return self.subqueries[-1]
 
@@ -349,7 +374,7 @@ class Assembly:
         physical, is_correlated = self._subplan(subquery)
         if physical in self._volatile:
             return self._volatile[physical]
-        rows = self.subquery_rows(self.operator(physical), subquery.outputs, subquery.kind, is_correlated)
+        rows = self.subquery_rows(self.lazy_operator(physical), subquery.outputs, subquery.kind, is_correlated)
         if not is_correlated and facts(subquery.plan).traits & VOLATILE:
             self._volatile[physical] = rows
         if is_correlated and self._only_reads and physical.cost >= REMEMBERED_COST:

@@ -67,7 +67,7 @@ from phantomdb.core.query.rows.parts import (
 )
 from phantomdb.core.query.rows.row_keys import by_ctid
 from phantomdb.core.tables.layout import TableLayout
-from phantomdb.core.values import BYTES, JSON, Kind
+from phantomdb.core.values import BYTES, Kind
 from phantomdb.core.values.ordering import any_key, compared_by, equated_by
 
 if TYPE_CHECKING:
@@ -423,7 +423,7 @@ class _Scan:
         keys, wanted = zip(*pairs.values(), strict=True)
 
         def make(assembly: Assembly) -> Operator:
-            operator = assembly.operator(below)
+            operator = assembly.lazy_operator(below)
             return KeyedRows(
                 operator,
                 assembly.expressions(keys),
@@ -594,13 +594,13 @@ class _Scan:
         if not access.is_once:
             extra.append(plan.ROW_KEY)
         width = len(self.columns)
-        base = assembly.block(self.columns, len(extra))
+        base, undecoded = assembly.scan_block(self.columns, len(extra))
         # a range provides the row key only after its own tests
         keys = {item.column.id for item in self.node.columns if item.source == plan.ROW_KEY}
         late = [condition for condition in access.rest if facts(condition).columns & keys]
         early = [condition for condition in access.rest if condition not in late]
         tests = [*assembly.is_alive(self.layout, base + width), *assembly.expressions(early)]
-        operator = self._operator(assembly, [*sources, *extra], tests, early, base)
+        operator = self._operator(assembly, [*sources, *extra], undecoded, tests, self._tested_columns(early), base)
         if late:
             operator = FilterRows(operator, assembly.expressions(late))
         if not access.is_once:
@@ -617,33 +617,18 @@ class _Scan:
             for condition in conditions
         ]
 
-    def _pruned(self, assembly: Assembly, reader: RowReader, users: Conditions | None = None) -> RowReader:
-        """Leaves out the members of jsonb objects that the `users` do not read; by default, that the query does not."""
-        documents = {
-            position: item.column
-            for position, item in enumerate(self.node.columns)
-            if item.column.type == JSON and isinstance(item.source, int)
-        }
-        if not documents:
-            return reader
-        from phantomdb.core.query.rows.members import pruned
-
-        return pruned(assembly, reader, documents, self.preparer.expressions() if users is None else users)
-
     def _operator(
         self,
         assembly: Assembly,
         sources: Sequence[plan.Source | None],
+        undecoded: Sequence[int],
         tests: list[RowExpression],
-        conditions: Conditions,
+        tested: list[list[int]] | None,
         base: int,
     ) -> Operator:
         access, layout = self.access, self.layout
         engine = self.preparer.engine.store.engine
-
-        def rows() -> RowReader:
-            return self._pruned(assembly, layout.reader(engine, sources))
-
+        rows = partial(layout.reader, engine, sources, undecoded)
         if access.searched:
             from phantomdb.core.query.rows.searches import search_read
 
@@ -685,8 +670,7 @@ class _Scan:
             marked: tuple[bytes | None, tuple[str | int, ...] | None] = None, None
             if index is not None and access.may_have_arrays and access.order:
                 marked = index.array_mark, index.index.columns[0].path
-            is_reverse, tested = bool(self._direction(access)), self._tested_columns(conditions)
-            tester = None if tested is None else self._pruned(assembly, reader, conditions)
+            is_reverse = bool(self._direction(access))
             reads = [
                 RangeRead(
                     reader,
@@ -704,7 +688,6 @@ class _Scan:
                     *marked,
                     access.skipped,
                     tested,
-                    tester,
                 )
                 for bounds in _ranges(access, is_reverse)
             ]

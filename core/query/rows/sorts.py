@@ -149,7 +149,7 @@ def _sorting(preparer: Preparer, keys: Sequence[plan.SortKey], below: PhysicalNo
     subplans = preparer.subplans([key.expression for key in keys])
     physical = PhysicalNode(
         "Sort",
-        lambda assembly: collect(assembly, assembly.operator(below)),
+        lambda assembly: collect(assembly, assembly.lazy_operator(below)),
         below.columns,
         below.rows,
         below.cost + below.rows * (SORT_COST + cost_of_all(subplans)),
@@ -182,7 +182,7 @@ def limit(preparer: Preparer, node: plan.Limit) -> PhysicalNode:
     }
 
     def make(assembly: Assembly) -> Operator:
-        operator = assembly.operator(below)
+        operator = assembly.lazy_operator(below)
         count = None if node.count is None else assembly.expression(node.count)
         offset = None if node.offset is None else assembly.expression(node.offset)
         return LimitRows(operator, count, offset, checked_number, _ties(assembly, node))
@@ -285,7 +285,7 @@ def distinct(preparer: Preparer, node: plan.Distinct, wanted: Preference | None)
     subplans = preparer.subplans(on)
 
     def make(assembly: Assembly) -> Operator:
-        return DistinctRows(assembly.operator(below), assembly.keys(on))
+        return DistinctRows(assembly.lazy_operator(below), assembly.keys(on))
 
     return PhysicalNode(
         "Distinct",

@@ -131,7 +131,7 @@ class _Window:
             return [(number, tuple([column[number] for column in values])) for number in order[:known]]
 
         def make(assembly: Assembly) -> Operator:
-            operator = assembly.operator(below)
+            operator = assembly.lazy_operator(below)
             compiled = assembly.expressions(expressions)
             saved = assembly.unique_slots(below.columns)
             assembly.block(columns)

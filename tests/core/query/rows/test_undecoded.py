@@ -1,5 +1,6 @@
-"""A scan decodes only the members of a jsonb object that its query reads, and the answers stay the same."""
+"""Documents and arrays are decoded late and in part, and the answers stay the same."""
 
+import tracemalloc
 from collections.abc import Iterator
 
 import pytest
@@ -7,7 +8,7 @@ import pytest
 import phantomdb
 from phantomdb.core._ext.values import document
 from phantomdb.core.functions.json import operators
-from phantomdb.core.query.rows import members
+from phantomdb.core.query.rows import parts
 from tests.support.spies import calls_of
 
 TABLES = """
@@ -17,7 +18,8 @@ INSERT INTO event SELECT n, n || '@x', jsonb_build_object('a', n % 3, 'b', jsonb
     'tags', jsonb_build_array('t' || n % 2), 'none', NULL, 'rest', n) FROM generate_series(1, 40) n;
 INSERT INTO event (id, data) VALUES (41, NULL), (42, 'null'), (43, '"a"'), (44, '["a", {"a": 1}]'), (45, '{}'),
     (46, '1');
-ALTER TABLE event ADD later jsonb DEFAULT '{"a": 1, "rest": 2}';
+ALTER TABLE event ADD later jsonb DEFAULT '{"a": 1, "rest": 2}', ADD list int[];
+UPDATE event SET list = ARRAY[id % 4, 1] WHERE id % 5 > 0;
 CREATE INDEX ON event USING gin (data); CREATE INDEX ON event ((data ->> 'a')); ANALYZE
 """
 OF_MEMBERS = [
@@ -70,6 +72,26 @@ WITH_THE_WHOLE = [
     f"SELECT key FROM event, jsonb_each(data) WHERE {SOME}",
     f"SELECT to_jsonb(event) FROM event WHERE {SOME}",
     f"SELECT data FROM event WHERE {SOME} FOR UPDATE",
+    "SELECT * FROM event ORDER BY mail DESC, id LIMIT 9 OFFSET 3",
+    "SELECT * FROM event ORDER BY id LIMIT 9 OFFSET 3",
+    "SELECT * FROM event ORDER BY -id LIMIT 9 FOR UPDATE",
+    "WITH new AS (INSERT INTO copy VALUES ('1')) SELECT * FROM event",
+    "SELECT id, list FROM event ORDER BY list, data FETCH FIRST 3 ROWS WITH TIES",
+    "SELECT * FROM event WHERE id = 3 OR mail = '7@x'",
+    "SELECT data FROM event WHERE id < 4 UNION ALL SELECT later FROM event WHERE id > 44 ORDER BY 1",
+    "SELECT list FROM event EXCEPT SELECT list FROM event WHERE id = 1",
+    "SELECT DISTINCT ON (list) * FROM event ORDER BY list, id",
+    "SELECT list, min(id), array_agg(data ORDER BY id) FROM event GROUP BY ROLLUP (list)",
+    "SELECT *, lag(data) OVER (ORDER BY id), count(*) OVER (PARTITION BY list) FROM event",
+    *[f"SELECT * FROM event a {kind} JOIN event b ON b.id = a.id + 20" for kind in ("", "LEFT", "RIGHT", "FULL")],
+    "SELECT a.data, b.list FROM event a JOIN event b USING (list) WHERE a.id < 3",
+    "SELECT (SELECT data), ARRAY(SELECT later), (SELECT max(id) FROM event WHERE list = e.list) FROM event e",
+    "SELECT x.* FROM event, LATERAL (SELECT data UNION SELECT later UNION ALL VALUES (data)) x",
+    "SELECT x.* FROM event, LATERAL (WITH w AS MATERIALIZED (SELECT data, list) SELECT * FROM w a, w b) x",
+    "SELECT data, unnest(list), list[1], 1 = ANY (list) FROM event",
+    "SELECT data FROM event e WHERE EXISTS (SELECT FROM event WHERE list = e.list AND id = e.id + 4)",
+    "UPDATE event a SET later = b.data, list = b.list FROM event b WHERE b.id = a.id + 1 RETURNING *",
+    "INSERT INTO event SELECT * FROM event ON CONFLICT (id) DO UPDATE SET later = excluded.data RETURNING *",
     f"UPDATE event SET data = data || '{{\"new\": 1}}' WHERE {SOME} RETURNING data",
     f"UPDATE event SET mail = data ->> 'rest' WHERE {SOME} RETURNING *",
     f"DELETE FROM event WHERE {SOME} RETURNING data",
@@ -93,22 +115,22 @@ def rows_of(db: phantomdb.Database, text: str, executor: str = "row") -> list[st
         return sorted(map(repr, session.sql(text).fetchall()))
 
 
-def unpruned(db: phantomdb.Database, text: str) -> list[str]:
+def decoded_at_once(db: phantomdb.Database, text: str) -> list[str]:
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(members, "pruned", lambda assembly, reader, documents, users: reader)
+        patch.setattr(parts, "_SLOW_TO_DECODE", ())
         return rows_of(db, f"{text} -- planned again")
 
 
 @pytest.mark.parametrize("expression", OF_MEMBERS)
-def test_an_expression_has_the_same_values_for_a_pruned_object(db: phantomdb.Database, expression: str) -> None:
+def test_an_expression_has_the_same_values_for_a_part_of_an_object(db: phantomdb.Database, expression: str) -> None:
     for where in ("true", "id = 4", "mail = '4@x'", """data @> '{"a": 1}'""", f"({expression})::text IS NOT NULL"):
         text = f"SELECT id, {expression} FROM event WHERE {where}"
-        assert rows_of(db, text) == unpruned(db, text) == rows_of(db, text, "vector")
+        assert rows_of(db, text) == decoded_at_once(db, text) == rows_of(db, text, "vector")
 
 
 @pytest.mark.parametrize("text", WITH_THE_WHOLE)
 def test_whatever_else_reads_an_object_gets_all_of_it(db: phantomdb.Database, text: str) -> None:
-    assert rows_of(db, text) == unpruned(db, text) != []
+    assert rows_of(db, text) == decoded_at_once(db, text) != []
 
 
 @pytest.mark.parametrize("columns", ["id", "data"])
@@ -119,6 +141,18 @@ def test_a_condition_gets_only_the_members_that_it_reads(
     rows = rows_of(db, f"SELECT {columns} FROM event WHERE id < 41 AND data #> '{{rest}}' = '7'")
     assert [found for found, _ in steps] == [{"rest": number} for number in range(1, 41)]
     assert len(rows) == 1 and ("tags" in rows[0]) == (columns == "data")
+
+
+def test_a_page_decodes_only_its_own_rows(db: phantomdb.Database) -> None:
+    db.sql("CREATE TABLE wide AS SELECT n, to_jsonb(array_fill(n, '{2000}')) data FROM generate_series(1000, 1499) n")
+    text = "SELECT * FROM wide a JOIN event e ON e.id = a.n % 9 + 1 ORDER BY -n LIMIT 1"
+    assert len(rows_of(db, text)) == 1
+    tracemalloc.start()
+    try:
+        rows_of(db, text)
+        assert tracemalloc.get_traced_memory()[1] < 500 * 2000 * 8  # a list takes 8 bytes for each item
+    finally:
+        tracemalloc.stop()
 
 
 def test_each_run_reads_the_members_that_its_parameters_name(db: phantomdb.Database) -> None:
