@@ -40,7 +40,7 @@ from phantomdb.core._ext.rows.row_expressions import (
     SetMembership,
     number_comparison,
 )
-from phantomdb.core._ext.rows.undecoded import DecodedMembers, DecodedValue
+from phantomdb.core._ext.rows.undecoded import DecodedMembers, DecodedValue, UndecodedPart
 from phantomdb.core.context import running
 from phantomdb.core.errors.statements import CardinalityViolation, FeatureNotSupported, QueryError, StatementTooComplex
 from phantomdb.core.functions import registry
@@ -65,6 +65,8 @@ from phantomdb.core.values.ordering import float_key, is_plain, sort_key
 
 MAX_NESTING = 200  # levels of an expression; a level takes three Python frames while it is compiled
 MAX_CHAIN = 10_000  # operators in a chain; each uses some of the C stack while it runs
+
+_PARTS = (Operation.FIELD, Operation.FIELD_AS_TEXT, Operation.PATH)
 
 Row = Sequence[Value]
 Evaluator = Callable[[Row], Any]
@@ -93,6 +95,16 @@ def compile_expression(
         return _Compiler(columns, context, has_runs, only_reads, has_effects, undecoded).compile(expression, 0)
     except RecursionError:  # the caller was deeply nested already
         raise StatementTooComplex from None
+
+
+def _part(call: Call, document: RowExpression, step: RowExpression) -> RowExpression:
+    """->, ->>, #> or #>> of jsonb that may still be bytes. Only that part is decoded, and only if no step follows."""
+    from phantomdb.core.functions.json.documents import text_of
+
+    name = "#>" if call.operation is Operation.PATH else "->"
+    function = registry.resolve(name, [argument.type for argument in call.arguments]).overload.python
+    part = DecodedValue(UndecodedPart(document, step, function))
+    return part if call.type.kind is Kind.JSON else FunctionValue(text_of, [part], True)
 
 
 def _folded(expression: RowExpression) -> RowExpression:
@@ -158,8 +170,8 @@ class _Compiler:
             raise StatementTooComplex(f"an expression is nested more than {MAX_NESTING} levels deep")
         match expression:
             case Column():
-                position = self.columns[expression.id]
-                return DecodedValue(position) if position in self.undecoded else ColumnValue(position)
+                column = ColumnValue(position := self.columns[expression.id])
+                return DecodedValue(column) if position in self.undecoded else column
             case Literal():
                 return Constant(expression.value)
             case Parameter():
@@ -208,6 +220,8 @@ class _Compiler:
         if not overload.is_bound:
             overload = registry.resolve(call.name, [argument.type for argument in call.arguments]).overload
         if overload.members is not None:
+            if overload.operation in _PARTS and not overload.is_variadic and isinstance(arguments[0], DecodedValue):
+                return _part(call, arguments[0].source, arguments[1])
             arguments = [self.members(overload.members, *arguments), *arguments[1:]]
         compiled: RowExpression = FunctionValue(overload.python, arguments, overload.is_strict)
         is_plain_number = result.kind is Kind.INT or (result.kind is Kind.FLOAT and result.bits == 64)
@@ -246,7 +260,7 @@ class _Compiler:
         def names(*values: object) -> tuple[str, ...] | None:
             return None if (found := names_of(*values)) is None else tuple(found)
 
-        return DecodedMembers(document.position, self.computed_once(FunctionValue(names, others, True), others))
+        return DecodedMembers(document.source, self.computed_once(FunctionValue(names, others, True), others))
 
     def computed_once(self, expression: RowExpression, arguments: Sequence[RowExpression]) -> RowExpression:
         """`expression`, which is immutable, computed now if its arguments are constant, or once per run if they depend
@@ -329,8 +343,7 @@ class _Compiler:
 
     def null_test(self, call: Call, depth: int) -> RowExpression:
         argument = self.compile(call.arguments[0], depth)
-        if isinstance(argument, DecodedValue):
-            argument = ColumnValue(argument.position)
+        argument = argument.source if isinstance(argument, DecodedValue) else argument
         return NullTest(argument, call.operation is Operation.IS_NULL)
 
     def distinct(self, call: Call, depth: int) -> RowExpression:

@@ -17,12 +17,13 @@ from msgspec.structs import replace
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
 from phantomdb.core._ext.rows.row_format import RowFormat
-from phantomdb.core._ext.rows.row_reader import (UNDECODED, 
+from phantomdb.core._ext.rows.row_reader import (
     FROM_KEY,
     FROM_NOTHING,
     FROM_RECORD,
     FROM_ROW_KEY,
     FROM_WHOLE_RECORD,
+    UNDECODED,
     RowReader,
 )
 from phantomdb.core._ext.storage.engine import Engine

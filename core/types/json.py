@@ -14,7 +14,7 @@ from phantomdb.core.types.registry import register
 from phantomdb.core.values import JSON, JSON_AS_JSONB, JSON_NULL, JSON_TEXT
 from phantomdb.core.values.casts import caster
 from phantomdb.core.values.coercion import can_cast
-from phantomdb.core.values.json import read_json, write_json
+from phantomdb.core.values.json import read_json, require_json, write_json
 from phantomdb.core.values.json_text import read_stored, store_jsonb, unmarked
 from phantomdb.core.values.order_bytes import json_bytes
 
@@ -62,7 +62,7 @@ class Json(DataType):
         return JSON_TEXT
 
     def parse(self, text: str) -> str:
-        read_json(text, takes_zero=True)
+        require_json(text)
         return text
 
     def format(self, value: str) -> str:

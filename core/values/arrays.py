@@ -12,6 +12,7 @@ from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import Kind, Type
 
 _BLANKS = " \t\n\r\f\v"
+_NUMBERS = (Kind.INT, Kind.FLOAT, Kind.DECIMAL)
 _MUST_QUOTE = pattern(r'[\s{},"\\]|^$|^null$', re.IGNORECASE | re.ASCII)
 
 
@@ -64,10 +65,11 @@ def _read(
 
 def write_array(value: list[Any], source: Type, writer: Callable[[Type], Callable[[Any], str]]) -> str:
     assert source.element is not None
-    is_nested = source.element.kind is Kind.ARRAY
+    kind = source.element.kind
+    may_quote = kind is not Kind.ARRAY and not (kind in _NUMBERS and source.element.is_primitive)
     write = writer(source.element)
     # a boolean inside of an array is t or f
-    if source.element.kind is Kind.BOOL:
+    if kind is Kind.BOOL:
         write = lambda item: "t" if item else "f"
     pieces = []
     for item in value:
@@ -75,7 +77,7 @@ def write_array(value: list[Any], source: Type, writer: Callable[[Type], Callabl
             pieces.append("NULL")
             continue
         text = write(item)
-        if not is_nested and _MUST_QUOTE.search(text):
+        if may_quote and _MUST_QUOTE.search(text):
             text = '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"'
         pieces.append(text)
     return "{" + ",".join(pieces) + "}"

@@ -13,6 +13,7 @@ from collections.abc import Callable
 from decimal import Decimal
 from typing import Any
 
+from phantomdb.core._ext.text.json_parsing import is_usual, read_usual
 from phantomdb.core._ext.text.json_text import write
 from phantomdb.core._ext.values.document import encode, to_json_text
 from phantomdb.core._ext.values.timestamps import is_infinite, write_timestamp
@@ -54,8 +55,19 @@ def _refuse(_name: str) -> object:
 _DECODER = json.JSONDecoder(parse_float=read_number, parse_int=read_int, parse_constant=_refuse)
 
 
-def read_json(text: str, *, takes_zero: bool = False) -> object:
-    """The document that `text` holds; JSON_NULL for null. `takes_zero`: strings may have the character U+0000."""
+def read_json(text: str) -> object:
+    """The document that `text` holds; JSON_NULL for null."""
+    usual = read_usual(text)
+    return _read_any(text, takes_zero=False) if usual is None else usual
+
+
+def require_json(text: str) -> None:
+    """Raises the errors of read_json(), but takes the character U+0000."""
+    if not is_usual(text):
+        _read_any(text, takes_zero=True)
+
+
+def _read_any(text: str, *, takes_zero: bool) -> object:
     try:
         value = _DECODER.decode(text.strip(" \t\r\n"))
     except RecursionError:

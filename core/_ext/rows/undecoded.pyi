@@ -1,15 +1,23 @@
 """Documents and arrays that stay bytes until an expression reads them."""
 
+from collections.abc import Callable
+
 from phantomdb.core._ext.rows.row_expressions import RowExpression
 
 class DecodedValue(RowExpression):
-    """The row's value at `position`, which may not be decoded yet."""
+    """The value of `source`, which may give bytes in its place."""
 
-    def __init__(self, position: int) -> None: ...
+    def __init__(self, source: RowExpression) -> None: ...
     @property
-    def position(self) -> int: ...
+    def source(self) -> RowExpression: ...
 
 class DecodedMembers(RowExpression):
     """DecodedValue for jsonb, but an object may lack the members that `names` does not give. NULL: all are wanted."""
 
-    def __init__(self, position: int, names: RowExpression) -> None: ...
+    def __init__(self, source: RowExpression, names: RowExpression) -> None: ...
+
+class UndecodedPart(RowExpression):
+    """`source` -> `step`, or `source` #> `step`, which stays bytes if the source is. `function` computes the same from
+    values, and gets all but the steps by name into an object, and by number into an array."""
+
+    def __init__(self, source: RowExpression, step: RowExpression, function: Callable[..., object]) -> None: ...

@@ -7,11 +7,17 @@ and only 20 are decoded whole. Assembly (core/query/rows/parts.py) knows which s
 """
 cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
+from libc.stdint cimport uint8_t
 
-from ..values.document cimport document_members
-from ..values.objects cimport json_null
+from ..storage.status cimport checked
+from ..values.document cimport Container, container_find, container_open, container_piece, document_members
+from ..values.objects cimport json_null, text_utf8
 from ..values.record cimport value_to_python
+from ..values.scalars cimport VALUE_ARRAY, VALUE_JSON, is_scalar
 from .row_expressions cimport RowExpression
+
+cdef enum:                           # what a step into a document meets
+    FOUND, ABSENT, UNUSUAL
 
 
 @cython.final
@@ -34,36 +40,92 @@ cdef object undecoded(int kind, const char *p, size_t size):
     return value
 
 
+cdef inline object decoded(object value):
+    return (<_Undecoded> value).whole() if type(value) is _Undecoded else value
+
+
+cdef inline bytes bytes_of(object value):
+    """None: the value is decoded."""
+    return (<_Undecoded> value).data if type(value) is _Undecoded else None
+
+
 @cython.final
 cdef class DecodedValue(RowExpression):
-    """The row's value at `position`, which may not be decoded yet."""
+    """The value of `source`, which may give bytes in its place."""
 
-    cdef readonly Py_ssize_t position
+    cdef readonly RowExpression source
 
-    def __init__(self, Py_ssize_t position):
-        self.position = position
+    def __init__(self, RowExpression source not None):
+        self.source = source
 
     cdef object value(self, object row):
-        cdef object value = row[self.position]
-        return (<_Undecoded> value).whole() if type(value) is _Undecoded else value
+        return decoded(self.source.value(row))
 
 
 @cython.final
 cdef class DecodedMembers(RowExpression):
     """DecodedValue for jsonb, but an object may lack the members that `names` does not give. NULL: all are wanted."""
 
-    cdef Py_ssize_t position
-    cdef RowExpression names
+    cdef RowExpression source, names
 
-    def __init__(self, Py_ssize_t position, RowExpression names not None):
-        self.position, self.names = position, names
+    def __init__(self, RowExpression source not None, RowExpression names not None):
+        self.source, self.names = source, names
 
     cdef object value(self, object row):
-        cdef object value = row[self.position]
-        cdef bytes data
-        if type(value) is not _Undecoded:
-            return value
-        if (data := (<_Undecoded> value).data) is None or (names := self.names.value(row)) is None:
-            return (<_Undecoded> value).whole()
+        cdef object value = self.source.value(row)
+        cdef bytes data = bytes_of(value)
+        if data is None or (names := self.names.value(row)) is None:
+            return decoded(value)
         value = document_members(PyBytes_AS_STRING(data), PyBytes_GET_SIZE(data), names)
         return json_null() if value is None else value
+
+
+@cython.final
+cdef class UndecodedPart(RowExpression):
+    """`source` -> `step`, or `source` #> `step`, which stays bytes if the source is. `function` computes the same from
+    values, and gets all but the steps by name into an object, and by number into an array."""
+
+    cdef RowExpression source, step
+    cdef object function
+
+    def __init__(self, RowExpression source not None, RowExpression step not None, function):
+        self.source, self.step, self.function = source, step, function
+
+    cdef object value(self, object row):
+        cdef object document = self.source.value(row), step = self.step.value(row)
+        cdef bytes data = bytes_of(document)
+        cdef const char *p
+        cdef size_t size
+        cdef int state
+        if document is None or step is None:
+            return None
+        if data is None:
+            return self.function(decoded(document), step)
+        p, size = PyBytes_AS_STRING(data), PyBytes_GET_SIZE(data)
+        for one in step if type(step) is list else (step,):
+            if (state := step_into(&p, &size, one)) != FOUND:
+                return None if state == ABSENT else self.function(decoded(document), step)
+        return undecoded(VALUE_JSON, p, size)
+
+
+cdef int step_into(const char **p, size_t *size, object step) except -1:
+    cdef Container container
+    cdef const char *name
+    cdef Py_ssize_t name_size
+    cdef long long position
+    if size[0] == 0 or is_scalar(<uint8_t> p[0][0]):
+        return UNUSUAL
+    checked(container_open(p[0], size[0], &container))
+    if container.kind == VALUE_JSON and type(step) is str:
+        try:
+            name = text_utf8(step, &name_size)
+        except UnicodeEncodeError:                           # no document has such a name
+            return ABSENT
+        return FOUND if checked(container_find(&container, name, name_size, p, size)) else ABSENT
+    if container.kind != VALUE_ARRAY or type(step) is not int:
+        return UNUSUAL
+    position = step + container.piece_count if step < 0 else step
+    if not 0 <= position < <long long> container.piece_count:
+        return ABSENT
+    checked(container_piece(&container, position, p, size))
+    return FOUND

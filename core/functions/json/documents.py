@@ -37,8 +37,9 @@ def outer(value: T | None) -> T | JsonNull:
 
 def text_of(value: object) -> str | None:
     """The result of ->>: a string without quotes; None for JSON null."""
-    value = inner(value)
-    return value if value is None or isinstance(value, str) else write_json(value)
+    if isinstance(value, str):
+        return value
+    return None if value is None or isinstance(value, JsonNull) else write_json(value)
 
 
 def kind_of(value: object) -> str:

@@ -180,11 +180,6 @@ def _field(document: object, key: str) -> object:
     return outer(document[key]) if isinstance(document, dict) and key in document else None
 
 
-def _field_text(document: object, key: str) -> str | None:
-    value = document.get(key) if isinstance(document, dict) else None
-    return value if value is None or type(value) is str else text_of(value)
-
-
 def _element(document: object, index: int) -> object:
     # as in PostgreSQL, a scalar is its own element 0
     items = document if isinstance(document, list) else [] if isinstance(document, dict) else [inner(document)]
@@ -223,11 +218,13 @@ def _first_step(*path: object) -> Iterable[str] | None:
     return [step for step in path[:1] if isinstance(step, str)] if path else None
 
 
-for _second, _python, _text in ((TEXT, _field, _field_text), (INT, _element, _as_text(_element))):
+for _second, _python in ((TEXT, _field), (INT, _element)):
     _register_step = partial(_register, is_not_longer=True, members=_first_step)
     _summary = "a field of an object, or an element of an array"
     _register_step("->", (JSON, _second), JSON, _python, None, _summary, operation=Operation.FIELD)
-    _register_step("->>", (JSON, _second), TEXT, _text, None, "... as text", operation=Operation.FIELD_AS_TEXT)
+    _register_step(
+        "->>", (JSON, _second), TEXT, _as_text(_python), None, "... as text", operation=Operation.FIELD_AS_TEXT
+    )
 _register_path = partial(
     _register, operation=Operation.PATH, is_not_longer=True, members=lambda path: _first_step(*path)
 )

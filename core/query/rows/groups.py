@@ -41,7 +41,9 @@ def by_groups(
     physical, collect = over(below)
 
     def make(assembly: Assembly) -> Operator:
-        rows = GroupRows(assembly.lazy_operator(below), *assembly.keys([column])[0], assembly.unique_slots(below.columns))
+        rows = GroupRows(
+            assembly.lazy_operator(below), *assembly.keys([column])[0], assembly.unique_slots(below.columns)
+        )
         return EachGroup(collect(assembly, rows), rows)
 
     physical.name, physical.make, physical.order = f"Incremental {physical.name}", make, physical.order or (key,)

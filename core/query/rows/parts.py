@@ -20,15 +20,14 @@ from typing import TYPE_CHECKING, Any, Protocol
 from msgspec import Struct, field
 
 from phantomdb.core._ext.rows.common_rows import CommonRows, CommonScanRows
-from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression, RowFunction
-from phantomdb.core._ext.rows.row_operators import SubqueryRows
+from phantomdb.core._ext.rows.row_expressions import ColumnValue, EvaluationContext, RowExpression, RowFunction
+from phantomdb.core._ext.rows.row_operators import ComputeRows, SubqueryRows
+from phantomdb.core._ext.rows.undecoded import DecodedValue
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import EFFECTS, MODIFIES, VOLATILE, facts
-from phantomdb.core._ext.rows.row_operators import ComputeRows
-from phantomdb.core._ext.rows.undecoded import DecodedValue
 from phantomdb.core.values import Kind
 from phantomdb.core.values.ordering import equated_by
 
@@ -283,7 +282,7 @@ class Assembly:
 
     def _decoding(self, operator: Operator, columns: Iterable[plan.Column]) -> Operator:
         slots = self._undecoded and self._undecoded.intersection([self.slots.get(column.id) for column in columns])
-        return ComputeRows(operator, [(slot, DecodedValue(slot)) for slot in slots]) if slots else operator
+        return ComputeRows(operator, [(slot, DecodedValue(ColumnValue(slot))) for slot in slots]) if slots else operator
 
     def lazy_operator(self, physical: PhysicalNode) -> Operator:
         """operator(), but documents and arrays may still be bytes (_ext/rows/undecoded.pyx). It serves a node that

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import sys
 import threading
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, date, datetime, time
 from decimal import Decimal
+from functools import partial
 from typing import Any
 
 import pytest
@@ -44,7 +47,7 @@ from phantomdb.core.values import (
     array,
     decimal,
 )
-from phantomdb.core.values.json import read_json, write_json
+from phantomdb.core.values.json import _read_any, read_json, write_json
 from phantomdb.core.values.json_text import unmarked
 
 TEXTS = array(TEXT)
@@ -441,6 +444,36 @@ def test_a_document_is_written_as_python_writes_it_in_the_order_of_jsonb(value: 
 
     assert write_json(value) == json.dumps(in_order(value), ensure_ascii=False)
     assert json_text.write(value, False, str) == json.dumps(value, ensure_ascii=False)
+
+
+_TEXT_PIECES = [
+    '{"a":',
+    "}",
+    "[",
+    "]",
+    ",",
+    " ",
+    "\n",
+    '"\\u00e4\\n"',
+    '"\\u0000"',
+    '"\\ud800"',
+    '"\ud800"',
+    '"\t"',
+    "null",
+]
+_NUMBERS = ["0", "-0", "-0.0", "01", "1.50", "-1.50", "1.", "1e2", "9" * 18, "9" * 19, "0." + "0" * 50 + "1"]
+
+
+def test_usual_texts_are_read_as_all_others_are() -> None:
+    def outcome(read: Callable[[str], object], text: str) -> str:
+        try:
+            return repr(read(text))
+        except QueryError as error:
+            return error.sqlstate
+
+    for pieces in itertools.product(_TEXT_PIECES + _NUMBERS, repeat=3):
+        text = "".join(pieces)
+        assert outcome(read_json, text) == outcome(partial(_read_any, takes_zero=False), text), text
 
 
 def test_a_long_object_with_half_a_surrogate_pair_is_written_whole() -> None:

@@ -10,13 +10,13 @@ from libc.stdlib cimport qsort
 from libc.string cimport memchr, memcmp
 
 from ...storage.status cimport checked, raise_status
+from ...text.json_parsing cimport string_append, text_to_document
 from ...text.json_text cimport MARK_START, Scan, next_part, scan_open
 from ...values.document cimport MAX_DOCUMENT_DEPTH, Container, container_find, container_open, container_piece
 from ...values.objects cimport float_text
 from ...values.scalars cimport (VALUE_ARRAY, VALUE_BOOL, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, VALUE_JSON, VALUE_NULL,
                                 VALUE_TEXT, Buffer, buffer_append, buffer_byte, buffer_free, buffer_init, digits_append,
                                 float_get, int_get, is_scalar, number_text)
-from .json_parsing cimport string_append, text_to_document
 
 cdef enum:
     INDEX_DIGITS_MAX = 9

@@ -28,6 +28,15 @@ OF_MEMBERS = [
     "data -> 'b' ->> 'c'",
     "data -> 'none'",
     "data -> 0",
+    "data -> -1 ->> 'a'",
+    "data -> 'tags' ->> -1",
+    "data -> 'tags' -> -2",
+    "data -> 'a' -> 0 -> 'b'",
+    "data -> 'b' ? 'c'",
+    "data -> 'none' IS NULL",
+    "data ->> 'none' IS NULL",
+    "data #> '{tags,0}'",
+    "data -> NULL::text",
     "data ->> 'missing'",
     "data #> '{b,c}'",
     "data #>> '{1,a}'",
@@ -138,7 +147,8 @@ def test_a_condition_gets_only_the_members_that_it_reads(
     db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, columns: str
 ) -> None:
     steps = calls_of(monkeypatch, operators, "_field")
-    rows = rows_of(db, f"SELECT {columns} FROM event WHERE id < 41 AND data #> '{{rest}}' = '7'")
+    condition = "jsonb_extract_path(data, 'rest') = '7' AND data -> 'b' #> '{c}' = '1'"
+    rows = rows_of(db, f"SELECT {columns} FROM event WHERE id < 41 AND {condition}")
     assert [found for found, _ in steps] == [{"rest": number} for number in range(1, 41)]
     assert len(rows) == 1 and ("tags" in rows[0]) == (columns == "data")
 

@@ -1,4 +1,4 @@
-"""Converts JSON text to an encoded document without a Python object, for the columns of json_columns.pyx.
+"""Converts JSON text to an encoded document without a Python object.
 
 It takes the usual texts only. What is invalid, or has rules of its own, is left to core/values/json.py: a key that
 occurs twice, a number with an exponent or many digits, minus zero, a surrogate, U+0000, the marks of a stored json.
@@ -6,10 +6,11 @@ occurs twice, a number with an exponent or many digits, minus zero, a surrogate,
 from libc.stdint cimport int64_t, uint8_t, uint32_t
 from libc.string cimport memcmp
 
-from ...storage.platform cimport get_u32
-from ...values.document cimport MAX_DOCUMENT_DEPTH, container_finish, piece_end
-from ...values.scalars cimport (VALUE_ARRAY, VALUE_BOOL, VALUE_DECIMAL, VALUE_INT, VALUE_JSON, VALUE_NULL, VALUE_TEXT,
-                                Buffer, buffer_append, buffer_byte, int_append, number_parse)
+from ..storage.platform cimport get_u32
+from ..values.document cimport MAX_DOCUMENT_DEPTH, container_finish, document_to_python, piece_end
+from ..values.objects cimport text_utf8
+from ..values.scalars cimport (VALUE_ARRAY, VALUE_BOOL, VALUE_DECIMAL, VALUE_INT, VALUE_JSON, VALUE_NULL, VALUE_TEXT,
+                               Buffer, buffer_append, buffer_byte, buffer_free, buffer_init, int_append, number_parse)
 
 cdef enum:
     UNUSUAL = -1
@@ -204,3 +205,37 @@ cdef int text_to_document(const char *text, size_t size, Buffer *out, Buffer *en
         return UNUSUAL
     _next(&parser)
     return 0 if parser.at == parser.end else UNUSUAL
+
+
+cdef int _parsed(str text, Buffer *out) except -2:
+    cdef Buffer ends
+    cdef Py_ssize_t size
+    cdef const char *data
+    try:
+        data = text_utf8(text, &size)
+    except UnicodeEncodeError:
+        return UNUSUAL
+    buffer_init(&ends, NULL, 0)
+    cdef int status = text_to_document(data, size, out, &ends)
+    buffer_free(&ends)
+    return UNUSUAL if status < 0 else 0
+
+
+def is_usual(str text not None):
+    """Whether read_usual() takes the text."""
+    cdef Buffer out
+    buffer_init(&out, NULL, 0)
+    try:
+        return _parsed(text, &out) == 0
+    finally:
+        buffer_free(&out)
+
+
+def read_usual(str text not None):
+    """The document that the text means. None: that is null, or the text is not a usual one."""
+    cdef Buffer out
+    buffer_init(&out, NULL, 0)
+    try:
+        return document_to_python(out.data, out.size) if _parsed(text, &out) == 0 else None
+    finally:
+        buffer_free(&out)
