@@ -23,7 +23,7 @@ from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, Kind, Type, array
 from phantomdb.core.values.casts import output_writer
 from phantomdb.core.values.coercion import unlimited
 from phantomdb.core.values.lengths import joined
-from phantomdb.core.values.ordering import sort_key
+from phantomdb.core.values.ordering import same, sort_key
 
 T = TypeVar("T")
 
@@ -444,8 +444,10 @@ def _position(types: Sequence[Type], items: list[object] | None, wanted: object,
     if start is None:
         raise NullValueNotAllowed("initial position must not be null")
     first = max(start, 1)
-    if (positions := long_arrays.positions_of(items, wanted, sort_key(element.for_equality))) is not None:
+    if (positions := long_arrays.positions_of(items, wanted, key := sort_key(element.for_equality))) is not None:
         return next(iter(positions[bisect_left(positions, first) :]), None)
+    if key is same and first == 1:
+        return items.index(wanted) + 1 if wanted in items else None
     is_wanted = _equal_to(element, wanted)
     return next((index for index, item in enumerate(items[first - 1 :], first) if is_wanted(item)), None)
 

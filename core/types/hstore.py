@@ -197,7 +197,18 @@ def _populated(types: Sequence[Type], row: str | None, stored: str | None) -> st
 
 
 def _value_at(stored: str, key: str) -> str | None:
-    return pairs_of(stored).get(key)
+    return _pairs_for(stored, key).get(key)
+
+
+def _pairs_for(stored: str, key: str) -> Pairs:
+    """Returns the pair with that key, if there is one, and perhaps others."""
+    # In a text without escapes, a closing quote is followed by = or a comma, so any other opens a key or a value.
+    if "\\" in stored or '"' in key or key[:1] in "=,":
+        return pairs_of(stored)
+    if (start := stored.find(f'"{key}"=>')) < 0:
+        return {}
+    start += len(key) + len('""=>')
+    return {key: stored[start + 1 : stored.index('"', start + 1)] if stored[start] == '"' else None}
 
 
 def _values_at(stored: str, keys: Texts) -> Texts:
@@ -277,7 +288,13 @@ _define("-> fetchval", (HSTORE, TEXT), TEXT, _value_at, "a key's value")
 _define("subscript", (HSTORE, TEXT), TEXT, _value_at, "hstore[key]", is_internal=True, shown_as="{0}[{1}]")
 _define("-> slice_array", (HSTORE, _TEXTS), _TEXTS, _values_at, "the values of these keys")
 _define("slice", (HSTORE, _TEXTS), HSTORE, _slice, "the pairs of these keys")
-_define("? exist isexists", (HSTORE, TEXT), BOOL, lambda stored, key: key in pairs_of(stored), "whether it has the key")
+_define(
+    "? exist isexists",
+    (HSTORE, TEXT),
+    BOOL,
+    lambda stored, key: key in _pairs_for(stored, key),
+    "whether it has the key",
+)
 _define("?| exists_any", (HSTORE, _TEXTS), BOOL, partial(_has, any), "whether it has one of the keys")
 _define("?& exists_all", (HSTORE, _TEXTS), BOOL, partial(_has, all), "whether it has all of the keys")
 _define(

@@ -10,7 +10,8 @@ import operator
 import re
 from collections.abc import Callable
 from functools import partial
-from ipaddress import IPv4Address, IPv4Interface, IPv6Interface, ip_address, ip_interface
+from ipaddress import IPv4Address, IPv4Interface, IPv6Address, IPv6Interface, ip_address, ip_interface
+from socket import AF_INET, AF_INET6, inet_pton
 from typing import Any
 
 from phantomdb.core.errors.statements import InvalidParameterValue, InvalidTextRepresentation, NumericValueOutOfRange
@@ -36,19 +37,13 @@ class _Address(DataType):
 
     def key(self, value: str) -> bytes:
         """Addresses are ordered by version, network, length of the mask, and address."""
-        address, _, mask = value.partition("/")
-        packed = ip_address(address).packed if ":" in address else bytes(map(int, address.split(".")))
-        size = len(packed)
-        if not mask:
-            return b"%c%b%c%b" % (size, packed, 8 * size, packed)
-        host_bits = 8 * size - int(mask)
-        network = (int.from_bytes(packed) >> host_bits << host_bits).to_bytes(size)
-        return b"%c%b%c%b" % (size, network, 8 * size - host_bits, packed)
+        bits, number, length = _parts(value)
+        size, network = bits // 8, number >> (bits - length) << (bits - length)
+        return b"%c%b%c%b" % (size, network.to_bytes(size), length, number.to_bytes(size))
 
     def send(self, value: str, encoding: str) -> bytes:
-        address = ip_interface(value)
-        family, packed = 2 if address.version == 4 else 3, address.ip.packed
-        return bytes((family, address.network.prefixlen, self.type == CIDR, len(packed))) + packed
+        bits, number, length = _parts(value)
+        return bytes((2 if bits == 32 else 3, length, self.type == CIDR, bits // 8)) + number.to_bytes(bits // 8)
 
     def receive(self, data: bytes, encoding: str) -> object:
         if data[3] != len(data) - 4:
@@ -66,7 +61,12 @@ class Inet(_Address):
         return text if _PLAIN_IPV4.fullmatch(text) else write_inet(_read(text, "inet"))
 
     def cast_from(self, source: Type) -> Cast | None:
-        return Cast(Context.IMPLICIT, self.parse) if source == CIDR else None
+        return Cast(Context.IMPLICIT, self._of_network) if source == CIDR else None
+
+    def _of_network(self, stored: str) -> str:
+        if stored.startswith("::"):  # it may have an IPv4 address inside
+            return self.parse(stored)
+        return stored.removesuffix("/128" if ":" in stored else "/32")
 
     def cast_to(self, target: Type) -> Cast | None:
         if target.is_text:  # a cast to text always has the mask
@@ -90,6 +90,14 @@ class Cidr(_Address):
 
     def cast_from(self, source: Type) -> Cast | None:
         return Cast(Context.ASSIGNMENT, _network) if source == INET else None
+
+
+def _parts(stored: str) -> tuple[int, int, int]:
+    """Returns the number of bits of a stored address, its number, and the length of its mask. The module ipaddress
+    takes twenty times as long."""
+    address, _, mask = stored.partition("/")
+    bits, family = (128, AF_INET6) if ":" in address else (32, AF_INET)
+    return bits, int.from_bytes(inet_pton(family, address)), int(mask) if mask else bits
 
 
 def _read(text: str, kind: str) -> Interface:
@@ -130,19 +138,21 @@ def _with_mask(text: str) -> str:
 
 
 def _network(text: str) -> str:
-    return str(ip_interface(text).network)
+    bits, number, length = _parts(text)
+    first = number >> (bits - length) << (bits - length)
+    return f"{IPv4Address(first) if bits == 32 else IPv6Address(first)}/{length}"
 
 
 def _is_inside(a: str, b: str, *, may_be_equal: bool) -> bool:
-    inner, outer = ip_interface(a).network, ip_interface(b).network
-    if inner.version != outer.version or (not may_be_equal and inner.prefixlen == outer.prefixlen):
+    (bits, inner, inner_length), (outer_bits, outer, length) = _parts(a), _parts(b)
+    if bits != outer_bits or inner_length < length + (not may_be_equal):
         return False
-    return inner.subnet_of(outer)  # type: ignore[arg-type]
+    return not (inner ^ outer) >> (bits - length)
 
 
 def _touch(a: str, b: str) -> bool:
-    one, other = ip_interface(a).network, ip_interface(b).network
-    return one.version == other.version and one.overlaps(other)
+    (bits, one, length), (other_bits, other, other_length) = _parts(a), _parts(b)
+    return bits == other_bits and not (one ^ other) >> (bits - min(length, other_length))
 
 
 def _with_length(text: str, length: int) -> str:
@@ -231,8 +241,8 @@ scalar("inet_merge", (INET, INET), CIDR, _merged, None, "the smallest network th
 scalar("host", (INET,), TEXT, lambda text: _shown(text).partition("/")[0], None, "the address without its mask")
 scalar("abbrev", (INET,), TEXT, _shown, None, "the shortest form")
 scalar("abbrev", (CIDR,), TEXT, _abbreviated, None, "the shortest form")
-scalar("family", (INET,), INT, lambda text: ip_interface(text).version, None, "4 or 6")
-scalar("masklen", (INET,), INT, lambda text: ip_interface(text).network.prefixlen, None, "the length of the mask")
+scalar("family", (INET,), INT, lambda text: 6 if ":" in text else 4, None, "4 or 6")
+scalar("masklen", (INET,), INT, lambda text: _parts(text)[2], None, "the length of the mask")
 scalar("set_masklen", (INET, INT), INET, _with_length, None, "the address with another mask length")
 scalar("network", (INET,), CIDR, _network, None, "the network that the address is in")
 scalar("netmask", (INET,), INET, _of_network("netmask"), None, "the mask of its network")
@@ -242,7 +252,7 @@ scalar(
     "inet_same_family",
     (INET, INET),
     BOOL,
-    lambda a, b: ip_address(a.partition("/")[0]).version == ip_address(b.partition("/")[0]).version,
+    lambda a, b: (":" in a) == (":" in b),
     None,
     "whether both are of the same IP version",
 )

@@ -8,6 +8,7 @@ from decimal import Decimal
 from functools import cache
 from typing import Any
 
+from phantomdb.core._ext.values.timestamps import write_timestamp
 from phantomdb.core.errors.statements import InvalidRange
 from phantomdb.core.types import unchanged
 from phantomdb.core.types.keys import key_of, part_key
@@ -116,14 +117,11 @@ class Subtype:
         return value + _ONE_DAY
 
 
-def _in_utc(value: datetime.datetime) -> str:
-    if isinstance(value, Infinite):
-        return str(value)
-    text = value.astimezone(datetime.UTC).isoformat(" ")[:-6]
-    return (text.rstrip("0") if value.microsecond else text) + "+00"
-
-
-_WRITERS: dict[Kind | None, Callable[[Any], str]] = {Kind.TEXT: unchanged, Kind.INT: str, Kind.TIMESTAMPTZ: _in_utc}
+_WRITERS: dict[Kind | None, Callable[[Any], str]] = {
+    Kind.TEXT: unchanged,
+    Kind.INT: str,
+    Kind.TIMESTAMPTZ: lambda value: write_timestamp(value, datetime.UTC),
+}
 _READERS: dict[Kind | None, Callable[[str], object]] = {
     Kind.TEXT: unchanged,
     Kind.INT: int,

@@ -43,3 +43,8 @@ select '08:00:2b:01:02:03:04:05'::macaddr8::macaddr;
 select '08:00-2b:01:02:03:04:05'::macaddr8;
 select '08:00:2b:01:02:03:04'::macaddr8;
 select row(ip, net, array[ip])::text, h::text, row(null::inet)::text from host h order by id;
+CREATE TABLE place AS SELECT unnest('{0.0.0.0/0, 10.0.0.0/8, 10.1.2.3/8, 10.1.2.3, 10.1.2.2/31, 11.0.0.0/7, ::/0, ::1,
+    ::ffff:10.1.2.3, ::ffff:10.1.2.0/120, 2001:db8::/32, 2001:db8::1/64, 2001:db8::1}'::inet[]) AS a;
+SELECT x.a, y.a, x.a << y.a, x.a <<= y.a, x.a >> y.a, x.a && y.a, inet_same_family(x.a, y.a) FROM place x, place y
+    ORDER BY 1, 2;
+SELECT a, family(a), masklen(a), network(a)::text, network(a)::inet, network(a)::inet = a FROM place ORDER BY a;

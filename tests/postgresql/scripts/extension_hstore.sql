@@ -36,3 +36,6 @@ select hstore(''), hstore('a=>1'), hstore('a=>1'::text), int4multirange('{[1,3)}
 select hstore(1);
 select objsubid, refclassid::regclass::text from pg_depend where classid = 'pg_class'::regclass and objid = 'item'::regclass
     order by 1, 2;
+SELECT k, h -> k, h ? k FROM unnest(ARRAY['a', 'b', 'c', '', ', ', '=>', '=>b', 'a"=>"b', 'NULL']) k,
+    unnest(ARRAY['a=>b, b=>NULL, ""=>c', '"=>b"=>"a, ", a=>"=>", c=>""', 'b=>"\"a\"=>\"c\"", c=>a']::hstore[]) h
+    ORDER BY h::text COLLATE "C", k COLLATE "C";
