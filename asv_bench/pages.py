@@ -33,6 +33,11 @@ INSERT INTO post SELECT n, 1 + n * 7 % ({rows} / 5), 1 + n % 20, 'post ' || n, t
 INSERT INTO comment SELECT n, 1 + n / 3 * 11 % {rows}, 'comment ' || n FROM generate_series(1, 2 * {rows}) n;
 INSERT INTO job SELECT n, n % 3, 'todo', CASE WHEN n % 4 = 0 THEN 'lock ' || n / 8 END
     FROM generate_series(1, {rows}) n;
+CREATE TABLE event AS SELECT id, id / 500 AS tenant, created, tags, (
+        SELECT jsonb_object_agg('key ' || n, jsonb_build_object('text', title, 'numbers', ARRAY[n, id]))
+        FROM generate_series(1, 20) n) || jsonb_build_object('kind', topic) AS data
+    FROM post, string_to_array(title, ' ') tags WHERE id <= {rows} / 5;
+ALTER TABLE event ADD PRIMARY KEY (id); CREATE INDEX ON event (tenant);
 CREATE INDEX ON post (author); CREATE INDEX ON post (topic); CREATE INDEX ON post (created); CREATE INDEX ON post (day);
 CREATE INDEX ON comment (post);
 CREATE INDEX ON job (rank DESC, id) WHERE state = 'todo'; CREATE INDEX ON job (lock);
@@ -74,6 +79,9 @@ QUERIES = {
     "posts and comments, by UNION ALL": """SELECT id, title FROM post UNION ALL SELECT id, body FROM comment
         ORDER BY id DESC LIMIT 20""",
     "posts that a function lets through, one of ten": f"SELECT p.id FROM post p WHERE may_see(p.id) {NEWEST}",
+    "events of a kilobyte, sorted out of 500": f"SELECT * FROM event p WHERE tenant = 3 {NEWEST}",
+    "... by a member of their jsonb": f"SELECT * FROM event p WHERE tenant = 3 AND data ->> 'kind' = '7' {NEWEST}",
+    "... the last of one kind": "SELECT * FROM event WHERE data @> '{\"kind\": 7}' ORDER BY id DESC LIMIT 20",
     "the next job": """SELECT id FROM job j WHERE state = 'todo' AND NOT EXISTS (SELECT FROM job o
         WHERE j.lock IS NOT NULL AND o.lock = j.lock AND (o.state = 'doing' OR o.state = 'todo' AND o.id < j.id))
         ORDER BY rank DESC, id LIMIT 1 FOR UPDATE SKIP LOCKED""",

@@ -24,6 +24,8 @@ CREATE FUNCTION bonus(n int) RETURNS int LANGUAGE plpgsql AS $$ DECLARE twice in
     IF twice > 10 THEN twice := twice - 1; END IF; RETURN twice; END $$;
 CREATE FUNCTION name_of(wanted int) RETURNS text STABLE LANGUAGE plpgsql AS $$ DECLARE result text; BEGIN
     SELECT name INTO STRICT result FROM customer WHERE id = wanted; RETURN result; END $$;
+CREATE FUNCTION as_number(t text) RETURNS int IMMUTABLE LANGUAGE plpgsql AS $$ BEGIN
+    RETURN t::int; EXCEPTION WHEN invalid_text_representation THEN RETURN NULL; END $$;
 CREATE FUNCTION report(wanted int) RETURNS text LANGUAGE plpgsql AS $$ BEGIN
     CREATE TEMP TABLE chosen ON COMMIT DROP AS SELECT * FROM sale WHERE customer = wanted;
     RETURN name_of(wanted) || bonus((SELECT count(*)::int FROM chosen)); END $$
@@ -55,6 +57,8 @@ LINES = {
         "n text;",
         "FOR i IN 1..1000 LOOP EXECUTE format('SELECT name FROM customer WHERE id = %L', i) INTO n; END LOOP;",
     ),
+    "10,000 calls of a function that catches an error in every other": """
+        SELECT count(as_number(CASE WHEN id % 2 = 0 THEN name ELSE id::text END)) FROM customer""",
     "1,000 caught errors": block(
         "",
         "FOR i IN 1..1000 LOOP BEGIN INSERT INTO customer VALUES (i); "
