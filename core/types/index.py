@@ -10,6 +10,7 @@ MODULES = {
     "jsonpath": "jsonpath",
     "money": "money",
     "refcursor": "refcursor",
+    "transaction_ids": "xid8",
     "cstring": "cstring",
     "polymorphic": """anyelement anynonarray anyenum anyarray anyrange anymultirange anycompatible anycompatiblenonarray
         anycompatiblearray anycompatiblerange anycompatiblemultirange""",

@@ -1,0 +1,43 @@
+"""xid8, the type in which programs keep what pg_current_xact_id() gives.
+
+That function has been released with the result bigint, so a bigint converts to xid8 implicitly.
+"""
+
+from __future__ import annotations
+
+import struct
+
+from phantomdb.core.errors.statements import NumericValueOutOfRange
+from phantomdb.core.types import Cast, Context, DataType, Kind, Type
+from phantomdb.core.types.registry import register
+from phantomdb.core.values import BIGINT, numbers
+
+_BINARY = struct.Struct(">q")
+
+
+def _checked(number: int) -> int:
+    if number < 0:
+        raise NumericValueOutOfRange("xid8 out of range: here it has the values of bigint from 0 on")
+    return number
+
+
+@register
+class FullTransactionId(DataType):
+    name, oid, array_oid = "xid8", 5069, 271
+    category, size = "N", 8  # in PostgreSQL it is U, which would leave it no common type with bigint
+    storage = Kind.INT
+
+    def parse(self, text: str) -> int:
+        return _checked(numbers.read_int(text, 64))
+
+    def format(self, value: int) -> str:
+        return str(value)
+
+    def send(self, value: int, encoding: str) -> bytes:
+        return _BINARY.pack(value)
+
+    def receive(self, data: bytes, encoding: str) -> int:
+        return _checked(*_BINARY.unpack(data))
+
+    def cast_from(self, source: Type) -> Cast | None:
+        return Cast(Context.IMPLICIT, _checked) if source == BIGINT else None
