@@ -104,10 +104,13 @@ def _partition_condition(number: int) -> str | None:
 
 
 def _serial_sequence(table_name: str, column_name: str) -> str | None:
-    catalog, table = _catalog(), _table(_regclass(table_name))
-    column = table and table.column(column_name)
-    if table is None or column is None:
+    from phantomdb.core.catalog.system.pg.relations import has_attribute
+
+    catalog, number = _catalog(), _regclass(table_name)
+    if not has_attribute(lookup.directory(), number, column_name):
         raise UndefinedColumn(f'column "{column_name}" of relation "{table_name}" does not exist')
+    if (table := _table(number)) is None or (column := table.column(column_name)) is None:
+        return None
     return next(
         (
             lookup.with_schema(catalog, sequence.schema, sequence.name)

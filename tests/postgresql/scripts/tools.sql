@@ -62,3 +62,14 @@ set application_name = 'x';
 select set_config('search_path','public',false);
 set local statement_timeout = 1000;
 select 'a'::citext;
+create table owning (id int generated always as identity primary key, name text);
+create view owning_view as select id from owning;
+create materialized view owning_copy as select id from owning;
+create type owning_pair as (id int);
+select pg_get_serial_sequence('owning', 'id'), pg_get_serial_sequence('owning_view', 'id'),
+    pg_get_serial_sequence('owning_copy', 'id'), pg_get_serial_sequence('owning_pair', 'id'),
+    pg_get_serial_sequence('owning_pkey', 'id'), pg_get_serial_sequence('owning_id_seq', 'is_called'),
+    pg_get_serial_sequence('pg_class', 'oid'), pg_get_serial_sequence('information_schema.tables', 'table_name');
+select pg_get_serial_sequence('owning_view', 'name');
+select pg_get_serial_sequence('owning_pkey', 'name');
+select pg_get_serial_sequence('pg_class', 'name');

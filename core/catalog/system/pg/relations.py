@@ -29,6 +29,7 @@ from phantomdb.core.catalog.sharding import shard_names
 from phantomdb.core.catalog.system import all_tables, definitions, oids
 from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.members import IndexEntry, has_default, with_shown_types
+from phantomdb.core.catalog.system.objects import Directory
 from phantomdb.core.catalog.system.oids import TYPE, oid
 from phantomdb.core.catalog.system.origins import node_tree
 from phantomdb.core.catalog.system.ownership import acl_of, owned
@@ -221,6 +222,21 @@ def _attributes(context: VirtualContext) -> Iterator[Row]:
             yield from _fields_of_type(context.catalog, item)
         elif isinstance(item, Sequence):
             yield from (row | {"attnotnull": True} for row in _fields(oid(item.id), iter(_OF_SEQUENCES)))
+
+
+def has_attribute(directory: Directory, number: int, name: str) -> bool:
+    """Whether a relation of any kind has a column of that name. A collection may have any."""
+    catalog = directory.catalog
+    if (table := directory.table(oids.id_of(number))) is not None:
+        return table.is_flexible or table.column(name) is not None
+    if (entry := directory.index(number)) is not None:
+        return name in dict(_index_fields(catalog, entry.table, entry.index))
+    match catalog.composite(oids.id_of(number)) or catalog.get(oids.id_of(number)):
+        case View(column_names=names) | Composite(names=names):
+            return name in names
+        case Sequence():
+            return name in dict(_OF_SEQUENCES)
+    return any(item.oid == number and name in dict(item.columns) for item in all_tables().values())
 
 
 def _fields_of_type(catalog: Catalog, item: Composite) -> Iterator[dict[str, object]]:
