@@ -32,3 +32,9 @@ class Notice(str):
 
 def warning(text: str, sqlstate: str = "01000") -> Notice:
     return Notice(text, "WARNING", sqlstate)
+
+
+class Muted(Notice):
+    """A notice that client_min_messages keeps from a client of PostgreSQL's protocol."""
+
+    __slots__ = ()

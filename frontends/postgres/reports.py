@@ -6,7 +6,7 @@ from itertools import compress
 from operator import ne
 from typing import TYPE_CHECKING
 
-from phantomdb.core.query.notices import SEVERITIES, Notice
+from phantomdb.core.query.notices import Muted, Notice
 from phantomdb.frontends.postgres.messages import INT32, message, notice_response
 
 if TYPE_CHECKING:
@@ -41,15 +41,11 @@ class Reports:
         self._reported: dict[str, str] = {}
 
     def notices(self) -> None:
-        """Sends those that client_min_messages lets through."""
+        """Sends those that client_min_messages has let through."""
         session, output = self._session, self._output
-        if not session.notices:
-            return
-        least = SEVERITIES.index(self._sql.setting("client_min_messages").upper().rstrip("12345"))
         for text in session.notices:
-            notice = text if isinstance(text, Notice) else Notice(text)
-            if SEVERITIES.index(notice.severity) >= least:
-                output.put(notice_response(notice, output.encoding))
+            if not isinstance(text, Muted):
+                output.put(notice_response(text if isinstance(text, Notice) else Notice(text), output.encoding))
         session.notices.clear()
 
     def settings(self) -> None:

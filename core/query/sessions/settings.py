@@ -6,8 +6,8 @@ few that it acts on also in their parsed form.
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Literal
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Literal, Self
 
 from msgspec import Struct
 
@@ -165,3 +165,30 @@ class Settings(SettingsFields):
         if snapshot is not None:
             self.restore(snapshot)
         self.after_rollback = self._after_commit = None
+
+
+class Notices(list[str]):
+    """The notices of a session. Each is held against client_min_messages as it is added: by the time it is sent, the
+    function or the transaction for which that was set may have ended."""
+
+    __slots__ = ("_settings",)
+
+    def __init__(self, settings: Settings) -> None:
+        self._settings = settings
+
+    def append(self, notice: str) -> None:
+        from phantomdb.core.query.notices import SEVERITIES, Muted, Notice
+
+        least = self._settings.values.get("client_min_messages", "notice").upper().rstrip("12345")
+        whole = notice if isinstance(notice, Notice) else Notice(notice)
+        if SEVERITIES.index(whole.severity) < SEVERITIES.index(least):
+            notice = Muted(whole, whole.severity, whole.sqlstate, whole.detail, whole.hint)
+        super().append(notice)
+
+    def extend(self, notices: Iterable[str]) -> None:
+        for notice in notices:
+            self.append(notice)
+
+    def __iadd__(self, notices: Iterable[str]) -> Self:  # type: ignore[override, misc]
+        self.extend(notices)
+        return self

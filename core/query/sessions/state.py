@@ -22,7 +22,7 @@ from phantomdb.core.context import Configuration, StatementContext
 from phantomdb.core.errors import TransactionClosed
 from phantomdb.core.query.sessions.call_stack import CallStack
 from phantomdb.core.query.sessions.identity import Identity
-from phantomdb.core.query.sessions.settings import Scope, Settings
+from phantomdb.core.query.sessions.settings import Notices, Scope, Settings
 from phantomdb.core.query.sessions.transaction_state import TransactionState
 from phantomdb.core.roles import OWNER, AnyRole, Role
 from phantomdb.core.storage.locks.advisory import AdvisoryHolder
@@ -111,13 +111,13 @@ class SessionState(SessionFields):
         self.cancellation: Cancellation | None = None  # of the statement that runs
         self.within: Cancellation | None = None  # of the request that the statements belong to
         self.repetition: Repetition | None = None  # of the innermost statement that may run again
-        self.notices: list[str] = []  # since the frontend has last cleared them
         self.sequence_values: dict[int, int] = {}  # last taken, by sequence; 0: of any
         self.running_changes = 0  # whose rows may have taken later ones
         self.cursors = {}
         self._temporary = temporary = TemporaryObjects(name)
         self.advisory_holder = holder = AdvisoryHolder()
         self.settings = settings = Settings(holder.owner, self._follow_settings)
+        self.notices: list[str] = Notices(settings)  # since the frontend has last cleared them
         self.call_stack = call_stack = CallStack()
         self.transaction_state = TransactionState(engine.tables, temporary, settings, call_stack)
         self.identity = Identity(self, engine.tables, user, role)

@@ -338,6 +338,18 @@ SCRIPTS: dict[str, list[bytes | tuple[bytes, str]]] = {
         query("SET client_min_messages = error"),
         query("DO $$ BEGIN RAISE WARNING 'a'; RAISE INFO 'b'; RAISE 'c'; END $$"),
     ],
+    "notices under a setting that ends before they are sent": [
+        query(text)
+        for text in """
+        DO $$ BEGIN SET LOCAL client_min_messages = error; RAISE WARNING 'a'; END $$
+        DO $$ BEGIN SET LOCAL client_min_messages = log; RAISE LOG 'a'; RAISE DEBUG 'b'; END $$
+        CREATE FUNCTION f() RETURNS void SET client_min_messages = warning LANGUAGE sql AS 'DROP TABLE IF EXISTS x'
+        DO $$ BEGIN RAISE NOTICE 'a'; PERFORM f(); RAISE WARNING 'b'; END $$
+        DROP FUNCTION f
+        DO $$ BEGIN SET client_min_messages = error; RAISE NOTICE 'a'; RAISE 'b'; END $$
+        DO $$ BEGIN RAISE NOTICE 'a'; SET client_min_messages = error; RAISE WARNING 'b'; END $$
+        """.strip().splitlines()
+    ],
     "notices for debugging": [
         query("SET client_min_messages = debug1"),
         query("CREATE TEMP TABLE a (id serial)"),
