@@ -72,6 +72,7 @@ class Backend(BackendRuns):
     is_user = False  # it has the claims of an application's user
     subject = ""  # which user that is
     transaction_started_s = 0.0
+    sent = ""  # the last text as the client has written it, with comments and other statements, if its protocol tells
 
     def __init__(self, session: Watched, backends: Backends) -> None:
         BackendRuns.__init__(self, backends.history, Cancellation)
@@ -156,11 +157,11 @@ class Backend(BackendRuns):
 
     @property
     def last_text(self) -> str:
-        return (self.fast_text or ("" if self.last is None else self.last.text))[:TEXT_MAX]
+        return (self.sent or self.fast_text or ("" if self.last is None else self.last.text))[:TEXT_MAX]
 
     def note_elsewhere(self, language: str, text: str) -> None:
         """Shows a statement that has just ended at another node as the last one."""
-        self.last, self.fast_text = Statement(language, text, Cancellation(), None), None
+        self.last, self.fast_text, self.sent = Statement(language, text, Cancellation(), None), None, ""
 
     def note_inner_definition(self, text: str) -> None:
         """Records a definition that a routine runs, since the log must tell whether the statement has changed

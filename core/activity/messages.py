@@ -32,6 +32,7 @@ class SessionReport(Struct):
     language: str = ""
     text: str = ""
     node: int = 0
+    sent: str = ""  # as Backend.sent
 
 
 class LockReport(Struct):

@@ -129,7 +129,7 @@ class Viewer:
                     "backend_start": _datetime_of(one.started_s),
                     "xact_start": _datetime_of(one.transaction_started_s),
                     "state": one.state,
-                    "query": one.text,
+                    "query": one.sent or one.text,
                     "query_start": _datetime_of(one.statement_started_s),
                     "state_change": _datetime_of(one.changed_s),
                     "query_id": texts.query_id(texts.normalized(one.language, one.text)) if one.text else None,

@@ -192,7 +192,7 @@ class Backend(BackendFields):
 
     def _query(self, body: bytes) -> None:
         fields = Fields(body, self._output.encoding)
-        self._text = fields.text()
+        self._text = self._session.backend.sent = fields.text()
         fields.end()
         self.fast.unnamed = None
         self._portals.pop("", None)
@@ -259,7 +259,7 @@ class Backend(BackendFields):
             raise DuplicateStatement(f'prepared statement "{name}" already exists')
         if not name:
             self.fast.unnamed = None
-        key = parse_key(body)
+        key, self._session.backend.sent = parse_key(body), text
         prepared = self._host.run("prepare", partial(self._current, key, text, declared))
         if name:
             self._sql.prepared[name] = prepared.named()
@@ -396,7 +396,8 @@ class Backend(BackendFields):
         fields = Fields(body, self._output.encoding)
         name, limit = fields.text(), max(fields.number(INT32), 0)
         fields.end()
-        portal = self._portal(name)
+        if (portal := self._portal(name)) is not None:
+            self._session.backend.sent = portal.prepared.sent
         try:
             self._execute_portal(name, portal, limit)
         except PhantomError:

@@ -153,7 +153,7 @@ class FastCalls(FastQueries):
             return
         known = self._known(description.statement, shortcut, portal.row_format, tag)
         known.source, known.reader = description, prepared.flat_reader(formats)
-        known.text = description.statement.text
+        known.text = prepared.sent
         known.reader_needs_context = prepared.needs_context
         known.finished = portal.finished(tag)
         if (general := prepared.general) is None:

@@ -96,6 +96,11 @@ class Prepared(PreparedStatement):
         self.declared = declared
         self.is_named = False
 
+    @property
+    def sent(self) -> str:
+        """Its text as the client has written it."""
+        return self.statement.text if self._text is None else self._text
+
     @cached_property
     def definition(self) -> Definition | None:
         """What prepares it again at another node; None if PREPARE has made it."""

@@ -376,7 +376,7 @@ class Statements:
     def run(self, description: Description, values: Sequence[object], *, is_last: bool = True) -> Result:
         """Runs a described statement. `values` must have exactly the described types, or be None."""
         statement, bound, session = description.statement, description.bound, self.session
-        self._sql.configuration.text = statement.text
+        self._sql.configuration.text = session.backend.sent or statement.text
 
         def work() -> Result:
             result = None

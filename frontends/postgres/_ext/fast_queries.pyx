@@ -347,6 +347,7 @@ cdef class FastQueries:
         cdef bint is_suspended = False
         if request.portal and not self.may_open(request, waits):
             return False
+        self.session.backend.sent = request.text
         try:
             if not request.is_simple:
                 if known.reader_needs_context:

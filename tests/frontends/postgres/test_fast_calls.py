@@ -283,6 +283,26 @@ def test_a_repeated_empty_query_tells_the_state_of_the_transaction(wire: Wire) -
 
 
 @each_way
+@pytest.mark.parametrize("statement", [READ, READ + " FOR UPDATE", "SELECT length(current_query()) + {}"])
+def test_a_statement_is_listed_with_its_comments(db: phantomdb.Database, wire: Wire, way: str, statement: str) -> None:
+    texts = [f"/* {who} */ {statement} /* why */;" for who in ("one", "another")]
+    wire.ask(*(parse(text.format("$1"), text) for text in texts), SYNC)
+    ids = set()
+    for text in texts * 4:
+        sent = text.format(1 if way == "simple" else "$1")
+        assert ask(wire, way, text, 1) == [len(sent) + 1 if "length" in text else 0]
+        [(listed, query_id)] = db.sql("SELECT query, query_id FROM pg_stat_activity WHERE protocol = 'postgres'")
+        assert listed == sent
+        ids.add(query_id)
+    assert len(ids) == 1
+
+
+def test_a_text_of_several_statements_is_listed_whole(db: phantomdb.Database, wire: Wire) -> None:
+    wire.ask(query(text := "/* who */ SET my.user = 1; SELECT count(*) FROM t"))
+    assert db.sql("SELECT query FROM pg_stat_activity WHERE protocol = 'postgres'").scalar() == text
+
+
+@each_way
 def test_a_repeated_statement_that_waits_is_listed_and_follows_its_table(
     db: phantomdb.Database, wire: Wire, way: str
 ) -> None:
