@@ -45,6 +45,7 @@ from phantomdb.core.values import (
     NUMERIC,
     OID,
     TEXT,
+    VECTORS,
     Kind,
     Type,
     Value,
@@ -223,6 +224,8 @@ class Builder:
         source = expression.type
         if (source.names_object or target.names_object) and (converted := _by_oid(expression, target)) is not None:
             return converted if converted.type == target else self.cast(converted, target, is_explicit=is_explicit)
+        if target.name in VECTORS and source.is_text:
+            return self.cast(self._numbers_in(expression), target, position=position)
         if isinstance(expression, plan.Literal) and is_untyped(expression):
             return self._typed(expression, target, is_explicit, position)
         if isinstance(expression, plan.Parameter) and is_untyped(expression):
@@ -254,6 +257,21 @@ class Builder:
         converted = plan.Cast(with_collation(target, collation) if collation else target, expression, is_explicit)
         self._collations.derived(converted, [expression], position)
         return converted
+
+    def _numbers_in(self, text: plan.Expression) -> plan.Expression:
+        """The parts of "1 2 3", the text of a vector of the catalog. That of an array is taken, too."""
+        marks, blank, everywhere = (plan.Literal(TEXT, one) for one in (r"[\s{},]+", " ", "g"))
+        spaced = self.call("regexp_replace", [self.cast(text, TEXT), marks, blank, everywhere])
+        return self.call("string_to_array", [self.call("btrim", [spaced]), blank])
+
+    def _beside_vector(self, expressions: Sequence[plan.Expression]) -> Sequence[plan.Expression]:
+        """Reads quoted literals as the vector among the expressions, whose common type is an ordinary array."""
+        for vector in expressions:
+            if vector.type.name in VECTORS:
+                return [
+                    self.cast(one, vector.type) if is_untyped(one) and one.type.is_text else one for one in expressions
+                ]
+        return expressions
 
     def is_programs_document(self, expression: plan.Expression) -> bool:
         """Whether the expression is a dict or a list that a program passes, whose keys have an order, unlike those of
@@ -332,7 +350,7 @@ class Builder:
         self, expressions: Sequence[plan.Expression], what: str, position: int | None = None
     ) -> list[plan.Expression]:
         """The expressions, converted to their common type."""
-        expressions = self._with_declared_texts(expressions)
+        expressions = self._with_declared_texts(self._beside_vector(expressions))
         typed = [expression.type for expression in expressions if not is_untyped(expression)]
         meet = coercion.compared_type if what.upper() == "IN" else coercion.common_type
         target = meet(typed) if typed else TEXT
@@ -362,8 +380,10 @@ class Builder:
         """A scalar function or operator."""
         if name in _ORDERING and len(arguments) == 2:
             _require_one_enumeration(name, arguments[0].type, arguments[1].type, position)
-        if name in COMPARISONS and any(argument.type == JSON_TEXT for argument in arguments):
-            arguments = list(map(self._constant_as_json, arguments))
+        if name in COMPARISONS:
+            arguments = self._beside_vector(arguments)
+            if any(argument.type == JSON_TEXT for argument in arguments):
+                arguments = list(map(self._constant_as_json, arguments))
         operands, resolved = self._resolved(name, arguments, position)
         if self.styles is not None and resolved.declared.writes_arguments:
             takes_arrays = Like.ARRAY in resolved.declared.arguments

@@ -32,6 +32,8 @@ def converted(builder: Builder, value: plan.Expression, target: Type, position: 
     source = value.type
     if source.name in VECTORS and target.kind is Kind.TEXT:
         value = builder.call("array_to_string", [value, plan.Literal(TEXT, " ")])
+    elif target.name in VECTORS:
+        value = builder.resolve_type(value)
     elif source.name == "typeof" and target.kind is Kind.INT:
         value = builder.cast(value, REGTYPE)
     elif counts_from_zero(source) and source.element is not None and target.element is not None:

@@ -140,6 +140,10 @@ def _element(type_name: pg.TypeName, names: Names | None) -> Type:
         raise UndefinedObject(f'type "{name}" does not exist{hint}', position=position)
     if definition is not None and definition.is_declarable and schema in ([], ["pg_catalog"]):
         return _declared(definition, modifiers, position)
+    if name in v.VECTORS and not modifiers:
+        from phantomdb.core.catalog.system.types import COLUMN_TYPES
+
+        return COLUMN_TYPES[name]
     if name[:1] == "_" and (element := type_named(name[1:])) is not None:
         return v.array(element)
     if name.removeprefix("public.") in _KNOWN_TO_POSTGRESQL:
@@ -164,6 +168,10 @@ def stored_type(type_name: pg.TypeName, names: Names, *, tests_elements: bool = 
     have."""
     type_ = inner = type_of(type_name, names, tests_elements=tests_elements)
     while inner.element is not None:
+        if inner.name in v.VECTORS:
+            raise FeatureNotSupported(
+                f"columns of the type {inner.name} are not supported; use an array", position=type_name.get("location")
+            )
         inner = inner.element
     if inner.name == "cstring":
         raise InvalidDefinition("no column or domain has the pseudo-type cstring", position=type_name.get("location"))

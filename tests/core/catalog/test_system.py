@@ -12,7 +12,7 @@ from phantomdb.core.catalog import system
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.table import held_as
 from phantomdb.core.catalog.system.types import TYPES, format_type, oid_of_name, type_modifier, type_oid
-from phantomdb.core.errors.statements import QueryError, UndefinedColumn, UndefinedTable
+from phantomdb.core.errors.statements import FeatureNotSupported, QueryError, UndefinedColumn, UndefinedTable
 from phantomdb.core.functions.registry import resolve
 from phantomdb.core.values import (
     ANY,
@@ -443,3 +443,8 @@ def test_pg_settings_shows_the_sessions_settings() -> None:
 def test_the_input_function_of_a_type_is_found_by_its_signature(signature: str, type_name: str) -> None:
     with phantomdb.open(":memory:") as database:
         assert (type_name,) in database.sql(f"SELECT typname FROM pg_type WHERE typinput = '{signature}'::regprocedure")
+
+
+def test_a_column_of_a_vector_of_the_catalog_is_refused(sql: Sql) -> None:
+    with pytest.raises(FeatureNotSupported, match="int2vector"):
+        sql.run("CREATE TABLE keys (numbers int2vector)")
