@@ -15,11 +15,18 @@ from msgspec import Struct
 
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.catalog.system.oids import oid
-from phantomdb.core.errors.statements import IndeterminateDatatype, QueryError, StatementTooComplex, SyntaxFailure
+from phantomdb.core.errors.statements import (
+    GroupingError,
+    IndeterminateDatatype,
+    InvalidColumnReference,
+    QueryError,
+    StatementTooComplex,
+    SyntaxFailure,
+)
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import parameter_type
 from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.values import JSON, NULL, TEXT, Type
+from phantomdb.core.values import JSON, NULL, TEXT, Kind, Type
 from phantomdb.frontends.sql import settings
 from phantomdb.frontends.sql.binding import clauses
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -83,7 +90,12 @@ def _asked_types(sql: BaseSqlSession, statement: Statement, types: Sequence[Type
         return _asked_types(sql, statement.inner(outer["query"]), types)
     if kind == "ExecuteStmt":
         return _asked_types(sql, statement.inner(query_of(node["ExecuteStmt"].get("params", []))), types)
-    queries = sql.binder(statement, parameter_types(statement.parameters, types, ()))
+    return _inferred(sql, statement, parameter_types(statement.parameters, types, ()))
+
+
+def _inferred(sql: BaseSqlSession, statement: Statement, types: list[Type]) -> dict[int, Type]:
+    """Binds the statement for _asked_types(). `types`: by the places of its parameters."""
+    kind, node, queries = statement.kind, statement.node, sql.binder(statement, types)
     queries.builder.are_types_declared = queries.builder.infers_parameters = True
     try:
         with sql.binding(queries.names):
@@ -93,6 +105,13 @@ def _asked_types(sql: BaseSqlSession, statement: Statement, types: Sequence[Type
                 bind_procedure(ExpressionBinder(queries, Scope(), clauses.SELECT), node["CallStmt"]["funccall"])
             elif kind == "SelectStmt" or kind in CHANGES:
                 queries.statement(_plain(statement).node)
+    except (GroupingError, InvalidColumnReference) as error:
+        # Expressions that must be equal, as in GROUP BY, differ where one has given a parameter its type.
+        asked = {place: type_ for place, type_ in queries.builder.asked_types.items() if types[place].kind is Kind.NULL}
+        if not asked:
+            raise statement.placed(error) from None
+        known = [parameter_type(asked[place]) if place in asked else type_ for place, type_ in enumerate(types)]
+        return _inferred(sql, statement, known) | asked
     except QueryError as error:
         raise statement.placed(error) from None
     except RecursionError:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import struct
 from contextlib import closing
 from typing import Any
@@ -348,6 +349,19 @@ SCRIPTS: dict[str, list[bytes | tuple[bytes, str]]] = {
         DROP FUNCTION f
         DO $$ BEGIN SET client_min_messages = error; RAISE NOTICE 'a'; RAISE 'b'; END $$
         DO $$ BEGIN RAISE NOTICE 'a'; SET client_min_messages = error; RAISE WARNING 'b'; END $$
+        """.strip().splitlines()
+    ],
+    "a parameter without a type in expressions that must be equal": [
+        parse(text) + describe("S") + bind(*[b"2"] * len(set(re.findall(r"\$\d", text)))) + execute() + SYNC
+        for text in """
+        SELECT id / $1 AS a, count(*) FROM t GROUP BY id / $1 ORDER BY id / $1
+        SELECT name || $1::varchar AS a FROM t WHERE id < $2 GROUP BY name || $1::varchar
+        SELECT count(*) FROM t GROUP BY ROLLUP (id / $1) HAVING id / $1 > 0 AND grouping(id / $1) = 0
+        SELECT id / $1 AS a FROM t GROUP BY id / $1 UNION SELECT id % $2 FROM t GROUP BY id % $2 ORDER BY 1
+        SELECT DISTINCT id / $1 AS a FROM t ORDER BY id / $1
+        SELECT DISTINCT ON (id / $1) id + 0 AS a FROM t ORDER BY id / $1, id
+        SELECT array_agg(DISTINCT id / $1 ORDER BY id / $1) FROM t
+        SELECT id / $1 AS a FROM t GROUP BY id / $2
         """.strip().splitlines()
     ],
     "notices for debugging": [
