@@ -57,12 +57,27 @@ cdef class _WholeTransaction:
     cdef bint writes
 
     def __call__(self, RowsFields rows not None):
-        result = self.function(rows)
+        try:
+            result = self.function(rows)
+        except QueryError:
+            self.repeat_behind_lock(rows)
+            raise
+        if not rows.core.write_count:
+            self.repeat_behind_lock(rows)
         if rows._pending is not None:
             self.session._run_deferred(rows)
         if self.session._temporary.at_commit and (self.writes or rows.core.write_count):
             self.session._end_temporary(rows)
         return result
+
+    cdef int repeat_behind_lock(self, RowsFields rows) except -1:
+        """A routine may have missed what the previous holder of its lock has committed, and no commit will tell."""
+        call_stack = <object> self.session.call_stack
+        if call_stack.is_behind_lock and not rows.transaction.renews:
+            call_stack.is_behind_lock = False
+            if (<object> self.session).repetition.count < MAX_REPEATS:
+                raise LockAwaited("a routine has taken a lock; run the statement again")
+        return 0
 
 
 cdef class SessionRuns(SessionFields):
@@ -246,6 +261,8 @@ cdef class SessionRuns(SessionFields):
         if not is_serializable and self.identity.may_write:
             rows.begin_locking_tables()
         del state.pending_builds[:]
+        if (<object> self.call_stack)._locks:
+            (<object> self.call_stack).forget_locks()
         state.is_autocommit = self.call_stack.is_enclosed = True
         return rows
 

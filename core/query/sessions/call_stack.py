@@ -81,3 +81,4 @@ class CallStack(CallStackFields):
     def forget_locks(self) -> None:
         """Forgets the locks of note_lock(), before the first attempt of a statement."""
         self._locks.clear()
+        self.is_behind_lock = False

@@ -198,10 +198,11 @@ class TransactionState(TransactionFields):
         call_stack, transaction = self._call_stack, rows.transaction
         if not (call_stack.depth and call_stack.is_enclosed):
             return
-        if transaction.renews:
-            call_stack.note_lock(key, has_old_snapshot=transaction.snapshot_timestamp < self._tables.store.now())
-        elif self.is_autocommit and self._settings.default_isolation == "read committed":
-            transaction.core.track_reads(True)  # the statement runs again if they have changed
+        if not transaction.renews:
+            if not (self.is_autocommit and self._settings.default_isolation == "read committed"):
+                return
+            transaction.core.track_reads(True)  # a statement that writes runs again only if they have changed
+        call_stack.note_lock(key, has_old_snapshot=transaction.snapshot_timestamp < self._tables.store.now())
 
     # ---------------------------------------------------------------- the catalog
 

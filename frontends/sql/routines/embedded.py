@@ -36,7 +36,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.evaluate import compile_expression
-from phantomdb.core.plans.facts import CONTEXT, SUBQUERY, VOLATILE, WRITES, facts, traits_of
+from phantomdb.core.plans.facts import CONTEXT, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts, traits_of
 from phantomdb.core.plans.rewrite import substitute, walk
 from phantomdb.core.query.fast.attempts import needs_session
 from phantomdb.core.query.planning.routes import FunctionBodies
@@ -69,7 +69,7 @@ _OF_STEP = FOUND, IS_NULL  # holds the place of a parameter whose value a step g
 _NO_TABLE = plan.Values((), ((),))
 _OF_A_BINDING = (
     *("arguments", "evaluate", "row", "type", "dependencies", "named"),
-    *("is_volatile", "needs_context", "needs_session", "writes_beside_calls"),
+    *("is_volatile", "needs_context", "needs_session", "calls_routines", "writes_beside_calls"),
 )
 _Input = tuple[int, int]  # (slot, field)
 _MostRows = Callable[[Frame], int]  # the same for all frames of one scope
@@ -131,7 +131,7 @@ class FrameVariables(Variables):
 class Plan(PlanFields):
     """One binding of a statement. `dependencies`: by which it may serve other catalogs, too."""
 
-    __slots__ = ("dependencies", "invocation", "named", "stored_version", "writes_beside_calls")
+    __slots__ = ("calls_routines", "dependencies", "invocation", "named", "stored_version", "writes_beside_calls")
     invocation: Invocation
     named: list[Target]
 
@@ -140,6 +140,7 @@ class Plan(PlanFields):
         self.row = self.type = TEXT
         self.stored_version, self.writes_beside_calls = frame.rows.catalog.stored_version, False
         self.dependencies: Dependencies | None = None
+        self.calls_routines = False
 
     def replaces(self, other: Plan) -> bool:
         return (self.version, self.scope, self.types) == (other.version, other.scope, other.types)
@@ -318,6 +319,7 @@ class _Evaluated(EmbeddedStatement, ExpressionRuns):
         )
         planned.needs_context, planned.needs_session = bool(facts(value).traits & CONTEXT), needs_session(value)
         planned.is_volatile = bool(facts(value).traits & VOLATILE)
+        planned.calls_routines = bool(facts(value).traits & ROUTINE)
         planned.dependencies = frame.sql.dependencies(queries.names, query)
         planned.writes_beside_calls = (
             bool(facts(value).traits & WRITES) and len([*filter(plan.called_routine, walk(value))]) > 1
@@ -333,6 +335,8 @@ class _Evaluated(EmbeddedStatement, ExpressionRuns):
         assert evaluate is not None
         if planned.is_volatile:
             frame.session.call_stack.volatile_steps += 1
+        if planned.calls_routines:  # a STABLE one reads at the snapshot of this statement
+            frame.session.transaction_state.renew(frame.rows)
         if planned.writes_beside_calls:
             return frame.session.computed(frame.rows, partial(evaluate, frame.values))
         if _is_current(context.current(), frame):

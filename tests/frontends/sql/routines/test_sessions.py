@@ -66,6 +66,46 @@ def test_what_follows_a_lock_sees_the_previous_holder(
     assert first.execute("SELECT count(*) FROM booking").scalar() == 1
 
 
+@pytest.mark.parametrize("statement", ["SELECT booked()", "SELECT booked() FROM show", "SELECT booked(true)"])
+@pytest.mark.parametrize("lock", ["PERFORM FROM show FOR UPDATE", "PERFORM pg_advisory_xact_lock(1)"])
+def test_a_function_that_writes_nothing_sees_the_previous_holder_too(
+    session: Callable[[], SqlSession], lock: str, statement: str
+) -> None:
+    first, second = session(), session()
+    first.execute(f"""{BOOKINGS.format(lock=lock)};
+        CREATE FUNCTION booked(insists boolean = false) RETURNS bigint LANGUAGE plpgsql AS $$ BEGIN
+            PERFORM FROM show; {lock};
+            ASSERT NOT insists OR EXISTS (SELECT FROM booking);
+            RETURN (SELECT count(*) FROM booking); END $$""")
+    for each in (first, second):
+        each.execute("SET default_transaction_isolation = 'read committed'")
+    for count in (1, 2):
+        first.execute("BEGIN; SELECT booked(); INSERT INTO booking DEFAULT VALUES")
+        with ThreadPoolExecutor(1) as pool:
+            later = pool.submit(second.execute, statement)
+            until(lambda: lock_waiters(first.session.engine.store.term.locks))
+            first.execute("COMMIT")
+            assert later.result().scalar() == count
+
+
+@pytest.mark.parametrize("step", ["n := counted()", "SELECT counted() INTO n", "IF counted() > 0 THEN n := 1; END IF"])
+@pytest.mark.parametrize(("level", "count"), [("read committed", 1), ("repeatable read", 0)])
+def test_a_stable_function_in_a_body_sees_what_its_step_sees(step: str, level: str, count: int) -> None:
+    with phantomdb.open(":memory:") as db, db.session() as first, db.session() as second:
+        db.sql(f"""CREATE TABLE t (a int);
+            CREATE FUNCTION counted() RETURNS int STABLE LANGUAGE sql AS 'SELECT count(*)::int FROM t';
+            CREATE FUNCTION f() RETURNS int LANGUAGE plpgsql AS $$ DECLARE n int := count(*) FROM t; BEGIN
+                PERFORM pg_advisory_lock(1); {step}; RETURN n; END $$""")
+        second.sql("SELECT pg_advisory_lock(1)")
+        first.sql(f"BEGIN ISOLATION LEVEL {level}")
+        with ThreadPoolExecutor(1) as pool:
+            later = pool.submit(first.sql, "SELECT f()")
+            until(lambda: lock_waiters(first.engine.store.term.locks))
+            second.sql("INSERT INTO t VALUES (1)")
+            second.sql("SELECT pg_advisory_unlock(1)")
+            assert later.result().scalar() == count
+
+
 @pytest.mark.parametrize(
     ("level", "volatility", "counts"),
     [
