@@ -16,6 +16,7 @@ from typing import Any, TypeGuard
 from msgspec import Struct
 
 from phantomdb.core import context
+from phantomdb.core._ext.text.json_text import keys_in_order
 from phantomdb.core.errors.statements import (
     InvalidJsonSubscript,
     JsonArrayNotFound,
@@ -106,6 +107,10 @@ _PairTest = Callable[[Any, Any], bool | None]
 def _compiled(path: str) -> _Find:
     is_strict, node = parse(path)
     return _Compiler(is_strict).items(node)
+
+
+def _values(members: dict[str, object]) -> list[object]:
+    return [members[key] for key in keys_in_order(members)]
 
 
 def _laxly(items: list[object], name: str | None) -> list[object]:
@@ -230,7 +235,7 @@ class _Compiler:
             result: list[object] = []
             for each in opened(run, item):
                 if isinstance(each, dict):
-                    result += each.values()
+                    result += _values(each)
                 elif self.is_strict:
                     raise JsonMemberNotFound("jsonpath wildcard member accessor can only be applied to an object")
             return run.counted(result)
@@ -248,7 +253,7 @@ class _Compiler:
                 if level >= least:
                     result.append(each)
                 if level < most and isinstance(each, dict | list):
-                    parts = each.values() if isinstance(each, dict) else each
+                    parts = _values(each) if isinstance(each, dict) else each
                     waiting += reversed([(part, level + 1) for part in parts])
             return run.counted(result)
 
@@ -303,7 +308,7 @@ class _Compiler:
             objects = [each for each in items if isinstance(each, dict)]
             if len(objects) != len(items):
                 raise JsonMemberNotFound("jsonpath item method .keyvalue() can only be applied to an object")
-            return [{"key": key, "value": value, "id": 0} for each in objects for key, value in each.items()]
+            return [{"key": key, "value": each[key], "id": 0} for each in objects for key in keys_in_order(each)]
         return [_number(each, name) for each in items]
 
     # ---------------------------------------------------------------- numbers
