@@ -11,7 +11,6 @@ import re
 from collections.abc import Callable
 from functools import partial
 from ipaddress import IPv4Address, IPv4Interface, IPv6Address, IPv6Interface, ip_address, ip_interface
-from socket import AF_INET, AF_INET6, inet_pton
 from typing import Any
 
 from phantomdb.core.errors.statements import InvalidParameterValue, InvalidTextRepresentation, NumericValueOutOfRange
@@ -94,10 +93,13 @@ class Cidr(_Address):
 
 def _parts(stored: str) -> tuple[int, int, int]:
     """Returns the number of bits of a stored address, its number, and the length of its mask. The module ipaddress
-    takes twenty times as long."""
+    takes ten times as long."""
     address, _, mask = stored.partition("/")
-    bits, family = (128, AF_INET6) if ":" in address else (32, AF_INET)
-    return bits, int.from_bytes(inet_pton(family, address)), int(mask) if mask else bits
+    if ":" not in address:
+        return 32, int.from_bytes(map(int, address.split("."))), int(mask or 32)
+    import socket  # slow to load
+
+    return 128, int.from_bytes(socket.inet_pton(socket.AF_INET6, address)), int(mask or 128)
 
 
 def _read(text: str, kind: str) -> Interface:
