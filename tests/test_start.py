@@ -61,7 +61,7 @@ STATEMENT = {
     "core.query.planning.optimizer": (
         "common constants effects fields keys lists nulls pruning pushdown subqueries walks"
     ),
-    "core.query.rows": "ahead common executor gates parts",
+    "core.query.rows": "ahead common constants executor gates parts",
     "core.query.sessions": """
         call_stack definitions earlier_view identity routines services session settings state transaction_state""",
     "core.storage.locks": "advisory",

@@ -44,7 +44,7 @@ from ..values.key_values cimport KeyReader, read_int
 from ..values.record cimport (FIELD_MISSING, FIELD_NULL, FIELD_VALUE, Record, RecordCodec, record_get, record_open,
                               value_to_python)
 from ..values.scalars cimport VALUE_INT, Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
-from .undecoded cimport undecoded
+from .undecoded cimport copied, undecoded
 
 FROM_KEY = ROW_FROM_KEY
 FROM_RECORD = ROW_FROM_RECORD
@@ -436,7 +436,7 @@ cdef class RowReader:
                 elif state == FIELD_NULL:
                     put(&out[i], None)
                 elif state == FIELD_MISSING:
-                    put(&out[i], <object> PyTuple_GET_ITEM(self.defaults, i))
+                    put(&out[i], copied(<object> PyTuple_GET_ITEM(self.defaults, i)))
                 else:
                     raise_status(state)
             elif self.outputs[i].source == ROW_FROM_NOTHING:

@@ -4,6 +4,9 @@ from collections.abc import Callable
 
 from phantomdb.core._ext.rows.row_expressions import RowExpression
 
+def copied(value: object) -> object:
+    """The value with new dicts and lists, so that a program may change it."""
+
 class DecodedValue(RowExpression):
     """The value of `source`, which may give bytes in its place."""
 

@@ -40,6 +40,12 @@ cdef object undecoded(int kind, const char *p, size_t size):
     return value
 
 
+cpdef object copied(object value):
+    if type(value) is dict:
+        return {key: copied(item) for key, item in (<dict> value).items()}
+    return [copied(item) for item in <list> value] if type(value) is list else value
+
+
 cdef inline object decoded(object value):
     return (<_Undecoded> value).whole() if type(value) is _Undecoded else value
 

@@ -19,6 +19,7 @@ from phantomdb.core.plans.rewrite import columns_of, outputs, references, substi
 from phantomdb.core.query.changes.merges import Clause, RowMerge
 from phantomdb.core.query.changes.programs import ChangeProgram, RowSubquery, over_row
 from phantomdb.core.query.changes.stable_calls import with_early_calls
+from phantomdb.core.query.rows.constants import copy_of, may_share
 from phantomdb.core.tables.reach import Reach, reach_of
 from phantomdb.core.tables.rules import rules_of
 from phantomdb.core.tables.statement import require_changeable
@@ -350,8 +351,9 @@ class _Compiler:
         )
         expressions = [item.expression for item in returning.items]
         used = columns_of(tuple(expressions))
+        compiled = zip(expressions, self.over(expressions, columns, self.width + source_width + 1), strict=True)
         return (
-            self.over(expressions, columns, self.width + source_width + 1),
+            tuple([copy_of(value) if may_share(expression) else value for expression, value in compiled]),
             tuple([position for number, position in stored.items() if number in used]),
         )
 

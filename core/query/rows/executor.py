@@ -127,6 +127,7 @@ class RowPlan(PlanRun):
         preparer = self._preparer
         assembly = Assembly(preparer.subplan, facts(preparer.query.plan).traits)
         root = assembly.operator(self._root)
+        root = assembly.unshared(root, preparer.query.columns)
         if assembly.kept_rows:
             root = WithRows(root, assembly.kept_rows)
         self.needs_rows = self.needs_rows or assembly.needs_rows

@@ -20,7 +20,12 @@ from typing import TYPE_CHECKING, Any, Protocol
 from msgspec import Struct, field
 
 from phantomdb.core._ext.rows.common_rows import CommonRows, CommonScanRows
-from phantomdb.core._ext.rows.row_expressions import ColumnValue, EvaluationContext, RowExpression, RowFunction
+from phantomdb.core._ext.rows.row_expressions import (
+    ColumnValue,
+    EvaluationContext,
+    RowExpression,
+    RowFunction,
+)
 from phantomdb.core._ext.rows.row_operators import ComputeRows, SubqueryRows
 from phantomdb.core._ext.rows.undecoded import DecodedValue
 from phantomdb.core.catalog.catalog import Catalog
@@ -28,6 +33,7 @@ from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import EFFECTS, MODIFIES, VOLATILE, facts
+from phantomdb.core.query.rows.constants import CONTAINERS, copy_of, may_share
 from phantomdb.core.values import Kind
 from phantomdb.core.values.ordering import equated_by
 
@@ -266,6 +272,7 @@ class Assembly:
         self.context = EvaluationContext(subquery=self._subquery)
         self.slots: dict[int, int] = {}
         self._undecoded: set[int] = set()  # slots that may hold bytes in place of a document or an array
+        self._has_constant_containers = False
         self.made: dict[PhysicalNode, Operator] = {}
         self.width = 0
         self.subqueries: list[SubqueryRows] = []
@@ -283,6 +290,13 @@ class Assembly:
     def _decoding(self, operator: Operator, columns: Iterable[plan.Column]) -> Operator:
         slots = self._undecoded and self._undecoded.intersection([self.slots.get(column.id) for column in columns])
         return ComputeRows(operator, [(slot, DecodedValue(ColumnValue(slot))) for slot in slots]) if slots else operator
+
+    def unshared(self, operator: Operator, columns: Iterable[plan.Column]) -> Operator:
+        """Copies the documents and arrays of a result if they may have a constant of the plan inside."""
+        if not self._has_constant_containers:
+            return operator
+        slots = self.unique_slots(column for column in columns if column.type.kind in CONTAINERS)
+        return ComputeRows(operator, [(slot, copy_of(ColumnValue(slot))) for slot in slots]) if slots else operator
 
     def lazy_operator(self, physical: PhysicalNode) -> Operator:
         """operator(), but documents and arrays may still be bytes (_ext/rows/undecoded.pyx). It serves a node that
@@ -319,6 +333,7 @@ class Assembly:
 
     def expression(self, expression: plan.Expression) -> RowExpression:
         """The compiled expression. Raises NotForRows if it reads a missing column, or cannot be computed for a row."""
+        self._has_constant_containers = self._has_constant_containers or may_share(expression)
         try:
             return compile_expression(
                 expression,

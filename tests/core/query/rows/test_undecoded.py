@@ -177,5 +177,32 @@ def test_an_argument_fails_only_where_it_is_reached(db: phantomdb.Database) -> N
     assert db.sql(text, ["no JSON"]).fetchall() == [(None, 1)]
 
 
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT added, list FROM t WHERE id = 1",
+        "SELECT added, list FROM t ORDER BY -id",
+        "UPDATE t SET n = 1 WHERE id = 1 RETURNING added, list",
+        "INSERT INTO t (id) SELECT max(id) + 1 FROM t RETURNING added, list",
+        "DELETE FROM t WHERE id = (SELECT min(id) FROM t) RETURNING added, list",
+        "UPDATE t SET n = 1 WHERE id = 1 RETURNING '{\"k\": [1]}'::jsonb, ARRAY[1]",
+        "SELECT '{\"k\": [1]}'::jsonb, ARRAY[1]",
+        "VALUES ('{\"k\": [1]}'::jsonb, '{1}'::int[])",
+        "SELECT coalesce(nothing, '{\"k\": [1]}'), coalesce(NULL, ARRAY[1]) FROM t WHERE id = 1",
+        "SELECT x, ARRAY[1] FROM jsonb_array_elements('[{\"k\": [1]}]') x",
+        "SELECT jsonb_build_object('k', to_jsonb(ARRAY[1]), 'n', n) - 'n', (SELECT ARRAY[1]) FROM t",
+    ],
+)
+def test_a_program_may_change_the_values_that_it_gets(text: str) -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE t (id int PRIMARY KEY, n int, nothing jsonb); INSERT INTO t SELECT generate_series(1, 9)")
+        db.sql("""ALTER TABLE t ADD added jsonb DEFAULT '{"k": [1]}', ADD list int[] DEFAULT '{1}'""")
+        for _ in range(4):
+            for members, items in db.sql(text).fetchall():
+                assert (members, items) == ({"k": [1]}, [1])
+                members["k"].append(2)
+                items.append(2)
+
+
 def test_a_name_that_no_document_can_have_is_passed_over() -> None:
     assert document.decode_members(document.encode({"a": 1, "b": 2}), ("\ud800", "b", "c")) == {"b": 2}
