@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Sequence
-from functools import partial
+from functools import cache, lru_cache, partial
 from typing import Any, TypeVar
 
 from phantomdb.core.errors.statements import ArraySubscriptError, FeatureNotSupported, NullValueNotAllowed
@@ -592,16 +592,21 @@ scalar(
 # ---- ANY and ALL
 
 
+@lru_cache(maxsize=1024)
 def _quantified(
     operator: str, is_any: bool, types: Sequence[Type]
 ) -> Callable[[object, list[object] | None], bool | None]:
     """ANY or ALL in three-valued logic: a NULL element makes the result NULL unless another element decides it."""
-    compare, is_nested = resolve(operator, (types[0], base_type(types[1]))).overload.python, _is_nested(types[1])
+    is_nested = _is_nested(types[1])
+
+    @cache
+    def comparison() -> Callable[[object, object], object]:
+        return resolve(operator, (types[0], base_type(types[1]))).overload.python
 
     def quantified(value: object, items: list[object] | None) -> bool | None:
         if items is None:
             return None
-        is_open = False
+        compare, is_open = comparison(), False
         for item in flat(items, types[1]) if is_nested else items:
             if value is None or item is None:
                 is_open = True
@@ -685,7 +690,7 @@ for _operator in ("like", "not like", "ilike", "not ilike", "~", "!~", "~*", "!~
 def _of_any_operator(
     types: Sequence[Type], value: object, items: list[object] | None, operator: str, is_any: bool
 ) -> bool | None:
-    return _quantified(operator, is_any, types)(value, items)
+    return _quantified(operator, is_any, tuple(types))(value, items)
 
 
 scalar(

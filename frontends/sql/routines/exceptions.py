@@ -16,7 +16,7 @@ from phantomdb.core.errors.statements import (
     StatementCancelled,
     SyntaxFailure,
 )
-from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
+from phantomdb.core.query.fast.attempts import Attempt, NeedsSession, QueryAttempt
 from phantomdb.core.query.notices import Notice
 from phantomdb.core.values import BIGINT, TEXT, Type
 from phantomdb.core.values.casts import output_text
@@ -145,7 +145,7 @@ def _context(frame: Frame) -> tuple[object, Type]:
 
 
 def _written(attempt: Attempt) -> int:
-    return 0 if attempt.core is None else attempt.core.mark()
+    return 0 if isinstance(attempt, QueryAttempt) else attempt.core.mark()
 
 
 def guarded(

@@ -143,7 +143,7 @@ def test_the_index_is_built_only_for_a_scan_or_a_get_among_many_writes() -> None
     small = WriteSetProbe()
     small.put(b"k", b"v")
     assert list(small.scan()) == [(b"k", 1, PUT, b"v")]
-    assert small.index_bytes() == 65536
+    assert small.index_bytes() == 16384
 
 
 KEYS = st.lists(st.sampled_from([0, 1, 255]), max_size=7).map(bytes)
@@ -173,7 +173,7 @@ def test_all_keys_are_found_after_the_index_grows() -> None:
         if i % 100 == 0:
             assert write_set.get(b"key %05d" % (i // 2)) == (PUT, i // 2 + 1, b"v" * 200)
             sizes.add(write_set.index_bytes())
-    assert {65536, 131072, 262144, 524288} <= sizes
+    assert {32768, 131072, 262144, 524288} <= sizes
     assert [row[0] for row in write_set.scan()] == [b"key %05d" % i for i in range(3000)]
     write_set.put(b"large", b"L" * 5_000_000)
     assert write_set.get(b"large") == (PUT, 3001, b"L" * 5_000_000)
