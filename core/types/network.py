@@ -92,14 +92,12 @@ class Cidr(_Address):
 
 
 def _parts(stored: str) -> tuple[int, int, int]:
-    """Returns the number of bits of a stored address, its number, and the length of its mask. The module ipaddress
-    takes ten times as long."""
+    """Returns the number of bits of a stored address, its number, and the length of its mask. ip_interface() takes ten
+    times as long."""
     address, _, mask = stored.partition("/")
     if ":" not in address:
         return 32, int.from_bytes(map(int, address.split("."))), int(mask or 32)
-    import socket  # slow to load
-
-    return 128, int.from_bytes(socket.inet_pton(socket.AF_INET6, address)), int(mask or 128)
+    return 128, int(IPv6Address(address)), int(mask or 128)
 
 
 def _read(text: str, kind: str) -> Interface:

@@ -1,6 +1,6 @@
 """xid8, the type in which programs keep what pg_current_xact_id() gives.
 
-That function has been released with the result bigint, so a bigint converts to xid8 implicitly.
+That function has been released with the result bigint, so integers convert to xid8 implicitly.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ import struct
 from phantomdb.core.errors.statements import NumericValueOutOfRange
 from phantomdb.core.types import Cast, Context, DataType, Kind, Type
 from phantomdb.core.types.registry import register
-from phantomdb.core.values import BIGINT, numbers
+from phantomdb.core.values import BIGINT, INT, numbers
 
 _BINARY = struct.Struct(">q")
 
@@ -40,4 +40,4 @@ class FullTransactionId(DataType):
         return _checked(*_BINARY.unpack(data))
 
     def cast_from(self, source: Type) -> Cast | None:
-        return Cast(Context.IMPLICIT, _checked) if source == BIGINT else None
+        return Cast(Context.IMPLICIT, _checked) if source in (INT, BIGINT) else None

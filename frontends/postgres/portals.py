@@ -311,6 +311,7 @@ class FinishedCursor(Cursor):
     """What SQL sees of a named portal whose first Execute has taken all rows. It needs no file for them."""
 
     count = 0
+    is_in_loop = False
 
     def __init__(self, description: Description) -> None:
         self.names, self.types = description.columns or ((), ())

@@ -65,9 +65,9 @@ def _is_number(value: object) -> TypeGuard[_Number]:
 def find_items(document: object, path: str, variables: object = None, is_silent: bool = False) -> list[object] | None:
     """The items that `path` finds, as parts of documents. Errors are JsonPathFailure and those of values; with
     `is_silent` the result is None instead."""
+    find = _compiled(path)
     if not (variables is None or isinstance(variables, dict)):
         raise JsonPathFailure('"vars" argument is not an object')
-    find = _compiled(path)
     try:
         return find(_Run(None if document.__class__ is JsonNull else document, variables), None)
     except QueryError as error:
