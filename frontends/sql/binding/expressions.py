@@ -392,15 +392,18 @@ class ExpressionBinder(BaseExpressionBinder):
         return value
 
     def _converted_items(self, body: pg.A_ArrayExpr, element: Type, position: int | None) -> plan.Expression:
-        """Binds ARRAY[...] of any depth, with each of its innermost items cast to `element`."""
-        items = []
-        for node in body.get("elements", ()):
-            if "A_ArrayExpr" in node:
-                items.append(self._converted_items(node["A_ArrayExpr"], element, position))
-            else:
-                item = self.bind(node)
-                items.append(self.builder.cast(item, _as_deep(element, item.type), position=position))
-        if any(item.type.element is not None for item in items):
+        """Binds ARRAY[...] of any depth, with each of its innermost items cast to `element`. A quoted literal beside
+        an array is an array, too."""
+        bound = [
+            self._converted_items(node["A_ArrayExpr"], element, position) if "A_ArrayExpr" in node else self.bind(node)
+            for node in body.get("elements", ())
+        ]
+        inner = next((item.type for item in bound if item.type.element is not None), element)
+        items = [
+            self.builder.cast(item, _as_deep(element, inner if is_untyped(item) else item.type), position=position)
+            for item in bound
+        ]
+        if inner is not element:
             return self.builder.array(items, position)
         return plan.Call(array(element), "array", tuple(items))
 

@@ -12,3 +12,4 @@ select array[[(1, 'a')], [(2, 'b'), (3, 'c')]]::pair[]::text;
 select array[[(1, 'a', 3)]]::pair[]::text;
 select array[[1, 'NaN'], [2, 3]]::float8[]::text, array[[1], ['x']]::text[]::text;
 select array[[1, 'x']]::int[]::text;
+select ARRAY['{NULL,NULL}', ARRAY[1, NULL]]::int[], ARRAY[ARRAY[1, '2'], '{3,4}']::int[];
