@@ -99,6 +99,9 @@ class Comparison(RowExpression):
 
     def __init__(self, name: str, left: _Evaluator, right: _Evaluator) -> None: ...
 
+def numbers_compare(operator: int, left: object, right: object) -> bool:
+    """`operator`: the number that Python's C API has for it."""
+
 def number_comparison(name: str) -> Callable[[object, object], bool]:
     """The function of NumberComparison, for values that are not NULL."""
 
