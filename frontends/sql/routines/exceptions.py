@@ -130,8 +130,6 @@ def diagnostic(kind: str) -> Callable[[Frame], tuple[object, Type]]:
     def of_error(frame: Frame) -> tuple[object, Type]:
         if not frame.errors:
             raise NoActiveHandler("GET STACKED DIAGNOSTICS cannot be used outside an exception handler")
-        if frame.attempt is not None and kind not in ("MESSAGE_TEXT", "RETURNED_SQLSTATE"):
-            raise NeedsSession
         return _STACKED[kind](frame.errors[-1], frame) or "", TEXT
 
     return of_error
