@@ -45,7 +45,6 @@ from phantomdb.core.query.rows.parts import (
 )
 from phantomdb.core.query.rows.sorted_aggregates import sorted_aggregate, state_maker
 from phantomdb.core.values import BOOL, Kind, Type
-from phantomdb.core.values.numbers import WITH_NAN
 from phantomdb.core.values.ordering import equated_by, is_plain
 
 GROUPED_FRACTION = 0.3  # the assumed number of groups, as a fraction of the rows
@@ -153,8 +152,6 @@ def _fold(call: plan.Expression) -> tuple[plan.AggregateCall, int, Any, Any]:
         return call, ADD, distinct, _finish_sum(overload.python)
     if call.operation in _TOTALS and types[0].kind is Kind.FLOAT:
         return call, GATHER, distinct, _finish_floats(overload.python)
-    if call.operation in _TOTALS and types[0].kind is Kind.DECIMAL:
-        return call, GATHER, distinct, _finish_numerics(overload.python)
     return call, CALL, distinct, make
 
 
@@ -163,18 +160,13 @@ def _is_distinct_by_first_argument(call: plan.AggregateCall) -> bool:
     return not call.overload.keeps_nulls and all(isinstance(argument, plan.Literal) for argument in call.arguments[1:])
 
 
-def _finish_sum(make: Callable[[], Any]) -> Callable[[int, int | Decimal], object]:
-    def finish(count: int, total: int | Decimal) -> object:
+def _finish_sum(make: Callable[[], Any]) -> Callable[[int, int], object]:
+    def finish(count: int, total: int) -> object:
         state = make()
         state.count, state.total = count, Decimal(total)
         return state.result()
 
     return finish
-
-
-def _finish_numerics(make: Callable[[], object]) -> Callable[[list[Decimal]], object]:
-    finish = _finish_sum(make)
-    return lambda values: finish(len(values), reduce(WITH_NAN.add, values, Decimal(0)))
 
 
 def _finish_floats(make: Callable[[], Any]) -> Callable[[list[float]], object]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 import threading
+import tracemalloc
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
@@ -491,3 +492,18 @@ def test_a_join_does_not_begin_at_the_row_that_all_refer_to() -> None:
             WHERE p.id IN (4, 5, 6) ORDER BY 1"""
         shown = str(db.sql(f"EXPLAIN ANALYZE {query}").fetchall())
         assert db.sql(query).fetchall() == [(4,), (5,), (6,)] and "Executor: rows" in shown and "rows=9000" not in shown
+
+
+@pytest.mark.parametrize("aggregate", ["sum", "avg"])
+def test_a_total_of_numerics_does_not_keep_its_values(aggregate: str) -> None:
+    with phantomdb.open(":memory:") as db, db.session() as session:
+        session.sql("CREATE TABLE sale AS SELECT n::numeric AS amount FROM generate_series(1, 30000) n")
+        session.sql("SET phantomdb.executor = row")
+        text = f"SELECT {aggregate}(amount) FROM sale"
+        session.sql(text)
+        tracemalloc.start()
+        try:
+            session.sql(text)
+            assert tracemalloc.get_traced_memory()[1] < 30000 * 50  # a Decimal takes about 100 bytes
+        finally:
+            tracemalloc.stop()
