@@ -192,6 +192,8 @@ cdef class SessionRuns(SessionFields):
             rows.constraint_modes = modes
             self._set_catalog(rows, state.catalog_after_undo(rows, catalog))
             del state.pending_builds[build_count:], self.notices[notice_count:]
+            if call_stack.is_behind_lock:
+                transaction.term.catch_up()
             rows.core.renew()
             state.renew(rows)
             if self.cancellation is not None:

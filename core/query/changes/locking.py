@@ -60,7 +60,7 @@ def run(session: SessionState, rows: RowTransaction, attempt: Callable[[], T], *
             try:
                 result = attempt()
                 may_renew = repetition.has_new_locks and not has_effects and repetition.count < MAX_RENEWALS
-                if not repetition.is_stale and not (may_renew and _may_be_behind(session, rows)):
+                if not repetition.is_stale and not (may_renew and session.transaction_state.may_be_behind(rows)):
                     return result
             except StaleRows:
                 pass
@@ -77,11 +77,6 @@ def run_once(session: SessionState, rows: RowTransaction, attempt: Callable[[], 
     """run(), except that a changed row fails the statement unless it is at "read committed"."""
     session.transaction_state.refresh(rows)
     return attempt()
-
-
-def _may_be_behind(session: SessionState, rows: RowTransaction) -> bool:
-    store, transaction = session.engine.store, rows.transaction
-    return transaction.term.is_remote or store.engine.has_rules or transaction.snapshot_timestamp < store.now()
 
 
 def _renew(session: SessionState, rows: RowTransaction) -> None:
@@ -217,7 +212,7 @@ def _require_current(
             raise RetryableConflict(CONCURRENT_UPDATE)
         if has_changed:  # the statement around the routine then fails its validation
             rows.validate_row(parts)
-    elif has_changed or (has_waited and not transaction.renews and _may_be_behind(session, rows)):
+    elif has_changed or (has_waited and not transaction.renews and session.transaction_state.may_be_behind(rows)):
         if repetition.count < HASTY_ATTEMPTS or lock.wait is plan.LockWait.SKIP:
             raise StaleRows
         repetition.is_stale = True

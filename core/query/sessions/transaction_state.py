@@ -202,7 +202,12 @@ class TransactionState(TransactionFields):
             if not (self.is_autocommit and self._settings.default_isolation == "read committed"):
                 return
             transaction.core.track_reads(True)  # a statement that writes runs again only if they have changed
-        call_stack.note_lock(key, has_old_snapshot=transaction.snapshot_timestamp < self._tables.store.now())
+        call_stack.note_lock(key, has_old_snapshot=self.may_be_behind(rows))
+
+    def may_be_behind(self, rows: RowTransaction) -> bool:
+        """Whether the snapshot may lack a commit. A follower cannot rule that out, nor can a node with groups."""
+        transaction, store = rows.transaction, self._tables.store
+        return transaction.term.is_remote or store.engine.has_rules or transaction.snapshot_timestamp < store.now()
 
     # ---------------------------------------------------------------- the catalog
 
