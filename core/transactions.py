@@ -197,9 +197,8 @@ class _Joined(KeyTransaction):
     """A session's view of a Transaction, which only the Transaction's owner ends. A direct reference would make a
     cycle, and a forgotten transaction would keep its locks until the garbage collector runs."""
 
-    is_programs = True
-
     def __init__(self, transaction: Transaction) -> None:
+        self.is_programs = True
         self.isolation, self.core, self.kv = transaction.isolation, transaction.core, transaction.kv
         self.term, self.holder = transaction.term, transaction.holder
         self.follow(transaction)

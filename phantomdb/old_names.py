@@ -145,7 +145,7 @@ PLUGIN_MODULES = {
         "core._ext.rows.routine_values": "IS_NULL, WHOLE, Arguments",
         "core._ext.rows.row_reader": "STALE",
         "core._ext.rows.row_reads": "RangeQuery",
-        "core._ext.rows.statement_runs": "GuardedRun, KnownTexts, RunCounter",
+        "core._ext.rows.runs.statements": "GuardedRun, KnownTexts, RunCounter",
         "core._ext.rows.writes": "begin as begin_fenced",
         "core.catalog.storage": "version_row",
         "core.query.fast.attempts": "Attempt, NeedsSession, needs_session",

@@ -26,7 +26,8 @@ OPENING = {
     "core._ext.storage.memtable": "arena memtable sort",
     "core._ext.storage.replicas": "quorum",
     "core._ext.storage.sstable": "block cache compression cursor frames reader table writer",
-    "core._ext.storage.transactions": "intents own_rows read_set runs spilled transaction validation write_set",
+    "core._ext.storage.transactions": """
+        intents key_transaction lock_owners own_rows read_set runs spilled transaction validation write_set""",
     "core._ext.storage.tree": "compaction handover retention view",
     "core._ext.storage.value_log": "values",
     "core.catalog": "keys upkeep",
@@ -43,9 +44,11 @@ STATEMENT = {
     "core._ext": "plans rows sessions text values",
     "core._ext.plans": "walks",
     "core._ext.rows": """
-        call_checks common_rows plan_runs result_fields row_collectors row_expressions row_operators
-        row_reader statement_runs undecoded work_limit writes""",
-    "core._ext.sessions": "backend_runs session_fields session_runs statement_fields statement_statistics",
+        call_checks common_rows counters result_fields row_collectors row_expressions row_operators row_reader runs
+        undecoded work_limit writes""",
+    "core._ext.rows.runs": "change_counts plans statements",
+    "core._ext.sessions": """
+        backend_runs session_fields session_runs session_transactions statement_fields statement_statistics""",
     "core._ext.text": "deep_calls parse_trees sql_text",
     "core._ext.values": "document field_path giving_up json_order key_tuple key_values objects record scalars",
     "core.activity": "backends history",

@@ -12,8 +12,6 @@ from functools import partial
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
-from msgspec import field
-
 from phantomdb.cluster.locks import messages
 from phantomdb.cluster.locks.leading_table import LeadingTable, is_strong
 from phantomdb.cluster.locks.messages import LEASE_S, OfOwner, Who
@@ -27,13 +25,14 @@ if TYPE_CHECKING:
     from phantomdb.cluster.transactions.service import Transactions
 
 
-class StandIn(Owner, eq=False, weakref=True):
+class StandIn(Owner):
     """Represents a follower's transaction or client in the leader's lock table."""
 
-    is_cancelled: bool = False
-    is_waiting: bool = False
-    numbers: set[int] = set()
-    counts: Counter[tuple[Target, Mode, bool]] = field(default_factory=Counter)  # for older/granting.py
+    def __init__(self, pid: int = 0) -> None:
+        super().__init__(pid=pid)
+        self.is_cancelled = self.is_waiting = False
+        self.numbers: set[int] = set()
+        self.counts: Counter[tuple[Target, Mode, bool]] = Counter()  # for older/granting.py
 
     def check(self) -> None:
         if self.is_cancelled:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, TypeVar, cast
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.rows.statement_runs import GuardedRun
+from phantomdb.core._ext.rows.runs.statements import GuardedRun
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import CONTEXT, changes_rows, facts

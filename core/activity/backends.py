@@ -71,8 +71,6 @@ class Backend(BackendRuns):
 
     is_user = False  # it has the claims of an application's user
     subject = ""  # which user that is
-    transaction_started_s = 0.0
-    sent = ""  # the last text as the client has written it, with comments and other statements, if its protocol tells
 
     def __init__(self, session: Watched, backends: Backends) -> None:
         BackendRuns.__init__(self, backends.history, Cancellation)

@@ -19,9 +19,7 @@ releases know. If a crash prevents that, the new counter stays in use.
 from __future__ import annotations
 
 import contextlib
-import math
 import os
-import threading
 import time
 from collections.abc import Callable, Collection, Iterable
 from functools import partial
@@ -30,6 +28,7 @@ from typing import TYPE_CHECKING, Literal, TypeVar
 from msgspec import DecodeError, msgpack
 from msgspec.structs import replace
 
+from phantomdb.core._ext.rows.counters import Counter, SequenceFields
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.catalog import FIRST_ID
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, counter_key, restart_key
@@ -75,41 +74,19 @@ class _Merged(Exception):
     """The counter of a RESTART is gone: its state is in the sequence's own."""
 
 
-class _Counter:
-    """The values that are reserved but not yet given out: `left` of them, beginning with `next`. Guarded by `lock`."""
-
-    __slots__ = ("block", "last", "left", "loan", "lock", "next", "reserved_s", "restart", "sequence")
-
-    def __init__(self, sequence: Sequence) -> None:
-        self.lock = threading.Lock()
-        self.sequence = sequence
-        self.next = self.left = 0
-        self.last: int | None = None  # the last value given out
-        self.restart: bytes | None = None  # the restart row when they were reserved
-        self.block, self.reserved_s = BLOCK, -math.inf  # size and time of the last reservation
-        self.loan: Callable[[], int] | None = None  # ends the loan of the values before `next`; see lend()
-
-    def recall(self) -> None:
-        """Takes back what is left of the loan."""
-        loan, self.loan = self.loan, None
-        if loan is not None:
-            _give(self, -loan())
-
-
-class _Counters(dict[int, _Counter]):
+class _Counters(dict[int, Counter]):
     """The counters of one term, by the id of their sequence."""
 
     def close(self) -> None:
         """Nobody waits here for long: the commit of a reservation ends with the term."""
 
 
-class SequenceStore:
+class SequenceStore(SequenceFields):
     """All counters of a database. All threads may share it."""
 
     def __init__(self, store: LocalStore) -> None:
         self._store = store
         self._counters = partial(_Counters)  # makes this object's part of a term
-        self._taken = threading.local()  # see note()
         self._merged: dict[int, int] = {}  # by sequence, the last counter of a RESTART that was found to be gone
 
     @property
@@ -117,9 +94,7 @@ class SequenceStore:
         """Whether a value may cost a request to the leader."""
         return self._store.term.is_remote
 
-    def next(self, sequence: Sequence, skipping: Skipping | None = None) -> int:
-        """The next value (nextval), or the next that passes the test of `skipping`. May raise SequenceLimit. Raises
-        UndefinedTable if the sequence was dropped."""
+    def _next_reserving(self, sequence: Sequence, skipping: Skipping | None) -> int:
         if skipping is not None:
             return self._on_counter(sequence, partial(self._next_passing, skipping=skipping))
         if self._store.replica is None and not sequence.restart_counter:
@@ -142,7 +117,7 @@ class SequenceStore:
         counter = self._counter(sequence) if self._store.replica is None else self._current_counter(sequence)
         with counter.lock:
             self._fill(counter, sequence, 1, max(most, self._block(counter, sequence)))
-            return _give(counter, size := min(most, counter.left)), size
+            return counter.give(size := min(most, counter.left)), size
 
     def _next_passing(self, sequence: Sequence, skipping: Skipping) -> int:
         counter, (one_in, passes) = self._current_counter(sequence), skipping
@@ -151,11 +126,11 @@ class SequenceStore:
                 self._fill(counter, sequence, 1, one_in * max(sequence.cache, self._block(counter, sequence)))
                 values = range(counter.next, counter.next + counter.left * sequence.increment, sequence.increment)
                 value = next(filter(passes, values), None)
-                _give(counter, counter.left if value is None else values.index(value) + 1)
+                counter.give(counter.left if value is None else values.index(value) + 1)
                 if value is not None:
                     return value
 
-    def _block(self, counter: _Counter, sequence: Sequence) -> int:
+    def _block(self, counter: Counter, sequence: Sequence) -> int:
         """How many values to reserve, if the counter has none left."""
         if counter.left:
             return BLOCK
@@ -185,19 +160,8 @@ class SequenceStore:
         with counter.lock:
             counter.recall()
             if counter.sequence == sequence and (count := min(counter.left, count_max)):
-                _give(counter, count)
+                counter.give(count)
                 counter.loan = offer(counter.next - sequence.increment, count)
-
-    def note(self, sequence: Sequence, value: int) -> None:
-        """Records the value that a row got in the statement running on this thread, for currval() in its session."""
-        values = self._taken.__dict__.setdefault("values", {})
-        values[sequence.id] = values[0] = value
-
-    def noted(self) -> dict[int, int]:
-        """The last value of each sequence since the previous call in this thread; key 0 has the last value of any
-        sequence."""
-        values: dict[int, int] = self._taken.__dict__.pop("values", {})
-        return values
 
     def take_back(self, taken: Iterable[tuple[Sequence, int]]) -> None:
         """Returns values of next() that nobody has seen, in the order in which they came. They are given out again,
@@ -219,11 +183,8 @@ class SequenceStore:
             if counter.sequence == sequence and counter.last == first + (count - 1) * step == counter.next - step:
                 counter.next, counter.left, counter.last = first, counter.left + count, first - step
 
-    def next_row_ids(self, table: int, count: int = 1) -> range:
-        """Returns `count` consecutive ids for rows of a table without a primary key."""
-        counter = self._store.term.part(self._counters).get(table) or self._counter(row_ids_of(table))
-        first = self._take(counter.sequence, count, ROW_ID_BLOCK, counter)
-        return range(first, first + count)
+    def _next_row_ids_reserving(self, table: int, count: int) -> int:
+        return self._take(self._counter(row_ids_of(table)).sequence, count, ROW_ID_BLOCK)
 
     def new_id(self) -> int:
         """An id for an object of the catalog or an index. It was never given out before, not even to a transaction that
@@ -237,7 +198,7 @@ class SequenceStore:
         return value, bool(is_called)
 
     def _current(self, sequence: Sequence) -> tuple[int, bool]:
-        counter = _Counter(sequence) if self._store.term.is_over else self._current_counter(sequence)
+        counter = Counter(sequence, BLOCK) if self._store.term.is_over else self._current_counter(sequence)
         with counter.lock:
             counter.recall()
             transaction = KeyTransaction(self._store, CATALOG_PREFIX)
@@ -343,7 +304,7 @@ class SequenceStore:
         already closed."""
         if self._store.replica is not None:
             return
-        unused: list[_Counter] = []
+        unused: list[Counter] = []
 
         def write(transaction: KeyTransaction) -> None:
             for counter in unused:
@@ -397,18 +358,20 @@ class SequenceStore:
             return None
         try:
             is_valid = counter.sequence == sequence and counter.restart == self._restart_row(sequence)
-            return (_give(counter, count), count) if is_valid and 0 < count <= counter.left else None
+            return (counter.give(count), count) if is_valid and 0 < count <= counter.left else None
         finally:
             counter.lock.release()
 
     # ---------------------------------------------------------------- blocks
 
-    def _counter(self, sequence: Sequence) -> _Counter:
+    def _counter(self, sequence: Sequence) -> Counter:
         """Raises NotLeader if the term is over."""
-        counters = self._store.term.part(self._counters)
-        return counters.get(sequence.id) or counters.setdefault(sequence.id, _Counter(sequence))
+        term = self._store.term
+        counters = term.part(self._counters)
+        self._latest = term, counters
+        return counters.get(sequence.id) or counters.setdefault(sequence.id, Counter(sequence, BLOCK))
 
-    def _current_counter(self, sequence: Sequence) -> _Counter:
+    def _current_counter(self, sequence: Sequence) -> Counter:
         """The counter, emptied if any node has set the sequence since the last look."""
         counter = self._counter(sequence)
         with counter.lock:
@@ -420,15 +383,15 @@ class SequenceStore:
     def _restart_row(self, sequence: Sequence) -> bytes | None:
         return KeySpace(self._store.engine, CATALOG_PREFIX).get(restart_key(sequence.id))
 
-    def _take(self, sequence: Sequence, count: int, block: int | None = None, counter: _Counter | None = None) -> int:
+    def _take(self, sequence: Sequence, count: int, block: int | None = None) -> int:
         """The first of `count` consecutive values; more than one only if the increment is 1."""
-        counter = counter or self._store.term.part(self._counters).get(sequence.id) or self._counter(sequence)
+        counter = self._counter(sequence)
         with counter.lock:
             if counter.sequence is not sequence or counter.left < count or counter.loan is not None:
                 self._fill(counter, sequence, count, block or self._block(counter, sequence))
-            return _give(counter, count)
+            return counter.give(count)
 
-    def _fill(self, counter: _Counter, sequence: Sequence, count: int, block: int) -> None:
+    def _fill(self, counter: Counter, sequence: Sequence, count: int, block: int) -> None:
         """Makes the counter have `count` values of this definition. The caller holds its lock."""
         counter.recall()
         if counter.sequence is not sequence and counter.sequence != sequence:
@@ -438,7 +401,7 @@ class SequenceStore:
         if counter.left < count:
             self._reserve(counter, max(count - counter.left, sequence.cache, block), count)
 
-    def _reserve(self, counter: _Counter, wanted: int, count: int) -> None:
+    def _reserve(self, counter: Counter, wanted: int, count: int) -> None:
         """Adds a block to the counter. The caller holds its lock."""
         sequence = counter.sequence
         first, size = self._run(lambda transaction: _advance(transaction, sequence, wanted, counter.last is not None))
@@ -457,13 +420,6 @@ class SequenceStore:
 
 
 # -------------------------------------------------------------------- the counter row
-
-
-def _give(counter: _Counter, count: int) -> int:
-    """Takes `count` values from a counter that has them, and returns the first."""
-    first, step = counter.next, counter.sequence.increment
-    counter.next, counter.left, counter.last = first + count * step, counter.left - count, first + (count - 1) * step
-    return first
 
 
 def _of_restart(sequence: Sequence) -> Sequence:
@@ -512,7 +468,7 @@ def _advance(transaction: KeyTransaction, sequence: Sequence, wanted: int, must_
     return first, size
 
 
-def _return(counter: _Counter, transaction: KeyTransaction) -> None:
+def _return(counter: Counter, transaction: KeyTransaction) -> None:
     sequence = counter.sequence
     end = counter.next + (counter.left - 1) * sequence.increment
     with contextlib.suppress(_Merged):

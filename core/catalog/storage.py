@@ -25,9 +25,9 @@ from collections.abc import Callable, Container, Iterator, Mapping
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Protocol
 
-from msgspec import Struct
 from msgspec.structs import replace
 
+from phantomdb.core._ext.sessions.session_fields import CatalogsFields, NewestCatalog
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.catalog.catalog import IMPLIED, Catalog, changed_keys, joined_version
@@ -214,13 +214,7 @@ def _version_of(row: bytes | None) -> int:
 # -------------------------------------------------------------------- in memory
 
 
-class _Newest(Struct, frozen=True):
-    row: bytes | None  # the version row
-    catalog: Catalog
-    since_ts: int  # from this timestamp on the catalog is valid, as long as the row does not change
-
-
-class CatalogCache:
+class CatalogCache(CatalogsFields):
     """The catalogs that transactions use. All threads may share the cache."""
 
     def __init__(self, store: LocalStore, new_id: Callable[[], int]) -> None:
@@ -229,15 +223,11 @@ class CatalogCache:
         self._decoded: dict[bytes, object] = {}
         self._mutex = threading.Lock()  # guards the fields below
         self._recent: Bounded[int, Catalog] = Bounded(RECENT_COUNT)  # by version
-        self._newest = _Newest(None, Catalog(new_id=new_id), 0)
+        self._newest = NewestCatalog(None, Catalog(new_id=new_id), 0)
 
-    def at(self, transaction: KeyTransaction) -> Catalog:
-        """The catalog as the transaction sees it: as of its snapshot, with its own changes."""
+    def _other_than_newest(self, transaction: KeyTransaction) -> Catalog:
         if transaction._changes_catalog:
             return self._with_own_changes(transaction)
-        newest = self._newest
-        if newest.since_ts <= transaction.core.snapshot_timestamp and self._keys.get(VERSION_KEY) == newest.row:
-            return newest.catalog
         try:
             return self.as_of(transaction.snapshot_timestamp)
         except SnapshotTooOld:
@@ -289,7 +279,7 @@ class CatalogCache:
             if row == self._newest.row:
                 timestamp = min(timestamp, self._newest.since_ts)
             if row == now:
-                self._newest = _Newest(row, catalog, timestamp)
+                self._newest = NewestCatalog(row, catalog, timestamp)
         return catalog
 
     def local(self) -> Catalog:

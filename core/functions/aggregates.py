@@ -131,17 +131,30 @@ class NumericSum(ExactSum):
     def result(self) -> Decimal | None:
         return numeric_in_range(self.total) if self.count else None
 
+    @staticmethod
+    def of_integers(count: int, total: int) -> Decimal | None:
+        """The result for `count` integers that the caller has added up."""
+        return Decimal(total) if count else None
+
 
 class IntSum(ExactSum):
     """A sum of smallint or integer, which is a bigint."""
 
     def result(self) -> int | None:
-        return int_in_range(int(self.total), 64) if self.count else None
+        return self.of_integers(self.count, int(self.total))
+
+    @staticmethod
+    def of_integers(count: int, total: int) -> int | None:
+        return int_in_range(total, 64) if count else None
 
 
 class NumericAverage(ExactSum):
     def result(self) -> Decimal | None:
         return numeric_quotient(self.total, Decimal(self.count)) if self.count else None
+
+    @staticmethod
+    def of_integers(count: int, total: int) -> Decimal | None:
+        return numeric_quotient(Decimal(total), Decimal(count)) if count else None
 
 
 class _FloatSum:

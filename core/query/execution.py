@@ -31,6 +31,8 @@ class Executor(QueryExecutor):
         self, statement: plan.Statement, rows: RowTransaction, parameters: Sequence[object], tag: str
     ) -> Result:
         if isinstance(statement, plan.Query):
+            if not facts(statement.plan).traits & LOCKS:
+                return self.query(statement, rows, parameters, tag)
             query, attempt = statement, partial(self.query, statement, rows, parameters, tag)
         else:
             changed = self.prepared.derived(statement, _as_it_runs)

@@ -20,6 +20,7 @@ from contextlib import contextmanager
 from types import TracebackType
 from typing import TYPE_CHECKING, Literal, Self, TypeVar, get_args
 
+from phantomdb.core._ext.storage.transactions.key_transaction import KeyTransactionFields, set_classes
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace, set_closed_error
 from phantomdb.core.errors import InvalidArgument, RetryableConflict, TransactionClosed
 from phantomdb.core.storage.locks import LOCK_TIMEOUT_S, Mode, Owner, RowMode
@@ -68,17 +69,13 @@ class TransactionKeyValue(Resource, TransactionKeySpace):
         return self.get_validated(key)
 
 
-class KeyTransaction(Resource):
+class KeyTransaction(Resource, KeyTransactionFields):
     """A unit of work that takes effect completely or not at all, and in isolation. Use it in one thread at a time."""
 
-    __slots__ = ("__dict__", "__weakref__", "holder")
+    __slots__ = ("__dict__", "__weakref__")
 
-    _changes_catalog = False  # core/catalog/storage.py has saved one in it
     _has_shown_catalog = False  # a query has read pg_class or the like, which reads no key
-    is_programs = False  # of db.transaction(): its thread may hold another, so FOR SHARE must not wait
-    is_passing = False  # at "read committed", it has gone on past the lock of a neighbour (locks/holder.py)
     _passed: Sequence[Owner] = ()  # the neighbours whose locks on tables it must not hinder by intents
-    _draft_key = b""  # where that keeps its version until the commit; empty: in the version row
     _draft_start: object = None  # the catalog from which its draft is derived, if its snapshot stays
 
     def __init__(
@@ -90,33 +87,9 @@ class KeyTransaction(Resource):
         as_of: int = 0,
     ) -> None:
         """`prefix`: that of `kv`; None: it has none."""
-        if isolation not in ISOLATIONS:
-            raise InvalidArgument(f"isolation must be one of {ISOLATIONS}, not {isolation!r}")
-        self.isolation: Isolation = isolation
-        self.core = TransactionCore(store.engine, isolation == "serializable", as_of, store.transaction_bytes)
-        self.term = store.term
-        self.holder = LockHolder(
-            self.core.snapshot_timestamp if age is None else age, core=self.core, table=self.term.locks
-        )
+        super().__init__(store, isolation, age, as_of)
         if prefix is not None:
             self.kv = TransactionKeyValue(self.core, prefix, self.term, self.holder)
-        self.is_pessimistic = False  # each statement ends with validate_and_lock()
-        self.renews = isolation == "read committed"  # each statement sees what is committed by then
-        self.is_holding = False  # also locks what it has read
-        if self.renews:
-            self._make_pessimistic()
-
-    def _make_pessimistic(self) -> None:
-        self.is_pessimistic = True
-        self.core.make_pessimistic(self.holder.enter())
-
-    def begin_waiting(self) -> None:
-        """Makes a new transaction lock the tables and rows that its statements use, and wait for those of others. A
-        serializable one stays optimistic."""
-        if self.isolation != "serializable":
-            self.holder.locks_tables = True
-            if not self.is_pessimistic:
-                self._make_pessimistic()
 
     def _begin_holding(self, function: Callable[..., object] | None = None) -> None:
         """From now until the transaction ends, nobody else can change what its statements have read: others wait. Meant
@@ -129,21 +102,6 @@ class KeyTransaction(Resource):
                 self.refresh()
             self._make_pessimistic()
             self.renews = True
-
-    def commit(self) -> int:
-        """Applies all writes at once; returns the commit timestamp. RetryableConflict: nothing was applied."""
-        try:
-            return self.holder.commit()
-        except BaseException:
-            self.core.rollback()
-            raise
-        finally:
-            self.term.locks.release_all(self.holder)
-
-    def rollback(self) -> None:
-        """Ends the transaction without effect."""
-        self.holder.rollback()
-        self.term.locks.release_all(self.holder)
 
     def lock(self, key: bytes, *, timeout_s: float = LOCK_TIMEOUT_S) -> None:
         """Locks a key of the whole store FOR UPDATE, and reads nothing. RetryableConflict: the wait was too long, or a
@@ -298,10 +256,12 @@ class KeyTransaction(Resource):
         elif self.core.is_open:
             self.commit()
 
-    def __del__(self) -> None:
-        if hasattr(self, "holder") and self.core.is_open:
-            self.core.rollback()
-            self.term.locks.abandon(self.holder)
+
+def _unknown_isolation(isolation: object) -> InvalidArgument:
+    return InvalidArgument(f"isolation must be one of {ISOLATIONS}, not {isolation!r}")
+
+
+set_classes(KeyTransaction, LockHolder, _unknown_isolation)
 
 
 def name_of(function: Callable[..., object]) -> str:

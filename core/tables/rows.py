@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 from msgspec import Struct
 
 from phantomdb.core import context
-from phantomdb.core._ext.sessions.session_fields import RowsFields
+from phantomdb.core._ext.sessions.session_fields import RowsFields, TablesFields
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core._ext.values.giving_up import GiveUp
@@ -126,19 +126,15 @@ class _Catalogs(CatalogCache):
             follow_catalog(self._layouts, transaction.core, before, catalog)
 
 
-class TableStore:
+class TableStore(TablesFields):
     """The state that all transactions of a database share about its tables. All threads may use it."""
 
     def __init__(self, store: LocalStore, clock: Callable[[], datetime.datetime] = utc_now) -> None:
         self.store = store
-        self.clock = clock  # time with a zone, for the expiry of rows
+        self.clock, self._rows_class = clock, RowTransaction
         self.sequences = SequenceStore(store)
         self.layouts = LayoutCache()
-        self.catalogs: CatalogCache = _Catalogs(store, self.sequences.new_id, self.layouts)
-
-    def rows(self, transaction: KeyTransaction) -> RowTransaction:
-        """The rows and the catalog as the transaction sees them."""
-        return RowTransaction(transaction, self.catalogs.at(transaction), self.layouts, self.sequences, self.clock)
+        self.catalogs = _Catalogs(store, self.sequences.new_id, self.layouts)
 
     def committed_keys(self) -> KeySpace:
         """The keys of rows and index entries outside any transaction, for estimates."""
@@ -240,32 +236,20 @@ class RowTransaction(RowsFields):
 
     # ---- locks on tables, and fences
 
-    def use_tables(self, relations: Iterable[int]) -> None:
-        """Takes the locks of a statement that names the relations. Raises as after_lock()."""
-        holder = self.transaction.holder
-        if holder.locks_tables:
-            has_waited = False
-            for relation in self.catalog.with_tables_below(relations):
-                has_waited |= relation not in holder.reads and holder.use_table(relation, Mode.ACCESS_SHARE)
-            if has_waited:
-                self.after_lock(True)
+    def _lock_for_reading(self, relations: Iterable[int]) -> None:
+        holder, has_waited = self.transaction.holder, False
+        for relation in self.catalog.with_tables_below(relations):
+            has_waited |= relation not in holder.reads and holder.use_table(relation, Mode.ACCESS_SHARE)
+        self.after_lock(has_waited)
 
-    def use_for_writing(self, relation: int) -> None:
-        """Takes the lock of a statement that changes a table or sequence. Raises as after_lock()."""
-        holder = self.transaction.holder
-        if holder.locks_tables or self.transaction.is_pessimistic:
-            self.after_lock(holder.use_table(relation, Mode.ROW_EXCLUSIVE))
+    def _lock_for_writing(self, relation: int) -> None:
+        self.after_lock(self.transaction.holder.use_table(relation, Mode.ROW_EXCLUSIVE))
 
     def use_for_locking(self, table: int) -> None:
         """Takes the lock of a statement that locks rows of a table. Raises as after_lock()."""
         holder = self.transaction.holder
         if (("relation", table), Mode.ROW_SHARE) not in holder.held:
             self.after_lock(holder.lock(("relation", table), Mode.ROW_SHARE))
-
-    def write_to(self, table: int, relations: Iterable[int]) -> None:
-        """use_for_writing(), and reads the fences of the relations on whose definitions the change relies."""
-        self.use_for_writing(table)
-        self.fence_all(relations, writes=True)
 
     def after_lock(self, has_waited: bool) -> None:
         """Raises LockAwaited if the statement has waited for a lock and can run again on a newer snapshot."""
@@ -290,16 +274,6 @@ class RowTransaction(RowsFields):
             cover_validated(keys, key, key + b"\0")
         else:
             get_validated(keys, key)
-
-    def fence_all(self, relations: Iterable[int], *, writes: bool) -> None:
-        """Reads the fences of the relations that a statement names. In a pessimistic transaction, one
-        that only reads needs none: the commit does not depend on it."""
-        if writes or not self.transaction.is_pessimistic or self.transaction.is_holding:
-            for relation in relations:
-                if relation not in self.fenced:
-                    self.fence(relation)
-        else:
-            self.use_tables(relations)
 
     def read_catalog_version(self) -> None:
         """Counts the catalog as read, for a result that depends on the absence of a relation, which has no fence."""

@@ -16,7 +16,7 @@ import msgspec
 from graphql import GraphQLError, GraphQLFormattedError
 
 from phantomdb.core._ext.rows.row_reader import STALE
-from phantomdb.core._ext.rows.statement_runs import RunCounter
+from phantomdb.core._ext.rows.runs.statements import RunCounter
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core._ext.wire import json_writer
 from phantomdb.core._ext.wire.json_writer import ObjectShape, ValueShape

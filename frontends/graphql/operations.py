@@ -40,7 +40,7 @@ from graphql import (
     visit,
 )
 
-from phantomdb.core._ext.rows.statement_runs import RunCounter
+from phantomdb.core._ext.rows.runs.statements import RunCounter
 from phantomdb.core._ext.wire.json_writer import ConstantShape, JsonShape, ObjectShape
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.support.bounded import Bounded

@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.rows.statement_runs import RunCounter
+from phantomdb.core._ext.rows.runs.statements import RunCounter
 from phantomdb.frontends.postgres.messages import CLOSE_COMPLETE, PARSE_COMPLETE, message
 from phantomdb.frontends.postgres.portals import parse_key
 

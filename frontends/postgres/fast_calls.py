@@ -13,7 +13,7 @@ from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core._ext.rows.statement_runs import RunCounter
+from phantomdb.core._ext.rows.runs.statements import RunCounter
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.core.query.result import Result
@@ -242,14 +242,7 @@ class FastCalls(FastQueries):
             end = self._host.rollback if tag == "ROLLBACK" else partial(self._host.commit, self._answered)
             run = partial(self._end, end)
         counter = RunCounter("sql", statement.text, is_sampled=False)
-
-        def counted(session: Session, values: Sequence[object]) -> Result | None:
-            began_s = counter.start_clock()
-            if (result := run(session, values)) is not None:
-                counter.note(session, began_s, 0)
-            return result
-
-        return shortcut._replace(run_at_once=counted)
+        return shortcut._replace(run_at_once=partial(counter.counting, run))
 
     def _begin(self, start: Callable[[], None] | None, session: Session, _values: Sequence[object]) -> Result | None:
         if session.in_transaction:

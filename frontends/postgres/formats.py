@@ -29,6 +29,7 @@ from phantomdb.frontends.postgres._ext.fields import (
     BOOLEAN,
     CALL,
     DATE,
+    DOUBLE,
     FORMATTED,
     FREE_SCALE,
     INTEGER,
@@ -52,6 +53,7 @@ TEXT_FORMAT, BINARY_FORMAT = b"", b"\0\1"  # as Bind says it for all values
 _COLUMN = struct.Struct(">IhIhih")
 _INTEGERS = {20: 8, 21: 2, 23: 4}  # bytes, by the id of the type
 _TEXTS = (19, 25, 1042, 1043)
+_DOUBLE = 701
 _DATETIMES = {1082: DATE, 1114: TIMESTAMP, 1184: TIMESTAMPTZ}
 _NUMERIC = 1700
 _BINARY = {16: BINARY_BOOLEAN, 1114: BINARY_TIMESTAMP, 1184: BINARY_TIMESTAMP}
@@ -138,6 +140,8 @@ def _output(type_: Type, oid: int, is_binary: bool, encoding: str, styles: Style
         return code, 0, lambda value: encoded(text(value), encoding)
     if has_scale:
         return NUMERIC, scale, text
+    if oid == _DOUBLE:
+        return DOUBLE, 0, text
     return _DATETIMES.get(oid, FORMATTED) if styles is None or styles.date == "ISO" else FORMATTED, 0, text
 
 

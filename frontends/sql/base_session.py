@@ -38,17 +38,8 @@ from phantomdb.frontends.sql.binding.collections import CollectionFields
 from phantomdb.frontends.sql.binding.names import Names, require_populated
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.binding.scope import Variables
-from phantomdb.frontends.sql.parameters import (
-    FastKey,
-    Parameters,
-    PassedTypes,
-    TypedValues,
-    equal_parameters,
-    given_values,
-    parameter_types,
-    parameter_values,
-    passed_types,
-)
+from phantomdb.frontends.sql.parameters import FastKey, Parameters, PassedTypes, equal_parameters, given_values, parameter_types
+from phantomdb.frontends.sql._ext.passed_values import TypedValues, parameter_values, passed_types, are_in_order
 from phantomdb.frontends.sql.plan_cache import BoundStatement, FastStatements, PlanCache
 from phantomdb.frontends.sql.session_statements import SessionStatement
 from phantomdb.frontends.sql.settings import PreparedStatement, SessionConfiguration
@@ -203,7 +194,8 @@ class BaseSqlSession(ABC):
         of a collection does not have the type that it has elsewhere."""
         session, passed = self.session, passed_types(parameters)
         mismatches: dict[tuple[str, ...], int] = {}
-        parameter_types(statement.parameters, *passed)  # a value that cannot be sent must not fail the transaction
+        if not are_in_order(statement.parameters, *passed):  # a missing value must not fail the transaction
+            parameter_types(statement.parameters, *passed)
         while True:
             if session.transaction_state.is_failed:
                 session.transaction_state.refuse()

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.rows.statement_runs import GuardedRun
+from phantomdb.core._ext.rows.runs.statements import GuardedRun
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import CONTEXT, ELSEWHERE, LOCKS, MODIFIES, ROUTINE, VOLATILE, traits_of
 from phantomdb.core.query.fast.queries import FastQuery
 from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
 from phantomdb.core.values.parameters import is_wide
-from phantomdb.frontends.sql.parameters import PLAIN, FastKey, Parameters, are_among, fast_key, given_values
+from phantomdb.frontends.sql.parameters import PLAIN, FastKey, Parameters, are_among, given_values
+from phantomdb.frontends.sql._ext.passed_values import fast_key
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session

@@ -18,7 +18,7 @@ from itertools import chain
 from types import ModuleType
 from typing import TYPE_CHECKING, TypeVar
 
-from phantomdb.core._ext.rows.statement_runs import KnownTexts
+from phantomdb.core._ext.rows.runs.statements import KnownTexts
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors.statements import (
@@ -37,17 +37,8 @@ from phantomdb.core.query.fast.statements import FastChange, FastStatement
 from phantomdb.core.query.result import Result, Row, RowStream
 from phantomdb.core.values.parameters import own_values
 from phantomdb.frontends.sql.base_session import BaseSqlSession
-from phantomdb.frontends.sql.parameters import (
-    PLAIN,
-    FastKey,
-    Parameters,
-    TypedValues,
-    fast_key,
-    parameter_types,
-    parameter_values,
-    passed_types,
-    representative,
-)
+from phantomdb.frontends.sql.parameters import PLAIN, FastKey, Parameters, parameter_types, representative
+from phantomdb.frontends.sql._ext.passed_values import TypedValues, fast_key, parameter_values, passed_types, are_simple
 from phantomdb.frontends.sql.plan_cache import BoundStatement
 from phantomdb.frontends.sql.syntax import parse
 from phantomdb.frontends.sql.syntax.lifting import (
@@ -295,18 +286,20 @@ class SqlSession(KnownTexts, BaseSqlSession):
         """Parses, binds and runs the text."""
         if not isinstance(text, str):
             raise TypeError(f"a statement is a str, not {type(text).__name__}")
-        values: Iterable[object] = parameters
-        if type(parameters) not in (tuple, list):
-            _require_parameters(parameters)
-            values = parameters.values() if isinstance(parameters, Mapping) else parameters
-        if not PLAIN.issuperset(map(type, values)) and (result := self._with_frames(text, parameters)) is not None:
-            return result
-        parameters = own_values(parameters)
-        self.configuration.text = text
+        if not are_simple(parameters):
+            values: Iterable[object] = parameters
+            if type(parameters) not in (tuple, list):
+                _require_parameters(parameters)
+                values = parameters.values() if isinstance(parameters, Mapping) else parameters
+            is_plain = PLAIN.issuperset(map(type, values))
+            if not is_plain and (result := self._with_frames(text, parameters)) is not None:
+                return result
+            parameters = own_values(parameters)
+        self.session.backend.query_text = text
         key = None if self.session.settings.only_executor else fast_key(text, parameters)
         statements = self._statements(text, parameters)
         if len(statements) == 1:
-            if (listed := with_parameter_lists(statements[0], parameters)) is not None:
+            if len(parameters) >= LONG_LIST and (listed := with_parameter_lists(statements[0], parameters)):
                 return self.run(*listed)
             return self.run(statements[0], parameters, key)
         if parameters:

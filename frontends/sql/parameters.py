@@ -10,18 +10,14 @@ from phantomdb.core.errors.statements import UndefinedParameter
 from phantomdb.core.plans.builder import type_of_value
 from phantomdb.core.values import BIGINT, INT, TYPES_BY_CLASS, Kind, Type, array, uuid_class
 from phantomdb.core.values.parameters import bound_value, is_wide
+from phantomdb.frontends.sql._ext.passed_values import TypedValues, are_in_order, parameter_values, set_functions
 
 Parameters = Sequence[object] | Mapping[str, object]
 FastKey = tuple[str, *tuple[type, ...]]  # a text, and the class of each of its parameters
 PassedTypes = tuple[tuple[Type, ...], tuple[str, ...]]
 
 
-class TypedValues(list[object]):
-    """Parameters whose types are declared, not told by their classes. Each value has its type, or is None."""
-
-    def __init__(self, values: Sequence[object], types: tuple[Type, ...]) -> None:
-        super().__init__(values)
-        self.types = types
+set_functions(type_of_value, bound_value)
 
 
 def used_values(keys: Sequence[int | str], values: Sequence[object], types: tuple[Type, ...]) -> TypedValues:
@@ -30,18 +26,9 @@ def used_values(keys: Sequence[int | str], values: Sequence[object], types: tupl
     return TypedValues(values[:count], types[:count])
 
 
-def passed_types(parameters: Parameters) -> PassedTypes:
-    """Returns (types, names); without names the parameters are positional."""
-    if isinstance(parameters, TypedValues):
-        return parameters.types, ()
-    if not isinstance(parameters, (tuple, list)) and isinstance(parameters, Mapping):  # the first test is quicker
-        return tuple(map(type_of_value, parameters.values())), tuple(parameters)
-    return tuple(map(type_of_value, parameters)), ()
-
-
 def parameter_types(keys: Sequence[int | str], types: Sequence[Type], names: Sequence[str]) -> list[Type]:
     """Returns the type of $1, $2, ..."""
-    if not names and keys == tuple(range(len(types))):
+    if are_in_order(keys, types, names):
         return list(types)
     result = []
     for key in keys:
@@ -140,19 +127,7 @@ def are_among(known: set[type], classes: Collection[type]) -> bool:
     return known.issuperset(classes)
 
 
-def fast_key(text: str, parameters: Parameters) -> FastKey | None:
-    """Returns the text and the classes of the parameters, or None if no fast statement takes them."""
-    if parameters.__class__ is tuple or parameters.__class__ is list:
-        return text, *map(type, parameters)
-    return (text,) if parameters.__class__ is dict else None
-
-
 def given_values(keys: Sequence[int | str], parameters: Parameters) -> list[object]:
     """Returns the values of $1, $2, ... as the user has given them."""
     untyped: Any = parameters
     return [untyped[key] for key in keys]
-
-
-def parameter_values(keys: Sequence[int | str], parameters: Parameters) -> list[object]:
-    untyped: Any = parameters
-    return list(map(bound_value, map(untyped.__getitem__, keys)))

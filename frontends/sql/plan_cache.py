@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from phantomdb.core._ext.rows.statement_runs import ParameterOrder
+from phantomdb.core._ext.rows.runs.statements import ParameterOrder
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.plans import plan

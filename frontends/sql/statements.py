@@ -20,7 +20,7 @@ from operator import is_
 from typing import IO, TYPE_CHECKING, Literal, NamedTuple, TypeVar, cast
 
 from phantomdb.core import context
-from phantomdb.core._ext.rows.statement_runs import RunCounter
+from phantomdb.core._ext.rows.runs.statements import RunCounter
 from phantomdb.core.activity.texts import normalized
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Domain
 from phantomdb.core.catalog.system.oids import ARRAY, TYPE, id_of

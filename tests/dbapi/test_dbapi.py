@@ -1,6 +1,7 @@
 """DB-API 2.0: each rule of PEP 249 once, and what goes beyond it."""
 
 from __future__ import annotations
+import copy
 
 import datetime
 import io
@@ -33,6 +34,21 @@ def count(connection: dbapi.Connection) -> int:
     found = connection.execute("SELECT count(*) FROM item").fetchone()
     assert found is not None
     return int(found[0])
+
+
+def test_a_statement_leaves_the_results_of_others_alone(connection: dbapi.Connection) -> None:
+    connection.executemany("INSERT INTO item (id) VALUES (?)", [(number,) for number in range(4)])
+    connection.commit()
+    connection.autocommit, text = True, "SELECT id FROM item WHERE id >= ? ORDER BY id"
+    one, two = connection.cursor(), connection.cursor()
+    for _ in range(3):
+        kept = one.execute(text, (3,)).fetchall()
+        assert one.execute(text, (0,)).fetchone() == (0,)
+        copied = copy.copy(one)
+        assert one.execute(text, (1,)).fetchone() == (1,)
+        assert two.execute(text, (2,)).fetchone() == (2,)
+        assert two.execute(text, (2,)).fetchall() == [(2,), (3,)]
+        assert (kept, one.fetchall(), copied.fetchall()) == ([(3,)], [(2,), (3,)], [(1,), (2,), (3,)])
 
 
 # -------------------------------------------------------------------- the module

@@ -15,7 +15,7 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors import statements as e
-from phantomdb.core.storage.locks.table import Owner
+from phantomdb.core.storage.locks import Owner
 from phantomdb.dbapi.errors import sqlstate_of
 from tests.support.waiting import PATIENCE_S, lock_waiters, until
 

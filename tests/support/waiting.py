@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, TypeVar
 
 if TYPE_CHECKING:
-    from phantomdb.core.storage.locks.table import Locks, Owner
+    from phantomdb.core.storage.locks import Locks, Owner
 
 T = TypeVar("T")
 PATIENCE_S = 120.0  # no measure of speed: it only ends a test that would hang

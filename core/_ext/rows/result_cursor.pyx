@@ -1,13 +1,18 @@
 """The calls of a DB-API cursor that come with every statement. phantomdb/dbapi/connection.py has the others."""
 cimport cython
+from cpython.object cimport PyObject
 
 from functools import partial
 
-from .result_fields cimport ResultFields
+from .result_fields cimport ResultFields, TextRuns, recycle
 
 cdef enum:
     MAX_STATEMENTS = 1000
     MAX_ROWS = 1000                  # of a result that is kept for comparison
+
+
+cdef inline bint has_names(ResultFields result) except -1:
+    return len(<tuple> result.names) != 0 if type(result.names) is tuple else bool(result.names)
 
 
 cdef class KeptCalls:
@@ -52,7 +57,7 @@ cdef class ResultCursor:
     def description(self):
         """(name, type, None, None, precision, scale, None) of each column; None for a statement without rows."""
         cdef ResultFields result = self._result
-        if result is None or (not result.names and result._source is None):
+        if result is None or (result._source is None and not has_names(result)):
             return None
         if result.described:
             return result.described[:]
@@ -68,14 +73,17 @@ cdef class ResultCursor:
         cdef ResultFields result
         if self._is_closed or connection is None or connection._database is None:
             self._refuse()
+        recycle(<PyObject *> self._result)
         self._result, self.rowcount = None, -1
         try:
             if not connection._autocommit and not connection._session.in_transaction:
                 connection._begin_for(operation)
-            if connection._history is None or connection._autocommit:
-                result = connection._sql.execute_stored(operation, parameters)
-            else:
+            if connection._history is not None and not connection._autocommit:
                 result = connection._history.run(connection._sql.execute_stored, operation, parameters)
+            elif isinstance(connection._sql, TextRuns):
+                result = (<TextRuns> connection._sql).run_text(operation, parameters)
+            else:
+                result = connection._sql.execute_stored(operation, parameters)
         except Exception as error:
             self._raise(error)
             raise
@@ -85,7 +93,7 @@ cdef class ResultCursor:
     def fetchall(self):
         """The rows that are left."""
         cdef ResultFields result = self._result
-        if result is None or self.connection is None or not result.names or self.connection._database is None:
+        if result is None or self.connection is None or not has_names(result) or self.connection._database is None:
             result = self._rows()
         try:
             return result.fetchall()

@@ -8,6 +8,9 @@ from phantomdb.core.values import Type
 
 _Row: TypeAlias = tuple[Any, ...]
 
+class TextRuns:
+    """The base of KnownTexts, by which a cursor calls it."""
+
 class ResultFields:
     """Its subclass has `_all()`."""
 
@@ -21,6 +24,16 @@ class ResultFields:
     _parts: Iterator[list[_Row]] | None  # batches of a source, converted on demand
     _part: Sequence[_Row]  # the latest of them
     _part_at: int  # its rows that were fetched
+    def __init__(
+        self,
+        names: tuple[str, ...] = (),
+        types: tuple[Type, ...] = (),
+        _rows: list[_Row] | None = None,
+        _source: ArrowSource | None = None,
+        tag: str = "",
+        row_count: int = -1,
+        _at: int = 0,
+    ) -> None: ...
     def fetchall(self) -> list[_Row]:
         """The rows not yet fetched."""
     def for_programs(self) -> Result:

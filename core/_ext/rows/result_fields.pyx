@@ -1,15 +1,21 @@
 """The base of Result (core/query/result): what each statement needs to make one, and to hand out its rows."""
 cimport cython
+from cpython.object cimport PyTypeObject
 
 from importlib import import_module
 
 cdef object _plain_types = None      # the latest that were found plain; a statement's results share their tuple
 cdef object _converted = None
+cdef ResultFields _spare = None      # to make and free one would be a twentieth of a read by key
 
 
 @cython.auto_pickle(True)            # users copy and pickle results
 cdef class ResultFields:
     """Its subclass has `_all()`."""
+
+    def __init__(self, names=(), types=(), _rows=None, _source=None, tag="", row_count=-1, Py_ssize_t _at=0):
+        self.names, self.types, self._rows, self._source = names, types, _rows, _source
+        self.tag, self.row_count, self._at, self._part = tag, row_count, _at, ()
 
     cpdef list fetchall(self):
         """The rows not yet fetched."""
@@ -26,6 +32,31 @@ cdef class ResultFields:
         if _converted is None:
             _converted = import_module("phantomdb.core.query.result.converted").converted
         return _converted(self)
+
+
+cdef class TextRuns:
+    cdef object run_text(self, text, parameters):
+        raise NotImplementedError
+
+
+cdef ResultFields new_result(type kind):
+    global _spare
+    cdef ResultFields result = _spare
+    if type(result) is not kind:
+        return (<PyTypeObject *> kind).tp_new(kind, <PyObject *> (), NULL)
+    _spare, result._at = None, 0
+    return result
+
+
+cdef extern from "Python.h":
+    Py_ssize_t references_of "Py_REFCNT"(PyObject *value) noexcept
+
+
+cdef void recycle(PyObject *result) noexcept:
+    global _spare
+    if result != <PyObject *> None and references_of(result) == 1 and (<ResultFields> result)._source is None:
+        (<ResultFields> result)._rows = None
+        _spare = <ResultFields> result
 
 
 cdef bint are_plain(types) except -1:

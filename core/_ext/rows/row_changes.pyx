@@ -66,15 +66,6 @@ def set_checks(RowWriter writer not None, tuple checks not None):
 cdef class RowChange:
     """Base of the three. Any thread may run one."""
 
-    cdef readonly Operation operation
-    cdef tuple operations            # whose triggers FOR EACH STATEMENT run even if no row changes
-    cdef object numbers
-    cdef tuple returning             # expressions, or None
-    cdef tuple returned              # positions of the stored columns that they read
-    cdef readonly bint takes_numbers
-    cdef bint upserts
-    cdef public object require       # RowChecks.require, for attempt(); or None
-
     cdef int prepare(self, tuple operations, object numbers, tuple returning, tuple returned) except -1:
         cdef Operation operation
         self.operation, self.numbers = operations[len(operations) - 1], numbers
@@ -91,7 +82,9 @@ cdef class RowChange:
         writer.unfinished = unfinished
         return self.run_with(writer, source, tail, False)
 
-    def attempt(self, TransactionCore core not None, rows, source, tail, bint is_raw, routines):
+    cpdef attempt(self, TransactionCore core, rows, source, tail, bint is_raw, routines):
+        if core is None:
+            raise TypeError("a change needs a transaction")
         cdef RowWriter writer = RowWriter.__new__(RowWriter)
         writer.start(self.operation.rules, core, rows, self.numbers)
         writer.routines = routines
@@ -123,13 +116,12 @@ cdef class RowChange:
             if writer.numbers is not self.numbers:
                 writer.numbers.return_unused()
         writer.view_checks = ()      # the actions of foreign keys pass no checks
-        if is_whole_statement:
+        if is_whole_statement and writer.unfinished is not None:
             finish(writer)
         return count if results is None else results
 
     cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, list results,
                           Work *work) except -1:
-        """Returns the number of changed rows, and appends those of RETURNING to `results`."""
         raise NotImplementedError
 
     cdef int give(self, RowWriter writer, const RowValues *stored, tuple row, int is_updated, object tail,

@@ -430,12 +430,13 @@ cdef class EachGroup(Operator):
 
 cdef object hash_key(tuple expressions, tuple functions, list frame):
     """The dictionary key of a row; None if a value is NULL, since such rows match nothing."""
-    cdef list values = values_of(expressions, frame)
+    cdef tuple values = values_of(expressions, frame)
     if values is None:
         return None
     if functions is not None:
-        values = [value if function is None else as_key(function(value)) for function, value in zip(functions, values)]
-    return values[0] if len(values) == 1 else tuple(values)
+        values = tuple([value if function is None else as_key(function(value))
+                        for function, value in zip(functions, values)])
+    return values[0] if len(values) == 1 else values
 
 
 @cython.final

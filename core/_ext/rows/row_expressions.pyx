@@ -75,25 +75,23 @@ cdef class RowFunction(RowExpression):
         return self.function(row)
 
 
+cdef tuple computed(tuple expressions, object row):
+    cdef tuple values = PyTuple_New(PyTuple_GET_SIZE(expressions))
+    cdef Py_ssize_t i
+    for i in range(PyTuple_GET_SIZE(expressions)):
+        value = (<RowExpression> PyTuple_GET_ITEM(expressions, i)).value(row)
+        Py_INCREF(value)
+        PyTuple_SET_ITEM(values, i, value)
+    return values
+
+
 def computed_rows(rows, tuple expressions not None):
     """A list with a tuple of the expressions' values for each row; a row that already is that tuple is not
     copied."""
-    cdef Py_ssize_t i, count = PyTuple_GET_SIZE(expressions)
+    cdef Py_ssize_t count = PyTuple_GET_SIZE(expressions)
     cdef bint is_identity = are_columns_in_order(expressions)
-    cdef list results = []
-    cdef tuple result
-    cdef object value
-    for row in rows:
-        if is_identity and type(row) is tuple and PyTuple_GET_SIZE(row) == count:
-            results.append(row)
-            continue
-        result = PyTuple_New(count)
-        for i in range(count):
-            value = (<RowExpression> PyTuple_GET_ITEM(expressions, i)).value(row)
-            Py_INCREF(value)
-            PyTuple_SET_ITEM(result, i, value)
-        results.append(result)
-    return results
+    return [row if is_identity and type(row) is tuple and PyTuple_GET_SIZE(row) == count else computed(expressions, row)
+            for row in rows]
 
 
 cdef bint are_columns_in_order(tuple expressions) noexcept:
@@ -158,13 +156,10 @@ cdef class EvaluationContext:
     `subquery(node, positions of the outer columns)` is called once for each subquery, while the expression is compiled.
     It returns a function from the outer row to the subquery's rows."""
 
-    cdef public object parameters, subquery, rows
-    cdef readonly dict kept
-
     def __init__(self, parameters=(), subquery=None, rows=None):
         self.parameters, self.subquery, self.rows, self.kept = parameters, subquery, rows, {}
 
-    def end_run(self):
+    cpdef end_run(self):
         self.parameters = ()
         if self.kept:
             for key in self.kept:
@@ -208,12 +203,6 @@ cdef class ParameterResult(RowExpression):
         return self.result
 
 
-cdef struct ParameterRule:
-    PyObject *value_class            # exactly this one; NULL: any
-    bint is_free
-    int bits
-    int zone                         # 1: a timestamp must have a time zone; 0: it must not; -1: not checked
-
 cdef inline bint is_usual(number) except -1:
     """Whether a Decimal is finite, and far from the limits of a numeric."""
     return number.is_finite() and -USUAL_DIGITS < number.adjusted() < USUAL_DIGITS
@@ -225,12 +214,6 @@ cdef class ParameterTypes:
     (None: any); whether it may be None or an integer of another width; the width otherwise required of an integer, 32
     or 64; whether a timestamp must have a time zone (None: not checked); a function for values of other classes and
     for unusual decimals, which returns the value to use, or None if it has another type."""
-
-    cdef list value_classes
-    cdef list takers
-    cdef public bint is_trusting     # the caller knows the types, so nothing is tested
-    cdef Py_ssize_t count
-    cdef ParameterRule *rules
 
     def __cinit__(self, rules):
         cdef Py_ssize_t i

@@ -1,9 +1,12 @@
 # Operators of the row executor: each puts rows into one shared frame.
+cimport cython
 from libc.stdint cimport int64_t, uint64_t
 
 from ..storage.engine cimport Engine
 from ..storage.transactions.transaction cimport TransactionCore
+from .row_expressions cimport EvaluationContext
 
+@cython.final
 cdef class Execution:                # one run of a RowProgram
     cdef Engine engine
     cdef TransactionCore core        # None: `snapshot` is the run's own
@@ -33,6 +36,23 @@ cdef class Operator:
     # will be added, not even by finish().
     cdef int record_reads(self, bint is_last) except -1
 
+@cython.final
+cdef class RowProgram:
+    cdef readonly Operator root
+    cdef Engine engine
+    cdef Py_ssize_t width
+    cdef tuple outputs
+    cdef tuple subqueries
+    cdef EvaluationContext context
+    cdef bint ignores_later_writes
+    cdef readonly uint64_t read_count
+    cdef Execution paused            # between begin() and end()
+    cpdef run(self, TransactionCore core, parameters, bytes version=*, read_limit=*, check=*, bint is_profiled=*,
+              consume=*)
+    cdef Execution execution(self, TransactionCore core)
+    cdef int start(self, Execution execution, parameters) except -1
+    cdef int finish(self, Execution execution) except -1
+
 # A tuple of the values at some positions of the frame, and the reverse. `fill` copies a whole row, starting at `base`.
 cdef tuple pick(list frame, tuple positions)
 cdef int restore(list frame, tuple positions, tuple row) except -1
@@ -40,7 +60,7 @@ cdef int fill(list frame, Py_ssize_t base, tuple row) except -1
 # Whether all tests are true.
 cdef bint passes(tuple tests, list frame) except -1
 # The values of expressions; None when one is NULL.
-cdef list values_of(tuple expressions, list frame)
+cdef tuple values_of(tuple expressions, list frame)
 # A hashable form of a result of ordering.sort_key: lists become tuples.
 cdef object as_key(object value)
 # Operator.next() and start(), measured in a profiled run. Operators call their inputs through these.

@@ -27,7 +27,7 @@ from ..storage.engine cimport Engine
 from ..storage.platform cimport monotonic_ns
 from ..storage.status cimport checked
 from ..storage.transactions.transaction cimport TransactionCore
-from .row_expressions cimport RowExpression
+from .row_expressions cimport EvaluationContext, RowExpression
 from .row_reader cimport is_current, items_of
 from .row_reader import STALE as _STALE
 
@@ -91,16 +91,15 @@ cdef bint passes(tuple tests, list frame) except -1:
     return True
 
 
-cdef list values_of(tuple expressions, list frame):
+cdef tuple values_of(tuple expressions, list frame):
     """The values of the expressions; None if one is NULL."""
-    cdef list values = []
+    cdef tuple values = PyTuple_New(PyTuple_GET_SIZE(expressions))
     cdef Py_ssize_t i
-    cdef object value
     for i in range(PyTuple_GET_SIZE(expressions)):
-        value = (<RowExpression> PyTuple_GET_ITEM(expressions, i)).value(frame)
-        if value is None:
+        if (value := (<RowExpression> PyTuple_GET_ITEM(expressions, i)).value(frame)) is None:
             return None
-        values.append(value)
+        Py_INCREF(value)
+        PyTuple_SET_ITEM(values, i, value)
     return values
 
 
@@ -138,6 +137,7 @@ cdef int start(Operator operator, Execution execution) except -1:
 # -------------------------------------------------------------------- a run
 
 @cython.final
+@cython.freelist(4)
 cdef class Execution:
     """What the operators of a program share while it runs."""
 
@@ -199,21 +199,13 @@ cdef class RowSource:
         return row
 
 
+@cython.final
 cdef class RowProgram:
     """A query ready to run: a tree of operators, and where in a frame of `width` the columns of its result are. For
     one run at a time. `subqueries`: the SubqueryRows in its expressions."""
 
-    cdef readonly Operator root
-    cdef Engine engine
-    cdef Py_ssize_t width
-    cdef tuple outputs
-    cdef tuple subqueries
-    cdef object context
-    cdef bint ignores_later_writes
-    cdef readonly uint64_t read_count
-    cdef Execution paused            # between begin() and end()
-
-    def __init__(self, Engine engine not None, Operator root not None, Py_ssize_t width, outputs, context, subqueries):
+    def __init__(self, Engine engine not None, Operator root not None, Py_ssize_t width, outputs,
+                 EvaluationContext context not None, subqueries):
         self.engine, self.root, self.width, self.context = engine, root, width, context
         self.outputs, self.subqueries = tuple(outputs), tuple(subqueries)
         for position in self.outputs:
@@ -223,8 +215,8 @@ cdef class RowProgram:
             root = (<ComputeRows> root).source if type(root) is ComputeRows else (<FilterRows> root).source
         self.ignores_later_writes = not self.subqueries and getattr(root, "is_one_scan", False)
 
-    def run(self, TransactionCore core, parameters, bytes version=None, read_limit=None, check=None,
-            bint is_profiled=False, consume=None):
+    cpdef run(self, TransactionCore core, parameters, bytes version=None, read_limit=None, check=None,
+              bint is_profiled=False, consume=None):
         cdef RowSource source
         cdef Execution execution = self.execution(core)
         cdef list rows = []

@@ -1,4 +1,5 @@
 # Rows read one at a time, from bytes to a tuple of values without an object in between.
+cimport cython
 from cpython.object cimport PyObject
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -15,6 +16,7 @@ cdef enum:
     ROWS_PREFIX = 0x74               # core/tables/layout.py has the same
     ROW_STACK_BYTES = 1024
     GROUP_ROWS = 16
+    NUMBER_COLUMNS = 8
 
 cdef enum RowSource:                 # where a value of a row is taken from
     ROW_FROM_KEY = 0
@@ -43,6 +45,7 @@ cdef bint is_current(Engine engine, uint64_t snapshot, bytes version) except -1
 cdef extern from "Python.h":
     PyObject **items_of "PySequence_Fast_ITEMS" (object sequence) noexcept
 
+@cython.final
 cdef class RowReader:
     # constant after construction
     cdef Engine engine
@@ -52,8 +55,8 @@ cdef class RowReader:
     cdef uint32_t count
     cdef RowOutput *outputs          # [count]
     cdef uint32_t key_depth          # key columns to decode: up to the last that is an output
-    cdef bint has_number             # the only output from the key is an integer, at `number_output`
-    cdef uint32_t number_output
+    cdef uint32_t number_depth       # so many leading key columns are integers, each for one output at most
+    cdef uint32_t number_outputs[NUMBER_COLUMNS]             # that output, or `count`
     cdef bint reads_record
     cdef bint has_bytes              # an output is the row key or the whole record
     cdef tuple defaults              # [count]: for fields that the record was written without
@@ -63,7 +66,8 @@ cdef class RowReader:
     cdef int open(self, TransactionCore core, bytes version, uint64_t *snapshot) except -1
     cdef int close(self, TransactionCore core, uint64_t snapshot) except -1
     cdef int read(self, TransactionCore core, uint64_t snapshot, const char *key, size_t size, Buffer *out) except -1
-    cdef tuple point(self, TransactionCore core, uint64_t snapshot, object values)
+    # The row whose key has these values, or None. With `key`, its values are those of these expressions over `values`.
+    cdef tuple point(self, TransactionCore core, uint64_t snapshot, object values, tuple key=*)
     cdef tuple point_at(self, TransactionCore core, uint64_t snapshot, const char *key, size_t size)
     # Like read(), for a key that an index has given. CorruptionError: the row is not there.
     cdef int read_indexed(self, TransactionCore core, uint64_t snapshot, const char *key, size_t size,
@@ -78,9 +82,10 @@ cdef class RowReader:
                        PyObject **out) except -1
     cdef object value(self, uint32_t output, int kind, const char *p, size_t size)
     cdef object field(self, FieldPath path, const char *p, size_t size)
-    cdef int decode_number(self, const char *p, size_t size, PyObject **out) except -1
     cdef int decode_key(self, const char *p, size_t size, PyObject **out) except -1
+    cdef int decode_key_from(self, uint32_t first, const char *p, const char *end, PyObject **out) except -1
 
+@cython.final
 cdef class _Rows:                    # iterates over the rows of a range
     cdef Scan scan
     cdef TransactionScan tracked     # None outside of a transaction
@@ -96,6 +101,7 @@ cdef class _Rows:                    # iterates over the rows of a range
     cdef int leave(self) except -1
     cdef int pause(self, bint is_last) except -1
 
+@cython.final
 cdef class _RowKeys:                 # whole keys of rows, taken from entries of an index, a group at a time
     cdef Buffer bytes
     cdef size_t ends[GROUP_ROWS + 1] # key i lies between ends[i] and ends[i + 1]

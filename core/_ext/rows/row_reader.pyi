@@ -40,17 +40,6 @@ class RowReader:
     ) -> Self: ...
     def get(self, core: TransactionCore | None, values: Sequence[object], version: bytes | None = None) -> Any:
         """A list with the row whose key has `values` (a list or tuple), an empty list, or STALE."""
-    def pair(
-        self,
-        other: RowReader,
-        links: tuple[int, ...],
-        picks: tuple[int, ...],
-        core: TransactionCore | None,
-        values: Sequence[object],
-        version: bytes | None = None,
-    ) -> Any:
-        """Like get(), but joins the row with the row of `other` whose key it has at the positions `links`. `picks`:
-        the positions to return, counted over both rows concatenated."""
     def range(
         self,
         core: TransactionCore | None,

@@ -1,7 +1,6 @@
 """Rows read one at a time: from values of a key to a tuple of values in one call.
 
     get        values of a key -> key -> own write, or the version at the snapshot -> row
-    pair       the same, then the row of another table whose key is in the first row
     range      rows between two keys, in their order
     through    entries of an index between two keys -> row keys -> rows
 
@@ -13,6 +12,7 @@ needs no transaction, yet never uses an outdated definition.
 Bytes are copied out of the engine and decoded outside of the read guard: a Python object made inside could start the
 garbage collector, which could close a database, and closing waits for all readers.
 """
+cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.object cimport PyObject
 from cpython.ref cimport Py_INCREF, Py_XDECREF
@@ -32,18 +32,19 @@ from ..storage.platform cimport load_ptr
 from ..storage.routed cimport routes_key, routing_of
 from ..storage.cursors.scan cimport Row, Scan, open_scan
 from ..storage.status cimport BUSY, CORRUPTION, NO_OFFSET, checked, fail, raise_status
-from ..storage.transactions.transaction cimport TransactionCore, TransactionKeySpace
+from ..storage.transactions.transaction cimport TransactionCore, scan_within
 from ..storage.value_log.values cimport ValuePointer, value_log_read
 from ..storage.sharding cimport Sharding
 from ..storage.tree.view cimport View, view_get, view_prefetch
 from ..storage.transactions.write_set cimport write_set_get
 from ..values.field_path cimport FIELD_OTHER, FieldPath, path_find
 from ..values.field_path import FieldMismatch
-from ..values.key_tuple cimport KeyCodec, key_read
+from ..values.key_tuple cimport KeyCodec, KeyColumn, key_append_object, key_read
 from ..values.key_values cimport KeyReader, read_int
 from ..values.record cimport (FIELD_MISSING, FIELD_NULL, FIELD_VALUE, Record, RecordCodec, record_get, record_open,
                               value_to_python)
-from ..values.scalars cimport VALUE_INT, Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
+from ..values.scalars cimport VALUE_INT, Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve, int_get
+from .row_expressions cimport RowExpression
 from .undecoded cimport copied, undecoded
 
 FROM_KEY = ROW_FROM_KEY
@@ -192,6 +193,7 @@ cdef bint is_current(Engine engine, uint64_t snapshot, bytes version) except -1:
 
 # -------------------------------------------------------------------- rows
 
+@cython.final
 cdef class RowReader:
     """Reads some values of the rows of one table."""
 
@@ -218,12 +220,14 @@ cdef class RowReader:
             self.outputs[i].source, self.outputs[i].position = source, position
         self.defaults = tuple([default for _, _, default, _ in specs])
         self.restores = tuple([restore for _, _, _, restore in specs])
-        for i in range(self.count):
-            if self.outputs[i].source == ROW_FROM_KEY:
-                self.has_number = self.number_output == 0 and self.key_depth == 1 and self.restores[i] is None and (
-                    keys.column_array[0].kind == VALUE_INT)
-                self.number_output = i + 1
-        self.number_output -= self.has_number
+        for position in range(min(self.key_depth, <uint32_t> NUMBER_COLUMNS)):
+            found = [i for i in range(self.count)
+                     if self.outputs[i].source == ROW_FROM_KEY and self.outputs[i].position == position]
+            if keys.column_array[position].kind != VALUE_INT or len(found) > 1 or (
+                    found and self.restores[found[0]] is not None):
+                break
+            self.number_outputs[position] = found[0] if found else self.count
+            self.number_depth += 1
 
     def __dealloc__(self):
         free(self.outputs)
@@ -283,50 +287,32 @@ cdef class RowReader:
         finally:
             self.close(core, snapshot)
 
-    def pair(self, RowReader other not None, tuple links not None, tuple picks not None, TransactionCore core, values,
-             bytes version=None):
-        """Like get(), but joins the row with the row of `other` whose key it has at the positions `links`. `picks`:
-        the positions to return, counted over both rows concatenated."""
-        cdef uint64_t snapshot
-        cdef tuple row, second
-        if not self.open(core, version, &snapshot):
-            return _stale
-        try:
-            row = self.point(core, snapshot, values)
-            if row is None:
-                return []
-            key = tuple([row[position] for position in links])
-            if None in key:
-                return []
-            second = other.point(core, snapshot, key)
-            if second is None:
-                return []
-            row += second
-            return [tuple([row[position] for position in picks])]
-        finally:
-            self.close(core, snapshot)
-
-    cdef tuple point(self, TransactionCore core, uint64_t snapshot, object values):
+    cdef tuple point(self, TransactionCore core, uint64_t snapshot, object values, tuple key=None):
         cdef char key_storage[KEY_STACK_BYTES]
         cdef char storage[ROW_STACK_BYTES]
-        cdef Buffer key, record
+        cdef Buffer whole, record
         cdef size_t start = PyBytes_GET_SIZE(self.prefix)
-        if type(values) is not tuple and type(values) is not list:
-            raise TypeError(f"values of a key must be a tuple or list, not {type(values).__name__}")
-        if len(values) != self.keys.count:
-            raise ValueError(f"{len(values)} values for a key of {self.keys.count}")
-        buffer_init(&key, key_storage, KEY_STACK_BYTES)
+        cdef uint32_t i
+        if key is None and type(values) is not tuple:
+            if type(values) is not list:
+                raise TypeError(f"values of a key must be a tuple or list, not {type(values).__name__}")
+            values = tuple(<list> values)
+        if (count := len(<tuple> values if key is None else key)) != self.keys.count:
+            raise ValueError(f"{count} values for a key of {self.keys.count}")
+        buffer_init(&whole, key_storage, KEY_STACK_BYTES)
         buffer_init(&record, storage, ROW_STACK_BYTES)
         try:
-            checked(buffer_append(&key, PyBytes_AS_STRING(self.prefix), start))
-            self.keys.append(values, self.keys.count, &key)
-            if key.size > MAX_KEY_BYTES + PREFIX_BYTES:
+            checked(buffer_append(&whole, PyBytes_AS_STRING(self.prefix), start))
+            for i in range(self.keys.count):
+                value = (<tuple> values)[i] if key is None else (<RowExpression> key[i]).value(values)
+                key_append_object(&self.keys.column_array[i], value, &whole)
+            if whole.size > MAX_KEY_BYTES + PREFIX_BYTES:
                 key_too_long()
-            if self.read(core, snapshot, key.data, key.size, &record) == 0:
+            if self.read(core, snapshot, whole.data, whole.size, &record) == 0:
                 return None
-            return self.decode(key.data + start, key.size - start, record.data, record.size)
+            return self.decode(whole.data + start, whole.size - start, record.data, record.size)
         finally:
-            buffer_free(&key)
+            buffer_free(&whole)
             buffer_free(&record)
 
     cdef tuple point_at(self, TransactionCore core, uint64_t snapshot, const char *key, size_t size):
@@ -422,9 +408,7 @@ cdef class RowReader:
         cdef size_t size
         cdef uint32_t i
         cdef int state
-        if self.has_number:
-            self.decode_number(row_key, row_key_size, &out[self.number_output])
-        elif self.key_depth:
+        if self.key_depth:
             self.decode_key(row_key, row_key_size, out)
         if self.reads_record:
             checked(record_open(record, record_size, &fields))
@@ -443,29 +427,33 @@ cdef class RowReader:
                 put(&out[i], None)
         return 0
 
-    cdef int decode_number(self, const char *p, size_t size, PyObject **out) except -1:
-        cdef KeyReader reader
-        cdef int64_t number
-        reader.p, reader.end = <const uint8_t *> p, <const uint8_t *> p + size
-        reader.mask = self.keys.column_array[0].mask
-        if size and reader.p[0] == self.keys.column_array[0].null_byte:
-            put(out, None)
-            return 0
-        checked(read_int(&reader, &number))
-        put(out, number)
-        return 0
-
     cdef int decode_key(self, const char *p, size_t size, PyObject **out) except -1:
         """Fills in the outputs that come from the key."""
-        cdef char storage[KEY_STACK_BYTES]
         cdef const char *end = p + size
+        cdef const KeyColumn *column
+        cdef KeyReader reader
+        cdef int64_t number
+        cdef uint32_t position, i
+        for position in range(self.key_depth):
+            column = &self.keys.column_array[position]
+            if position >= self.number_depth or p == end or <uint8_t> p[0] == column.null_byte:
+                return self.decode_key_from(position, p, end, out)
+            reader.p, reader.end, reader.mask = <const uint8_t *> p, <const uint8_t *> end, column.mask
+            checked(read_int(&reader, &number))
+            p = <const char *> reader.p
+            if (i := self.number_outputs[position]) < self.count:
+                put(&out[i], number)
+        return 0
+
+    cdef int decode_key_from(self, uint32_t first, const char *p, const char *end, PyObject **out) except -1:
+        cdef char storage[KEY_STACK_BYTES]
         cdef Buffer scratch, ends
         cdef uint32_t position, i
         cdef int state
         buffer_init(&scratch, storage, KEY_STACK_BYTES)
         buffer_init(&ends, NULL, 0)
         try:
-            for position in range(self.key_depth):
+            for position in range(first, self.key_depth):
                 scratch.size = 0
                 state = key_read(&self.keys.column_array[position], &p, end, &scratch, &ends)
                 checked(state)
@@ -480,6 +468,10 @@ cdef class RowReader:
 
     cdef object value(self, uint32_t output, int kind, const char *p, size_t size):
         cdef object restore = <object> PyTuple_GET_ITEM(self.restores, output)
+        cdef int64_t number
+        if restore is None and kind == VALUE_INT:
+            checked(int_get(p, size, &number))
+            return number
         if restore is _undecoded:
             return undecoded(kind, p, size)
         if type(restore) is FieldPath:
@@ -502,17 +494,17 @@ cdef class RowReader:
             buffer_free(&scratch)
 
 
+@cython.final
+@cython.freelist(4)
 cdef class _Rows:
     """Iterates over the rows of a range, and adds only the part that was consumed to the read set."""
 
     cdef int begin(self, Engine engine, TransactionCore core, uint64_t snapshot, object start, object stop,
                    object limit, bint reverse) except -1:
-        cdef TransactionKeySpace space
         if core is None:
             self.scan = open_scan(engine, ROWS_PREFIX, start, stop, reverse, limit, snapshot, NULL, NULL, 0)
             return 0
-        space = TransactionKeySpace(core, ROWS_PREFIX)
-        self.tracked = space.scan(start, stop, reverse, limit)
+        self.tracked = scan_within(core, ROWS_PREFIX, start, stop, reverse, limit)
         self.scan = self.tracked.scan
         return 0
 
@@ -594,6 +586,8 @@ cdef int fetch_rows(_RowKeys keys, Scan scan, bytes prefix, KeyCodec index) exce
     return 0
 
 
+@cython.final
+@cython.freelist(4)
 cdef class _RowKeys:
     """Whole keys of rows, taken from entries of an index, a group at a time."""
 

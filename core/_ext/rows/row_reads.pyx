@@ -61,8 +61,7 @@ cdef class PointRead(Operator):
         return 0
 
     cdef int next(self, Execution execution) except -1:
-        cdef list values
-        cdef tuple row
+        cdef tuple values, row
         cdef object cached = None, value
         cdef bint is_plain
         if self.is_done:
@@ -116,8 +115,7 @@ cdef class UniqueRead(Operator):
         return 0
 
     cdef int next(self, Execution execution) except -1:
-        cdef list values
-        cdef tuple row
+        cdef tuple values, row
         if self.is_done:
             return 0
         self.is_done = True
@@ -131,7 +129,7 @@ cdef class UniqueRead(Operator):
         fill(execution.frame, self.base, row)
         return passes(self.tests, execution.frame)
 
-    cdef tuple read(self, Execution execution, list values):
+    cdef tuple read(self, Execution execution, tuple values):
         cdef char key_storage[STACK_BYTES]
         cdef char storage[STACK_BYTES]
         cdef bytes prefix = self.reader.prefix
@@ -240,7 +238,7 @@ cdef class RangeRead(Operator):
     cdef Py_ssize_t skipped          # -1: none
     cdef tuple decoders              # for each test a RowReader of the values that it adds, or None; then of the rest
     # of a run
-    cdef list equal_values           # with None at `skipped`
+    cdef tuple equal_values          # with None at `skipped`
     cdef object low_value, high_value
     cdef bytes head                  # of the keys of the present range, up to and with the skipped column
     cdef Py_ssize_t null_head_bytes  # its size with a NULL there
@@ -277,7 +275,7 @@ cdef class RangeRead(Operator):
         return self.index is None and self.skipped < 0
 
     cdef int start(self, Execution execution) except -1:
-        cdef list equal
+        cdef tuple equal
         cdef object low = None, high = None
         self.finish()
         equal = values_of(self.equal, execution.frame)
@@ -299,7 +297,7 @@ cdef class RangeRead(Operator):
         if PyBytes_GET_SIZE(self.unseen_begin) > MAX_KEY_BYTES:
             return 0
         self.unseen_stop = prefix_end(self.unseen_begin)
-        equal.insert(self.skipped, None)
+        equal = equal[:self.skipped] + (None,) + equal[self.skipped:]
         self.null_head_bytes = PyBytes_GET_SIZE(self.edge(equal[:self.skipped + 1]))
         self.equal_values, self.low_value, self.high_value = equal, low, high
         return self.open_next_range(execution)
@@ -345,7 +343,7 @@ cdef class RangeRead(Operator):
             buffer_free(&value)
             buffer_free(&spare)
 
-    cdef int open_range(self, Execution execution, list equal, object low, object high) except -1:
+    cdef int open_range(self, Execution execution, tuple equal, object low, object high) except -1:
         cdef object begin, stop
         if self.bounds is None:
             begin = self.edge(equal)
@@ -441,32 +439,32 @@ cdef class RangeRead(Operator):
         self.marked_ts = execution.snapshot
         return 0
 
-    cdef tuple between(self, list equal, object low, object high):
+    cdef tuple between(self, tuple equal, object low, object high):
         """The keys that begin with `equal` and go on with a value from `low` to `high`; None: no bound."""
         cdef const KeyColumn *column = &self.codec.column_array[len(equal)]
         cdef bint nulls_first = column.null_byte == KEY_NULL_FIRST, low_inclusive, high_inclusive
         cdef bytes begin, stop
         if not self.bounds:
-            begin = self.edge([*equal, None])
+            begin = self.edge(equal + (None,))
             return begin, prefix_end(begin)
         low_inclusive, high_inclusive = self.bounds
         if column.mask:                                      # descending
             low, high, low_inclusive, high_inclusive = high, low, high_inclusive, low_inclusive
         if low is not None:
-            begin = self.edge([*equal, low])
+            begin = self.edge(equal + (low,))
             if not low_inclusive:
                 begin = prefix_end(begin)
         else:                                                # not the marks of arrays (core/tables/layout.py)
-            begin = prefix_end(self.edge([*equal, None])) if nulls_first else self.edge(equal) + b"\x01"
+            begin = prefix_end(self.edge(equal + (None,))) if nulls_first else self.edge(equal) + b"\x01"
         if high is not None:
-            stop = self.edge([*equal, high])
+            stop = self.edge(equal + (high,))
             if high_inclusive:
                 stop = prefix_end(stop)
         else:
-            stop = self.edge(equal) + b"\xff" if nulls_first else self.edge([*equal, None])
+            stop = self.edge(equal) + b"\xff" if nulls_first else self.edge(equal + (None,))
         return begin, stop
 
-    cdef bytes edge(self, list values):
+    cdef bytes edge(self, tuple values):
         """The prefix of the keys whose first values are these."""
         cdef char storage[STACK_BYTES]
         cdef Buffer key

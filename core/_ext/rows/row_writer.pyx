@@ -134,6 +134,7 @@ cdef class Unfinished:
         self.excluded, self.announced = [], {}
 
 
+@cython.freelist(4)
 cdef class RowWriter:
     """Writes the rows of one table in one statement."""
 

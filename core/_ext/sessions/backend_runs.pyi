@@ -36,7 +36,6 @@ class BackendRuns(BackendFields):
     """The base of Backend."""
 
     last: Statement | None  # of the general path
-    is_terminated: bool  # and the session has not been told yet
     def __init__(self, history: History, cancellation_class: type[Cancellation]) -> None: ...
     def run(
         self,

@@ -37,7 +37,6 @@ cdef class BackendRuns(BackendFields):
     """Its subclass has `_note_error()`, `require_alive()` and `_let_go()`."""
 
     cdef public Statement last
-    cdef public bint is_terminated
     cdef type cancellation_class
 
     def __init__(self, HistoryFields history not None, type cancellation_class not None):

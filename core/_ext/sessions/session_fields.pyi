@@ -1,14 +1,17 @@
-"""The state that each statement reads, as fields that statement_runs.pyx reaches without a lookup."""
+"""The state that each statement reads, as fields that compiled code reaches without a lookup."""
 
 import datetime
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from weakref import ref
 
 from phantomdb.core._ext.rows.writes import LoneChanges
+from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.transactions.lock_owners import Owner
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.activity.backends import Backend
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.sequences import SequenceStore
+from phantomdb.core.catalog.storage import CatalogCache
 from phantomdb.core.catalog.work import BuildIndex
 from phantomdb.core.context import Configuration
 from phantomdb.core.query.engine import QueryEngine
@@ -17,15 +20,18 @@ from phantomdb.core.query.sessions.identity import Identity
 from phantomdb.core.query.sessions.settings import ExecutorName, Scope, Settings, SettingsSnapshot
 from phantomdb.core.query.sessions.state import Commits, SessionState
 from phantomdb.core.query.sessions.transaction_state import Cursor, Savepoint, TransactionState
+from phantomdb.core.roles import AnyRole
 from phantomdb.core.storage.locks.advisory import AdvisoryHolder
+from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.term import Term
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
 from phantomdb.core.tables.layout_cache import LayoutCache
 from phantomdb.core.tables.row_triggers import Routines
-from phantomdb.core.tables.rows import ConstraintModes, PendingChecks, RowTransaction
+from phantomdb.core.tables.rows import ConstraintModes, PendingChecks, RowTransaction, TableStore
 from phantomdb.core.tables.temporary import TemporaryObjects
 
 class RowsFields:
-    """The base of RowTransaction."""
+    """The base of RowTransaction, which has `fence()`, `_lock_for_reading()` and `_lock_for_writing()`."""
 
     transaction: KeyTransaction
     catalog: Catalog
@@ -62,11 +68,61 @@ class RowsFields:
     def begin_locking_tables(self) -> None:
         """Makes the transaction of a statement in autocommit lock the tables that it uses, also in the fast statements
         of its routines."""
-    def fence_at(self, relations: frozenset[int], keys: tuple[bytes, ...], writes: bool) -> int:
-        """RowTransaction.fence_all() for a caller that has the internal keys of the fences."""
+    def use_tables(self, relations: Iterable[int]) -> None:
+        """Takes the locks of a statement that names the relations. Raises as RowTransaction.after_lock()."""
+    def use_for_writing(self, relation: int) -> None:
+        """Takes the lock of a statement that changes a table or sequence. Raises as use_tables()."""
+    def write_to(self, table: int, relations: Iterable[int]) -> None:
+        """use_for_writing(), and reads the fences of the relations on whose definitions the change relies."""
+    def fence_all(self, relations: Iterable[int], *, writes: bool) -> None:
+        """Reads the fences of the relations that a statement names. In a pessimistic transaction, one that only reads
+        needs none: the commit does not depend on it."""
     def skips_last_statement(self) -> bool:
         """Whether the commit may follow at once: no check is deferred, and no write is left to validate and lock. If
         so, what a last query has read at "read committed" is forgotten."""
+
+class NewestCatalog:
+    """A version row and its catalog, which is valid from `since_ts` on, as long as the row does not change."""
+
+    def __init__(self, row: bytes | None, catalog: Catalog, since_ts: int) -> None: ...
+    @property
+    def row(self) -> bytes | None: ...
+    @property
+    def catalog(self) -> Catalog: ...
+    @property
+    def since_ts(self) -> int: ...
+
+class CatalogsFields:
+    """The base of CatalogCache, which has `_other_than_newest(transaction)`."""
+
+    _keys: KeySpace
+    _newest: NewestCatalog
+    def at(self, transaction: KeyTransaction) -> Catalog:
+        """The catalog as the transaction sees it: as of its snapshot, with its own changes."""
+
+class TablesFields:
+    """The base of TableStore."""
+
+    store: LocalStore
+    clock: Callable[[], datetime.datetime]  # time with a zone, for the expiry of rows
+    sequences: SequenceStore
+    layouts: LayoutCache
+    catalogs: CatalogCache
+    _rows_class: type[RowTransaction]
+    def rows(self, transaction: KeyTransaction) -> RowTransaction:
+        """The rows and the catalog as the transaction sees them."""
+
+class TemporaryFields:
+    """The base of TemporaryObjects."""
+
+    are_used: bool
+    at_commit: dict[int, bool]
+
+class AdvisoryFields:
+    """The base of AdvisoryHolder."""
+
+    owner: Owner
+    term: Term | None
 
 class SettingsFields:
     """The base of Settings."""
@@ -80,6 +136,7 @@ class SettingsFields:
 class IdentityFields:
     """The base of Identity."""
 
+    role: AnyRole
     may_write: bool  # False: a reader, even while a routine runs with other rights
     policy_values: dict[object, tuple[object, ...]]  # what core/access has computed from the settings and the role
 
@@ -95,6 +152,7 @@ class TransactionFields:
     is_autocommit: bool  # a statement is running in a transaction of its own
     is_read_only: bool
     is_failed: bool  # a statement has failed: only a rollback is possible
+    has_queried: bool  # since BEGIN, even if no table was read
     has_ended: bool  # the session was made for one transaction, which is over
     @property
     def takes_lasting_snapshot(self) -> bool:
@@ -123,19 +181,20 @@ class SessionFields:
     advisory_holder: AdvisoryHolder
     cursors: dict[str, Cursor]
     _temporary: TemporaryObjects
+    _tables: TableStore  # the engine's
+    _private: set[int]  # see DefiningSession._note_private()
     _make_routines: Callable[[ref[RowTransaction]], Routines] | None
     @property
     def in_transaction(self) -> bool:
         """Whether begin() was called and neither commit() nor rollback() yet."""
+    @property
+    def ends_at_once(self) -> bool:
+        """Whether a transaction is open whose commit leaves the session as its rollback would."""
     def note_functions(self) -> None:
         """Updates `scope` after a change of the Python functions. Any thread may call this."""
     def _all_rows_of(self, transaction: KeyTransaction) -> RowTransaction:
         """All rows as the transaction sees them, with the temporary tables of this session. Raises NotLeader if the
         session has lost advisory locks."""
-    def _start(self, transaction: KeyTransaction) -> None:
-        """Makes it the open transaction of a Session."""
-    def _end(self, is_committed: bool = False) -> None:
-        """Called by a Session after the commit or rollback: ends what lasts as long as a transaction."""
 
 class AttemptFields:
     """The base of Attempt."""

@@ -1,15 +1,16 @@
-"""The state that each statement reads, as fields that statement_runs.pyx reaches without a lookup.
+"""The state that each statement reads, as fields that compiled code reaches without a lookup.
 
     SessionFields    base of SessionState (core/query/sessions/state.py). SettingsFields, IdentityFields,
-                     TransactionFields and CallStackFields are the bases of its four parts
+                     TransactionFields, CallStackFields, TemporaryFields and AdvisoryFields are the bases of its parts
     RowsFields       base of RowTransaction (core/tables/rows.py)
+    TablesFields     base of TableStore, which makes those; CatalogsFields is the base of its CatalogCache
     AttemptFields    base of Attempt (core/query/fast/attempts.py)
 """
+cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
+from cpython.object cimport PyObject, PyTypeObject
 from cpython.weakref cimport PyWeakref_NewRef
 from libc.stddef cimport size_t
-
-from time import time as _time
 
 from msgspec.structs import replace as _replace
 
@@ -25,6 +26,7 @@ from ..rows.writes import fence as _fence
 
 cdef enum:
     CATALOG_PREFIX = 0x63            # core/catalog/keys.py has the same
+cdef bytes VERSION_KEY = b"v"        # and this
 
 
 cdef inline bint has_all(set known, frozenset relations) except -1:
@@ -37,9 +39,13 @@ cdef inline bint has_all(set known, frozenset relations) except -1:
 cdef class RowsFields:
     """What a short transaction does not use is made only when it is asked for."""
 
-    def __init__(self, transaction, catalog, layouts, sequences, clock):
-        self.transaction, self.core, self.catalog = transaction, <TransactionCore?> transaction.core, catalog
+    def __init__(self, KeyTransactionFields transaction not None, catalog, layouts, sequences, clock):
+        self.open(transaction, catalog, layouts, sequences, clock)
+
+    cdef int open(self, KeyTransactionFields transaction, catalog, layouts, sequences, clock) except -1:
+        self.transaction, self.core, self.catalog = transaction, transaction.core, catalog
         self.layouts, self.sequences, self.clock, self.fenced = layouts, sequences, clock, set()
+        return 0
 
     @property
     def space(self):
@@ -73,10 +79,34 @@ cdef class RowsFields:
         return self.started
 
     def begin_locking_tables(self):
+        self.lock_tables()
+
+    cdef int lock_tables(self) except -1:
         holder = self.transaction.holder
-        holder.enter()
+        holder.entered()
         holder.locks_tables = True
         self.read_tables, self.written_tables, self.strong_tables = holder.reads, holder.writes, holder.table.strong
+        return 0
+
+    def use_tables(self, relations):
+        if self.transaction.holder.locks_tables:
+            self._lock_for_reading(relations)
+
+    def use_for_writing(self, relation):
+        if self.transaction.holder.locks_tables or self.transaction.is_pessimistic:
+            self._lock_for_writing(relation)
+
+    def write_to(self, table, relations):
+        self.use_for_writing(table)
+        self.fence_all(relations, writes=True)
+
+    def fence_all(self, relations, *, bint writes):
+        if not writes and self.transaction.is_pessimistic and not self.transaction.is_holding:
+            self.use_tables(relations)
+            return
+        for relation in relations:
+            if relation not in self.fenced:
+                self.fence(relation)
 
     cdef bint locks_at_once(self, frozenset used, object written) except -1:
         """LockHolder.use_table() for all relations of a fast statement. False: it might have to wait. No other thread
@@ -95,7 +125,7 @@ cdef class RowsFields:
         return is_holding(self.core) or (
             self.core.intents != NULL and not is_pessimistic(self.core) and self.transaction.is_passing)
 
-    cpdef int fence_at(self, frozenset relations, tuple keys, bint writes) except -1:
+    cdef int fence_at(self, frozenset relations, tuple keys, bint writes) except -1:
         cdef TransactionCore core = self.core
         cdef size_t size, index
         cdef const char *data
@@ -105,9 +135,11 @@ cdef class RowsFields:
         if core is None:
             raise TypeError("these rows have no transaction of their own")
         locks_fences = is_pessimistic(core) and not is_holding(core)
-        if (locks_fences and not writes) or has_all(self.fenced, relations):
+        if locks_fences and not writes:
             return 0
         locks_fences = locks_fences and not self.trusts_locks
+        if locks_fences and has_all(self.fenced, relations):
+            return 0
         core.require_open()
         for key in keys:
             data, size = PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key)
@@ -115,12 +147,16 @@ cdef class RowsFields:
                 core.has_read = True
                 if (status := read_set_begin_range(core.reads, data, size, data, size + 1, &index)) < 0:
                     raise_status(status)
-            else:
+            else:                                       # the read set drops a repeated key faster than `fenced` would
                 remember(core, data, size, key_hash(data, size))
-        self.fenced |= relations
+        if locks_fences:
+            self.fenced |= relations
         return 0
 
     def skips_last_statement(self):
+        return self.skips_checks()
+
+    cdef bint skips_checks(self) except -1:
         cdef TransactionCore core = self.core
         if core is None or self._pending is not None or core.state != TRANSACTION_OPEN:
             return False
@@ -132,8 +168,45 @@ cdef class RowsFields:
         return True
 
 
-cdef class SettingsFields:
+@cython.final
+cdef class NewestCatalog:
+    def __init__(self, row, catalog, unsigned long long since_ts):
+        self.row, self.catalog, self.since_ts = row, catalog, since_ts
+
+
+cdef class CatalogsFields:
+    def at(self, KeyTransactionFields transaction not None):
+        return self.seen_by(transaction)
+
+    cdef object seen_by(self, KeyTransactionFields transaction):
+        cdef NewestCatalog newest = self._newest
+        if (not transaction._changes_catalog and newest.since_ts <= transaction.core.snapshot_ts
+                and self._keys.get(VERSION_KEY) == newest.row):
+            return newest.catalog
+        return self._other_than_newest(transaction)
+
+
+cdef class TablesFields:
+    def rows(self, KeyTransactionFields transaction not None):
+        return self.rows_of(transaction)
+
+    cdef RowsFields rows_of(self, KeyTransactionFields transaction):
+        cdef RowsFields rows = (<PyTypeObject *> self._rows_class).tp_new(self._rows_class, <PyObject *> (), NULL)
+        rows.open(transaction, self.catalogs.seen_by(transaction), self.layouts, self.sequences, self.clock)
+        return rows
+
+
+cdef class TemporaryFields:
     pass
+
+
+cdef class AdvisoryFields:
+    pass
+
+
+cdef class SettingsFields:
+    cdef bint are_read_only(self) except -1:
+        return self.values.get("default_transaction_read_only") == "on" if self.values else False
 
 
 cdef class IdentityFields:
@@ -157,23 +230,34 @@ cdef class CallStackFields:
 
 
 cdef class SessionFields:
-    """The stub says what the fields mean. The methods set and reset those of the open transaction."""
+    """The stub says what the fields mean."""
 
     @property
     def in_transaction(self):
         """Whether begin() was called and neither commit() nor rollback() yet."""
         return self.transaction_state.transaction is not None
 
+    @property
+    def ends_at_once(self):
+        cdef RowsFields rows = self.transaction_state.rows
+        if rows is None or rows._pending is not None or self.transaction_state.is_failed:
+            return False
+        if self.settings.after_rollback is not None and self.settings.has_changes_to_commit:
+            return False
+        return not (self.cursors or self._temporary.are_used or self.commits or self.backend.listener
+                    or self.backend.is_terminated or rows.transaction._changes_catalog
+                    or rows.transaction.holder.for_commit)
+
     def note_functions(self):
         # Compiled, so that Python cannot switch to the session's own thread between reading and setting the scope.
         functions = self.engine.functions
         self.scope = _replace(self.scope, functions_generation=0 if functions is None else functions.generation)
 
-    cdef RowsFields new_rows(self, transaction):
+    cdef RowsFields new_rows(self, KeyTransactionFields transaction):
         cdef RowsFields rows
         if self.advisory_holder.term is not None:
             self.advisory_holder.require_locks()
-        rows = <RowsFields?> self.engine.tables.rows(transaction)
+        rows = self._tables.rows_of(transaction)
         rows.make_routines = self._make_routines
         if self._temporary.are_used:
             rows.catalog = self._temporary.seen_with(rows.catalog)
@@ -183,36 +267,11 @@ cdef class SessionFields:
         """Whether a statement outside a transaction may have to wait for a lock on one of the relations."""
         if self.settings.default_isolation == "serializable":
             return False
-        cdef dict strong = self.engine.store.term.locks.strong
+        cdef dict strong = self._tables.store.term.locks.strong
         return strong and not strong.keys().isdisjoint(used)
 
-    def _all_rows_of(self, transaction):
+    def _all_rows_of(self, KeyTransactionFields transaction not None):
         return self.new_rows(transaction)
-
-    def _start(self, transaction):
-        cdef RowsFields rows = self.new_rows(transaction)    # first: if it fails, the session is as it was
-        cdef TransactionFields state = self.transaction_state
-        state.transaction, state.is_owned, state.rows = transaction, True, rows
-        holder, self.backend.transaction_started_s = transaction.holder, _time()
-        holder.pid, holder.session = self.backend.number, self.advisory_holder.owner
-        if is_pessimistic(rows.core):
-            rows.keeps_snapshot, rows.written_tables = not transaction.renews, holder.writes
-            if holder.locks_tables:
-                rows.read_tables, rows.strong_tables = holder.reads, holder.table.strong
-        state.stored_version, state.is_failed = rows.catalog.stored_version, False
-        del state.savepoints[:]
-
-    def _end(self, bint is_committed=False):
-        cdef TransactionFields state = self.transaction_state
-        if state.rows is not None and self._temporary.are_used:
-            (self._keep_temporary if is_committed else self._undo_temporary)(state.rows.catalog)
-        if self.settings.after_rollback is not None:
-            self.settings.end_transaction(is_committed)
-        state.transaction = state.rows = None
-        state.is_failed = state.is_read_only = False
-        del state.savepoints[:], state.pending_builds[:]
-        if self.cursors:
-            self._end_cursors(is_committed)
 
 
 cdef class AttemptFields:
@@ -240,5 +299,5 @@ cdef class AttemptFields:
     @property
     def now(self):
         if self.started is None:
-            self.started = self.caller.engine.tables.clock() if self.open_rows is None else self.open_rows.time()
+            self.started = self.caller._tables.clock() if self.open_rows is None else self.open_rows.time()
         return self.started

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from types import ModuleType
 from typing import TypeVar
 
-from phantomdb.core._ext.sessions.session_fields import SessionFields
+from phantomdb.core._ext.sessions.session_transactions import SessionTransactions
 from phantomdb.core.context import StatementContext
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import IntegrityViolation, QueryError, ReadOnlyTransaction
@@ -20,7 +20,7 @@ _T = TypeVar("_T")
 
 def set_classes(
     *,
-    parts: tuple[type[Cancellation], type[Repetition], type[KeyTransaction]],
+    parts: tuple[type[Cancellation], type[Repetition]],
     services: tuple[type[SessionSequences], type[SessionLocks], type[SessionRoutines]],
     errors: tuple[
         type[IntegrityViolation],
@@ -38,7 +38,7 @@ def set_classes(
     """Tells the module what it may not import. `rebinding`: the errors after which a statement is bound again, and its
     transaction goes on. `hooks`: the `thread` of core/support/stopping.py."""
 
-class SessionRuns(SessionFields):
+class SessionRuns(SessionTransactions):
     """A base of Session."""
 
     is_repeated: bool  # `commits` makes the call again, after a conflict

@@ -11,8 +11,9 @@ from cpython.pythread cimport PyThread_get_thread_ident
 from cpython.weakref cimport PyWeakref_NewRef
 from libc.stdint cimport uint64_t
 
-from .session_fields cimport CallStackFields, RowsFields, SessionFields, SettingsFields, TransactionFields
-from ..storage.budget import charged_to
+from .session_fields cimport CallStackFields, RowsFields, SessionFields, TransactionFields
+from .session_transactions cimport SessionTransactions, commit_whole
+from ..storage.transactions.key_transaction cimport KeyTransactionFields, new_transaction
 from ..storage.transactions.write_set cimport write_set_mark
 from .statement_fields cimport CancellationFields, RepetitionFields
 
@@ -20,17 +21,17 @@ cdef enum:
     MAX_REPEATS = 8                  # of a statement whose routines take other locks each time
 
 cdef type Cancellation
-cdef object Repetition, KeyTransaction, StatementContext, SessionSequences, SessionLocks, SessionRoutines
+cdef object Repetition, StatementContext, SessionSequences, SessionLocks, SessionRoutines
 cdef object IntegrityViolation, LockAwaited, QueryError, ReadOnlyTransaction, RetryableConflict, StaleRows
 cdef object enter, leave, thread, explained
 cdef tuple REBINDING
 
 
 def set_classes(*, parts, services, errors, tuple rebinding not None, context, hooks, explain):
-    global Cancellation, Repetition, KeyTransaction, StatementContext, SessionSequences, SessionLocks, SessionRoutines
+    global Cancellation, Repetition, StatementContext, SessionSequences, SessionLocks, SessionRoutines
     global IntegrityViolation, LockAwaited, QueryError, ReadOnlyTransaction, RetryableConflict, StaleRows
     global enter, leave, thread, explained, REBINDING
-    Cancellation, Repetition, KeyTransaction = parts
+    Cancellation, Repetition = parts
     SessionSequences, SessionLocks, SessionRoutines = services
     IntegrityViolation, LockAwaited, QueryError, ReadOnlyTransaction, RetryableConflict, StaleRows = errors
     StatementContext, enter, leave = context.StatementContext, context.enter, context.leave
@@ -80,7 +81,7 @@ cdef class _WholeTransaction:
         return 0
 
 
-cdef class SessionRuns(SessionFields):
+cdef class SessionRuns(SessionTransactions):
     """The stub says what the methods do."""
 
     cdef public bint is_repeated, has_row_work
@@ -203,12 +204,12 @@ cdef class SessionRuns(SessionFields):
 
     cdef object run_alone(self, function, bint writes, RepetitionFields repetition):
         cdef TransactionFields state = self.transaction_state
-        cdef SettingsFields settings = self.settings
         cdef _WholeTransaction whole = _WholeTransaction.__new__(_WholeTransaction)
         cdef Py_ssize_t notice_count = len(self.notices)
         cdef bint holds, is_committed, is_deferred
+        cdef KeyTransactionFields transaction
         cdef RowsFields rows
-        if writes and settings.values.get("default_transaction_read_only") == "on":
+        if writes and self.settings.are_read_only():
             raise ReadOnlyTransaction
         if self.commits is not None:
             self.commits.begin()
@@ -222,8 +223,7 @@ cdef class SessionRuns(SessionFields):
                 is_deferred = self.commits is not None and self.commits.take(
                     transaction, is_all=not (state.pending_builds or self._temporary.are_used))
                 if not is_deferred:
-                    with charged_to(None):                   # a commit must not fail halfway
-                        transaction.commit()
+                    commit_whole(transaction)
                 is_committed = True
             except RetryableConflict as conflict:
                 transaction.rollback()
@@ -256,12 +256,12 @@ cdef class SessionRuns(SessionFields):
         cdef bint is_serializable = self.settings.default_isolation == "serializable"
         # A single statement that is retried after each conflict satisfies "read committed" at either level.
         isolation = "serializable" if holds or is_serializable else "snapshot"
-        cdef RowsFields rows = self.new_rows(KeyTransaction(self._database.store, None, isolation))
+        cdef RowsFields rows = self.new_rows(new_transaction(self._tables.store, isolation))
         holder = rows.transaction.holder
         holder.pid, holder.session = self.backend.number, self.advisory_holder.owner
         state.stored_version = rows.catalog.stored_version
         if not is_serializable and self.identity.may_write:
-            rows.begin_locking_tables()
+            rows.lock_tables()
         del state.pending_builds[:]
         if (<object> self.call_stack)._locks:
             (<object> self.call_stack).forget_locks()

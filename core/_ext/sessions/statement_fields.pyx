@@ -5,6 +5,7 @@
 """
 from cpython.time cimport monotonic
 
+from ..storage.budget cimport has_budget
 from ..storage.budget import is_spent
 
 cdef object _is_spent = is_spent
@@ -38,7 +39,7 @@ cdef class CancellationFields:
         self.require_running()
 
     cdef int require_running(self) except -1:
-        if self.is_cancelled or self.deadline is not None or _is_spent():
+        if self.is_cancelled or self.deadline is not None or (has_budget() and _is_spent()):
             self._raise_reason()
         return 0
 

@@ -17,7 +17,9 @@ cdef class HistoryFields:
 
 cdef class BackendFields:
     cdef readonly HistoryFields history
-    cdef public object statement
+    cdef public object statement, number, sent, query_text
+    cdef public double transaction_started_s
+    cdef public bint is_terminated
     cdef public str fast_language, fast_text
     cdef readonly double fast_ended_s
     cdef public unsigned long long count

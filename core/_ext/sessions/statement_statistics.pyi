@@ -35,6 +35,11 @@ class BackendFields:
 
     history: History
     statement: Statement | None  # that runs; a fast one is never shown so
+    number: int
+    sent: str  # the last text as the client has written it, with comments and other statements, if its protocol tells
+    query_text: str  # what current_query() gives
+    transaction_started_s: float
+    is_terminated: bool  # and the session has not been told yet
     fast_language: str
     fast_text: str | None  # of the last statement, if that was a fast one
     fast_ended_s: float

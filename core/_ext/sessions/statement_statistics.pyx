@@ -58,6 +58,9 @@ cdef class HistoryFields:
 
 
 cdef class BackendFields:
+    def __cinit__(self):
+        self.sent = self.query_text = ""
+
     def __init__(self, HistoryFields history not None):
         self.history = history
 

@@ -7,3 +7,5 @@ cdef void counted_free(void *address) noexcept nogil
 
 # For a block that is not counted: whether the thread's budget has that much left. If not, the budget is spent.
 cdef bint budget_admits(size_t size) noexcept nogil
+# Whether the calling thread is charged to a budget.
+cdef bint has_budget() noexcept nogil

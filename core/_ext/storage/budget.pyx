@@ -193,6 +193,10 @@ cdef bint budget_admits(size_t size) noexcept nogil:
     return _admits(size, RELIEF_BYTES)
 
 
+cdef bint has_budget() noexcept nogil:
+    return _current != NULL
+
+
 ctypedef void *(*Realloc)(void *context, void *address, size_t size) noexcept nogil
 
 

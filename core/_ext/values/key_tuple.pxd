@@ -16,6 +16,8 @@ cdef struct KeyColumn:
 # Appends a value given as a record holds it (scalars.pxd; JSON, arrays and ANY as documents).
 cdef int key_append(const KeyColumn *column, const char *value, size_t value_size, Buffer *out) noexcept nogil
 cdef int key_append_null(const KeyColumn *column, Buffer *out) noexcept nogil
+# Appends a Python value; None is NULL.
+cdef int key_append_object(const KeyColumn *column, object value, Buffer *out) except -1
 # The reverse: appends the value at `p` to `out` and advances `p`. Returns FIELD_VALUE, FIELD_NULL (record.pxd) or a
 # status. `ends` is scratch space, empty before and after.
 cdef int key_read(const KeyColumn *column, const char **p, const char *end, Buffer *out, Buffer *ends) noexcept nogil

@@ -17,6 +17,7 @@ In ANY, numbers compare across kinds, and a float counts as the decimal that rep
 key, which decodes to one of them (number_value in key_values.pyx).
 """
 from cpython.bytes cimport PyBytes_FromStringAndSize
+from cpython.long cimport PyLong_AsLongLongAndOverflow
 from cpython.ref cimport Py_INCREF
 from cpython.tuple cimport PyTuple_New, PyTuple_SET_ITEM
 from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
@@ -391,6 +392,25 @@ cdef int key_append_null(const KeyColumn *column, Buffer *out) noexcept nogil:
     return buffer_byte(out, column.null_byte)
 
 
+cdef int key_append_object(const KeyColumn *column, object value, Buffer *out) except -1:
+    cdef char storage[STACK_BYTES]
+    cdef Buffer scratch
+    cdef int64_t number
+    cdef int overflow = 0
+    if column.kind == VALUE_INT and type(value) is int and not column.mask:
+        number = PyLong_AsLongLongAndOverflow(value, &overflow)
+        if not overflow:
+            return checked(put_int(number, out))
+    if value is None:
+        return checked(key_append_null(column, out))
+    buffer_init(&scratch, storage, STACK_BYTES)
+    try:
+        value_append(column.kind, value, &scratch)
+        return checked(key_append(column, scratch.data, scratch.size, out))
+    finally:
+        buffer_free(&scratch)
+
+
 cdef int key_read(const KeyColumn *column, const char **p, const char *end, Buffer *out, Buffer *ends) noexcept nogil:
     cdef KeyReader reader
     cdef int status
@@ -432,26 +452,12 @@ cdef class KeyCodec:
         free(self.column_array)
 
     cdef int append(self, object values, uint32_t count, Buffer *out) except -1:
-        cdef char storage[STACK_BYTES]
-        cdef Buffer scratch
-        cdef KeyColumn *column
         cdef uint32_t i
         cdef tuple row = values if type(values) is tuple else tuple(values)
         if len(row) < count or count > self.count:
             raise ValueError(f"{len(row)} values for {count} of {self.count} columns of a key")
-        buffer_init(&scratch, storage, STACK_BYTES)
-        try:
-            for i in range(count):
-                value = row[i]
-                column = &self.column_array[i]
-                if value is None:
-                    checked(key_append_null(column, out))
-                    continue
-                scratch.size = 0
-                value_append(column.kind, value, &scratch)
-                checked(key_append(column, scratch.data, scratch.size, out))
-        finally:
-            buffer_free(&scratch)
+        for i in range(count):
+            key_append_object(&self.column_array[i], row[i], out)
         return 0
 
     def encode(self, values, count=None):

@@ -6,6 +6,7 @@ Ends are 1, 2 or 4 bytes wide, so a record of short fields spends a byte on each
 its table has columns now: those were added later, and readers are told so.
 """
 from cpython.bytes cimport PyBytes_FromStringAndSize
+from cpython.long cimport PyLong_AsLongLongAndOverflow
 from cpython.ref cimport Py_INCREF
 from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_New, PyTuple_SET_ITEM
 from libc.stdint cimport uint8_t, uint16_t, uint32_t, uint64_t
@@ -19,7 +20,8 @@ from ..storage.platform cimport put_u16, put_u32
 from ..storage.status cimport CORRUPTION, NO_OFFSET, TOO_LARGE, checked, fail, raise_status
 from .document cimport document_append, document_to_python
 from .objects cimport json_null, scalar_append, scalar_to_python
-from .scalars cimport (Buffer, VALUE_ANY, VALUE_ARRAY, VALUE_BOOL, VALUE_UUID, buffer_free, buffer_init, buffer_reserve)
+from .scalars cimport (Buffer, VALUE_ANY, VALUE_ARRAY, VALUE_BOOL, VALUE_INT, VALUE_UUID, buffer_free, buffer_init,
+                       buffer_reserve, int_append)
 
 cdef enum:
     STACK_BYTES = 1024
@@ -27,8 +29,15 @@ cdef enum:
 
 
 cdef int value_append(int kind, object value, Buffer *out) except -1:
-    if kind <= VALUE_UUID:
-        return scalar_append(kind, value, out)
+    cdef int overflow = 0
+    if kind == VALUE_INT and type(value) is int:
+        number = PyLong_AsLongLongAndOverflow(value, &overflow)
+        if not overflow:
+            return checked(int_append(out, number))
+    return scalar_append(kind, value, out) if kind <= VALUE_UUID else container_append(kind, value, out)
+
+
+cdef int container_append(int kind, object value, Buffer *out) except -1:
     if kind == VALUE_ARRAY and not isinstance(value, (list, tuple)):
         raise WrongType(f"a value must be a list, not {type(value).__name__} ({value!r:.80})")
     try:

@@ -21,7 +21,7 @@ from phantomdb.core.functions.duckdb_sql import ASCII, PYTHON, fast
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import DuckDBSql, Like, Volatility, scalar
 from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, Type, casts
-from phantomdb.core.values.lengths import limited
+from phantomdb.core.values.lengths import LENGTH_MAX, limited
 
 # -------------------------------------------------------------------- joining
 
@@ -40,7 +40,8 @@ def _joined_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) 
 
 
 def _both(first: str, second: str) -> str:
-    limited(len(first) + len(second))
+    if (length := len(first) + len(second)) > LENGTH_MAX:
+        limited(length)
     return first + second
 
 
@@ -210,8 +211,7 @@ def substring(text: AnyStr, start: int, length: int | None = None) -> AnyStr:
         return text[max(start, 1) - 1 :]
     if length < 0:
         raise SubstringError
-    stop = max(start + length, 1)
-    return text[max(start, 1) - 1 : stop - 1]
+    return text[start - 1 : start - 1 + length] if start > 0 else text[: max(start + length - 1, 0)]
 
 
 def overlay(text: AnyStr, new: AnyStr, start: int, count: int | None = None) -> AnyStr:

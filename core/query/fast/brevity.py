@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from phantomdb.core._ext.rows.plan_runs import BriefRun, PreparedRun
+from phantomdb.core._ext.rows.runs.plans import BriefRun, PreparedRun
 from phantomdb.core.functions.properties import ARITHMETIC, COMPARISONS, Operation, Source
 from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans import plan

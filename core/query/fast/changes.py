@@ -12,9 +12,9 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.rows.runs.changes import KeyChange, KeyQuery, ScanChange, ValuesChange
 from phantomdb.core._ext.rows.row_changes import RowChange
 from phantomdb.core._ext.rows.row_expressions import ColumnValue, FunctionValue, ParameterTypes, RowExpression
-from phantomdb.core._ext.rows.statement_runs import KeyChange, KeyQuery, ScanChange, ValuesChange
 from phantomdb.core._ext.rows.work_limit import limited
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.errors.statements import CharacterNotInRepertoire, StatementTooComplex
@@ -26,7 +26,7 @@ from phantomdb.core.query.fast.attempts import Attempt, needs_session
 from phantomdb.core.query.fast.parameters import fitting
 from phantomdb.core.query.fast.parts import ISO_PARSERS, NotFast, Preparer, simple_scan_of
 from phantomdb.core.query.fast.prepared import MOST_PASSED
-from phantomdb.core.query.fast.statements import FastChange, FastStatement, Parameters, values_of
+from phantomdb.core.query.fast.statements import FastChange, FastStatement, Parameters, expressions_of
 from phantomdb.core.query.rows.executor import MOST_COST
 from phantomdb.core.query.sessions.session import Session, StalePlan
 from phantomdb.core.tables.rows import RowTransaction
@@ -192,9 +192,9 @@ def _of_values(program: ChangeProgram, change: RowChange, fits: ParameterTypes, 
             ]
         )
     )
-    values = ValuesChange(change.attempt, fits, cells, raw is not None)
+    values = ValuesChange(change, fits, cells, raw is not None)
     return FastChange(
-        catalog, program.tag, True, program.table, values.apply, values.apply_many if program.takes_many else None
+        catalog, program.tag, True, program.table, values, values.apply_many if program.takes_many else None
     )
 
 
@@ -254,11 +254,11 @@ def _of_query(
 ) -> FastChange:
     shaped = None if program.key is None and program.late is None else program.shaped
     rows = (
-        KeyChange(change.attempt, fits, read, shaped)
+        KeyChange(change, fits, read, shaped)
         if read is not None
-        else ScanChange(change.attempt, fits, query, MOST_COST, shaped, program.is_streamed)
+        else ScanChange(change, fits, query, MOST_COST, shaped, program.is_streamed)
     )
-    return FastChange(catalog, program.tag, True, program.table, rows.apply)
+    return FastChange(catalog, program.tag, True, program.table, rows)
 
 
 def _read_by_key(query: plan.Query, preparer: Preparer) -> KeyQuery:
@@ -269,7 +269,7 @@ def _read_by_key(query: plan.Query, preparer: Preparer) -> KeyQuery:
     simple = simple_scan_of(query.plan.input)
     if simple.limit is not None:
         raise NotFast
-    key_of = values_of(preparer.key_operands(simple))
+    key = expressions_of(preparer.key_operands(simple))
     items = {item.column.id: item.expression for item in query.plan.items}
     used = frozenset[int]().union(*[facts(expression).columns for expression in items.values()])
     sources = {item.column.id: item.source for item in simple.scan.columns if item.column.id in used}
@@ -278,4 +278,4 @@ def _read_by_key(query: plan.Query, preparer: Preparer) -> KeyQuery:
     reader = preparer.layout(simple.scan.table).reader(preparer.engine, list(sources.values()))
     positions = {number: position for position, number in enumerate(sources)}
     expressions = tuple([over_row(items[column.id], positions, len(positions)) for column in query.columns])
-    return KeyQuery(reader, key_of, expressions)
+    return KeyQuery(reader, key, expressions)

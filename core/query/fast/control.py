@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from phantomdb.core._ext.rows.statement_runs import ControlRun
+from phantomdb.core._ext.rows.runs.statements import ControlRun
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.query.fast.statements import FastStatement
 

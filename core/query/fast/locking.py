@@ -17,7 +17,7 @@ from functools import partial
 from typing import TYPE_CHECKING, TypeVar, cast
 
 from phantomdb.core import context
-from phantomdb.core._ext.rows.plan_runs import BriefRun
+from phantomdb.core._ext.rows.runs.plans import BriefRun
 from phantomdb.core._ext.rows.row_changes import RowChange
 from phantomdb.core._ext.rows.writes import begin
 from phantomdb.core._ext.storage.keyspace import KeySpace

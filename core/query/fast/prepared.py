@@ -23,7 +23,7 @@ from collections.abc import Callable, Hashable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from phantomdb.core._ext.rows.plan_runs import PreparedRun
+from phantomdb.core._ext.rows.runs.plans import PreparedRun
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.errors.statements import QueryError
@@ -192,7 +192,7 @@ class PreparedQuery(PreparedRun):
             self._deciding = tuple(sorted(deciding.difference(dict(self._values)), key=repr))
             # New estimates take milliseconds, so a plan that reads as few rows as expected is kept until each row of a
             # table could have changed.
-            self._changed = self._engine.statistics.changed if table_statistics else {}
+            self._changed = self._engine.statistics.changed if table_statistics else None
             self._limits = tuple(
                 [
                     (table, statistics.changed_limit, statistics.changed_limit + statistics.row_count)
@@ -335,7 +335,7 @@ class PreparedQuery(PreparedRun):
             return False
         limits = []
         for table, limit, proven_limit in self._limits:
-            changed, step = self._changed.get(table, 0), self._steps.get(table, 0)
+            changed, step = self._engine.statistics.changed[table], self._steps.get(table, 0)
             if changed > max(proven_limit, min(proven_limit + step, limit + PROVEN_CHANGES)):
                 return False
             limits.append((table, limit, changed + step if changed > proven_limit else proven_limit))

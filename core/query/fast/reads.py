@@ -1,18 +1,17 @@
 """Recognizes queries that are one call of the row reader (statements.py).
 
-SELECT columns FROM t WHERE key = ?                       get
-SELECT ... FROM a JOIN b ON b.key = a.x WHERE a.key = ?   pair
+SELECT columns FROM t WHERE key = ?                       KeyRead
+SELECT ... FROM a JOIN b ON b.key = a.x WHERE a.key = ?   KeyRead, joined
 SELECT columns FROM t WHERE indexed = ? AND next > ?      range or through,
     ORDER BY the index, either way, LIMIT ?                   if the range covers all conditions
 """
 
 from __future__ import annotations
 
-from functools import partial
 from uuid import UUID
 
 from phantomdb.core._ext.rows.row_reads import RangeQuery
-from phantomdb.core._ext.rows.statement_runs import ComparedRead
+from phantomdb.core._ext.rows.runs.statements import ComparedRead, KeyRead
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.indexes.access import Access
@@ -20,7 +19,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.fast.parts import NotFast, Preparer, SimpleScan, column_of, operand_of, simple_scan_of
-from phantomdb.core.query.fast.statements import FastRead, FastStatement, are_exact, read_by_key, values_of
+from phantomdb.core.query.fast.statements import FastRead, FastStatement, are_exact, expressions_of, values_of
 from phantomdb.core.query.planning.access import choose
 from phantomdb.core.query.planning.barriers import is_leakproof
 from phantomdb.core.values import BIGINT, INT, TEXT, Kind, Type
@@ -40,7 +39,7 @@ class ReadPreparer(Preparer):
         reader = layout.reader(self.engine, [self.source(simple.sources[column.id]) for column in query.columns])
         equal = [operand_of(expression) for expression in access.equal]
         if access.is_unique and access.index is None and layout.keys.is_plain and simple.limit is None:
-            return FastRead(self.catalog, self.tag, are_exact(equal), query, read_by_key(reader.get, equal))
+            return FastRead(self.catalog, self.tag, are_exact(equal), query, KeyRead(reader, expressions_of(equal)))
         keys = layout.keys if access.index is None else layout.index(access.index.id).keys
         low, high = (None if bound is None else operand_of(bound.expression) for bound in (access.low, access.high))
         read = RangeQuery(
@@ -156,8 +155,8 @@ class ReadPreparer(Preparer):
             ours.index(column.id) if column.id in first.sources else width + theirs.index(column.id)
             for column in wanted
         ]
-        read = partial(reader.pair, other, tuple(range(len(ours), width)), tuple(positions))
-        return FastRead(self.catalog, self.tag, are_exact(key), query, read_by_key(read, key))
+        read = KeyRead(reader, expressions_of(key), other, tuple(range(len(ours), width)), tuple(positions))
+        return FastRead(self.catalog, self.tag, are_exact(key), query, read)
 
 
 def _is_reverse(table: Table, access: Access, simple: SimpleScan) -> bool:

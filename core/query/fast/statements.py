@@ -13,20 +13,22 @@ that it took. So only the general path raises errors, and this module can give u
 FALLBACK_ERRORS. Any other exception is a fault, and is raised.
 
 A statement outside of a transaction needs no Transaction: a read has the snapshot of its one call, a write a
-TransactionCore. The `run` of both is compiled (_ext/rows/statement_runs.pyx).
+TransactionCore. The `run` of both is compiled (_ext/rows/runs/statements.pyx).
 """
 
 from __future__ import annotations
 
 import copy
 from collections.abc import Callable, Iterable, Sequence
+from types import FunctionType
 from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct
 
 from phantomdb.core import context
+from phantomdb.core._ext.rows.row_expressions import ColumnValue, Constant, RowExpression, RowFunction
 from phantomdb.core._ext.rows.row_operators import TooManyRows
-from phantomdb.core._ext.rows.statement_runs import ChangeRun, KeyRead, QueryRun, ReadRun, StatementRun, set_classes
+from phantomdb.core._ext.rows.runs.statements import ChangeRun, QueryRun, ReadRun, StatementRun, set_classes
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.catalog.catalog import Catalog
@@ -67,16 +69,14 @@ class FastStatement(StatementRun):
         self.used = frozenset()
         self.fits = None  # its test of the parameters, if it has one
         self.fences = ()  # the internal keys of their definitions
+        self.stored_version = catalog.stored_version
         self.version_row = catalog.stored_version.to_bytes(VERSION_BYTES, "big")
+        self.has_own_run = isinstance(type(self).run, FunctionType)
 
     def add_relations(self, relations: Iterable[int]) -> None:
         """Adds relations to `used`."""
         self.used = self.used.union(self.catalog.with_tables_below(relations))
         self.fences = tuple([bytes((CATALOG_PREFIX,)) + fence_key(relation) for relation in sorted(self.used)])
-
-    def run(self, session: SessionState, parameters: Parameters) -> Result | None:
-        """The result, or None: nothing has changed, and the statement needs the general path."""
-        raise NotImplementedError
 
     def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
         """run() for a trigger of a fast change, which gives up as a whole after None or an error."""
@@ -103,9 +103,16 @@ class Operand(Struct, frozen=True):
         return value if self.convert is None else self.convert(value)
 
 
-def is_straight(operands: Sequence[Operand]) -> bool:
-    """Whether the operands are exactly the parameters, in order."""
-    return all(operand.index == position and operand.convert is None for position, operand in enumerate(operands))
+def expressions_of(operands: Iterable[Operand]) -> list[RowExpression]:
+    """The operands as expressions over the parameters."""
+    return [
+        RowFunction(operand.of)
+        if operand.convert is not None
+        else Constant(operand.value)
+        if operand.index is None
+        else ColumnValue(operand.index)
+        for operand in operands
+    ]
 
 
 def are_exact(operands: Iterable[Operand]) -> bool:
@@ -158,13 +165,6 @@ class FastRead(ReadRun, FastStatement):
         brief = copy.copy(self)
         brief.read = few
         return brief
-
-
-def read_by_key(read: Callable[..., object], key: Sequence[Operand]) -> Callable[..., object]:
-    """Wraps `read`, which takes a key, in a function that takes the statement's parameters."""
-    if is_straight(key):
-        return read
-    return KeyRead(read, values_of(key)).read
 
 
 # -------------------------------------------------------------------- changes

@@ -36,7 +36,7 @@ class _Counts(dict[int, RowCount]):
 def counted(engine: QueryEngine, table: Table, *, is_fresh: bool = False) -> RowCount:
     """Returns the table's last count, or counts anew if that is too old. With `is_fresh` it always counts."""
     counts = engine.shared(_Counts)
-    changed, latest = engine.statistics.changed.get(table.id, 0), counts.get(table.id)
+    changed, latest = engine.statistics.changed[table.id], counts.get(table.id)
     if (
         latest is None
         or is_fresh

@@ -392,7 +392,7 @@ class FieldsCache:
         if table.is_flexible:
             from phantomdb.core.query.planning.statistics import CHANGED_FRACTION, sample_of
 
-            as_of, changed = self._tables.store.now(), self._statistics().changed.get(table.id, 0)
+            as_of, changed = self._tables.store.now(), self._statistics().changed[table.id]
             count, sample = sample_of(self._tables, table, [column.id for column in table.columns])
             inferred = known_fields(fields_of_collection(table.enforced_validator, sample))
             limit = changed + count * CHANGED_FRACTION if count > SMALL_ROWS else None
@@ -404,7 +404,7 @@ class FieldsCache:
 
     def _is_fresh(self, entry: _Entry) -> bool:
         if entry.changed_limit is not None:
-            return self._statistics().changed.get(entry.table.id, 0) <= entry.changed_limit
+            return self._statistics().changed[entry.table.id] <= entry.changed_limit
         engine = self._tables.store.engine
         now = self._tables.store.now()
         if now != entry.as_of:

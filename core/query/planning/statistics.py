@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
+from phantomdb.core._ext.rows.runs.change_counts import ChangeCounts
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.catalog.objects import ColumnStatistics, Table, TableStatistics
 from phantomdb.core.errors import CorruptionError, GroupUnavailable
@@ -224,7 +225,7 @@ class StatisticsCache:
 
     def __init__(self, tables: TableStore) -> None:
         self._tables = tables
-        self.changed: defaultdict[int, int] = defaultdict(int)  # changed rows, by table
+        self.changed = ChangeCounts()
         self._updated: defaultdict[int, int] = defaultdict(int)  # ... of which these are known to be updates
         self._analyzed: dict[int, int] = {}  # ... at the time of the last ANALYZE
         self._seen: dict[int, int] = {}
@@ -234,7 +235,7 @@ class StatisticsCache:
 
     def note(self, table: int, count: int, *, is_update: bool = False) -> None:
         """Notes that `count` rows of the table have changed, or are about to."""
-        self.changed[table] += count
+        self.changed.add(table, count)
         if is_update:
             self._updated[table] += count
 
@@ -270,7 +271,7 @@ class StatisticsCache:
 
     def analyzed(self, table: int) -> None:
         """Notes that ANALYZE has stored new statistics."""
-        self._analyzed[table] = self.changed.get(table, 0)
+        self._analyzed[table] = self.changed[table]
         self._cached.pop(table, None)
 
     def adopt(self, table: Table, gathered: TableStatistics) -> None:
@@ -284,7 +285,7 @@ class StatisticsCache:
         return PlannerStatistics(float(gathered.row_count), limit, gathered.columns, partial(self._documents, table))
 
     def is_stale(self, table: int, statistics: PlannerStatistics) -> bool:
-        return self.changed.get(table, 0) > statistics.changed_limit
+        return self.changed[table] > statistics.changed_limit
 
     def of(self, table: Table, core: TransactionCore | None = None) -> PlannerStatistics:
         """The table's statistics, cached until they are stale. New ones count what the transaction `core` has written:
@@ -312,15 +313,13 @@ class StatisticsCache:
             from phantomdb.core.query.planning.foreign_changes import ForeignChanges
 
             self.foreign = self.foreign or ForeignChanges(store, self, CHANGED_ROWS + 1)
-            self.foreign.follow(
-                table.id, statistics.row_count, statistics.changed_limit - self.changed.get(table.id, 0)
-            )
+            self.foreign.follow(table.id, statistics.row_count, statistics.changed_limit - self.changed[table.id])
 
     def _may_lack_rows(self, table: int, fresh: PlannerStatistics) -> bool:
         """Whether far more rows have come or gone since the last statistics than these have found. Changes are noted
         before their commit, which may still be ahead and is not noted itself."""
         before = self._moved.get(table, 0)
-        moved = self._moved[table] = self.changed.get(table, 0) - self._updated.get(table, 0)
+        moved = self._moved[table] = self.changed[table] - self._updated.get(table, 0)
         return moved - before > 2 * (fresh.row_count + CHANGED_ROWS)
 
     def size_of(self, table: Table) -> tuple[float, float]:
@@ -341,7 +340,7 @@ class StatisticsCache:
         self, table: Table, before: PlannerStatistics | None, core: TransactionCore | None
     ) -> PlannerStatistics:
         documents = partial(self._documents, table)
-        changed = self.changed.get(table.id, 0)
+        changed = self.changed[table.id]
         stored = self._tables.catalogs.statistics(table.id)
         if stored is not None and not self.is_stale(table.id, analyzed := self._of_analyze(table, stored)):
             return analyzed

@@ -48,19 +48,6 @@ class Result(ResultFields):
     __slots__ = ()
     __match_args__ = ("names", "types", "_rows", "_source", "tag", "row_count")
 
-    def __init__(
-        self,
-        names: tuple[str, ...] = (),
-        types: tuple[Type, ...] = (),
-        _rows: list[Row] | None = None,
-        _source: ArrowSource | None = None,
-        tag: str = "",
-        row_count: int = -1,
-        _at: int = 0,
-    ) -> None:
-        self.names, self.types, self._rows, self._source = names, types, _rows, _source
-        self.tag, self.row_count, self._at, self._part = tag, row_count, _at, ()
-
     @property
     def has_rows(self) -> bool:
         """Whether the statement is of a kind that returns rows, even if it returned none."""

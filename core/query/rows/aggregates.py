@@ -8,7 +8,6 @@ first row in its order, if an index has that order and the query asks for no oth
 from __future__ import annotations
 
 from collections.abc import Callable
-from decimal import Decimal
 from functools import partial, reduce
 from typing import Any
 
@@ -149,7 +148,7 @@ def _fold(call: plan.Expression) -> tuple[plan.AggregateCall, int, Any, Any]:
     if call.operation in _EXTREMES and is_plain(types[0]):
         return call, LEAST if call.operation is Operation.MINIMUM else GREATEST, None, None
     if call.operation in _TOTALS and types[0].kind is Kind.INT:
-        return call, ADD, distinct, _finish_sum(overload.python)
+        return call, ADD, distinct, overload.python().of_integers
     if call.operation in _TOTALS and types[0].kind is Kind.FLOAT:
         return call, GATHER, distinct, _finish_floats(overload.python)
     return call, CALL, distinct, make
@@ -158,15 +157,6 @@ def _fold(call: plan.Expression) -> tuple[plan.AggregateCall, int, Any, Any]:
 def _is_distinct_by_first_argument(call: plan.AggregateCall) -> bool:
     """Whether the operator can skip the repeated rows itself. It compares one argument, and drops NULLs."""
     return not call.overload.keeps_nulls and all(isinstance(argument, plan.Literal) for argument in call.arguments[1:])
-
-
-def _finish_sum(make: Callable[[], Any]) -> Callable[[int, int], object]:
-    def finish(count: int, total: int) -> object:
-        state = make()
-        state.count, state.total = count, Decimal(total)
-        return state.result()
-
-    return finish
 
 
 def _finish_floats(make: Callable[[], Any]) -> Callable[[list[float]], object]:

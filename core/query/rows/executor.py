@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from phantomdb.core._ext.rows.common_rows import WithRows
-from phantomdb.core._ext.rows.plan_runs import PlanRun
+from phantomdb.core._ext.rows.runs.plans import PlanRun
 from phantomdb.core._ext.rows.row_collectors import SortRows
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
 from phantomdb.core._ext.rows.row_operators import ComputeRows, FilterRows, Operator, RowProgram, ValuesRows

@@ -53,8 +53,6 @@ def _require_calls(catalog: Catalog, table: Table) -> None:
 class DefiningSession(SessionState, SessionRuns):
     """The part of Session (session.py) that definitions use."""
 
-    _private: set[int]  # see _note_private()
-
     def define(self, rows: RowTransaction, apply: Callable[[Catalog], Change], *, least: Role = Role.ADMIN) -> Change:
         """Changes the catalog in the transaction of `rows`, and does the resulting work on rows. The reads of that work
         are validated at every isolation level. Raises InsufficientPrivilege if the session's role is below `least`, the

@@ -94,7 +94,6 @@ class Identity(IdentityFields):
         "definer",
         "exposed_schemas",
         "login",
-        "role",
         "role_ids",
         "session_user",
         "user",

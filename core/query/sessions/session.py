@@ -5,7 +5,7 @@
                                                       further ones until rollback, as in PostgreSQL
 
 A session belongs to one thread at a time. Frontends pass it plans, definitions and parameters, and know nothing of
-executors. What is done around each statement is compiled (core/_ext/sessions/session_runs.pyx).
+executors. What is done around each statement and each transaction is compiled (core/_ext/sessions/).
 """
 
 from __future__ import annotations
@@ -14,14 +14,13 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, suppress
 from functools import cache, partial
 from importlib import import_module
-from threading import get_ident
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, TypeVar
 from weakref import ref
 
 from phantomdb.core import context as statement_context
 from phantomdb.core._ext.rows.call_checks import set_context
-from phantomdb.core._ext.sessions.session_runs import set_classes
+from phantomdb.core._ext.sessions import session_runs, session_transactions
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.activity.backends import code_of
 from phantomdb.core.errors import PhantomError, RetryableConflict
@@ -46,7 +45,7 @@ from phantomdb.core.query.sessions.transaction_state import EndedTransaction, Sa
 from phantomdb.core.roles import OWNER, AnyRole, Role
 from phantomdb.core.storage.locks.holder import LockAwaited
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, Tries
-from phantomdb.core.support.budgets import charged_to, explained
+from phantomdb.core.support.budgets import explained
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.nesting import with_free_stack
 from phantomdb.core.support.stopping import thread
@@ -74,8 +73,9 @@ class StalePlan(Exception):
 
 
 set_context(statement_context.running)
-set_classes(
-    parts=(Cancellation, Repetition, KeyTransaction),
+session_transactions.set_classes(InvalidTransactionState, Role.ADMIN, code_of)
+session_runs.set_classes(
+    parts=(Cancellation, Repetition),
     services=(SessionSequences, SessionLocks, SessionRoutines),
     errors=(IntegrityViolation, LockAwaited, QueryError, ReadOnlyTransaction, RetryableConflict, StaleRows),
     rebinding=(StalePlan, FieldMismatch),
@@ -265,37 +265,6 @@ class Session(DefiningSession):
 
     # ---------------------------------------------------------------- transactions
 
-    def begin(
-        self, isolation: Isolation | None = None, *, read_only: bool | None = None, is_optimistic: bool = False
-    ) -> None:
-        """Begins a transaction as SQL's BEGIN does, by default at the session's level. `is_optimistic`: as
-        Database.transaction() does instead, with a snapshot of now and no locks on tables. Raises
-        InvalidTransactionState if a transaction is open."""
-        state = self.transaction_state
-        if state.transaction is not None:
-            state.require_open()
-            raise InvalidTransactionState("there is already a transaction in progress")
-        if self.commits is not None:
-            self.commits.begin()
-        self._open(isolation or self.settings.default_isolation, is_optimistic)
-        if read_only is None:
-            read_only = self.settings.values.get("default_transaction_read_only") == "on"
-        state.is_read_only, state.has_queried = read_only, False
-
-    def _open(self, isolation: Isolation, is_optimistic: bool) -> None:
-        transaction = KeyTransaction(self._database.store, None, isolation)
-        if not is_optimistic and isolation != "serializable" and self.identity.may_write:  # a reader holds up nobody
-            transaction.begin_waiting()
-        transaction.is_programs, transaction.holder.thread = is_optimistic, get_ident()
-        self._start(transaction)
-        rows = self.transaction_state.rows
-        assert rows is not None
-        if not is_optimistic:  # now() is the time of BEGIN; else it is that of its first use
-            rows.now = self.engine.tables.clock()
-        rows.awaits_snapshot = not (is_optimistic or transaction.renews)
-        if transaction.holder.locks_tables:  # no lock keeps a role's rights
-            rows.trusts_locks = self.identity.role is _ADMIN and not transaction.holder.has_older_nodes
-
     def set_isolation(self, isolation: Isolation) -> None:
         """Sets the level of the open transaction, which must not have read or written yet. May raise
         InvalidTransactionState."""
@@ -343,57 +312,20 @@ class Session(DefiningSession):
         self.release_locks()
         return later
 
-    def commit(self) -> None:
-        """Commits; a failed transaction is rolled back instead, as in PostgreSQL. Raises InvalidTransactionState if
-        none is open."""
-        state = self.transaction_state
-        transaction, rows = state.current()
-        if not state.is_owned:
-            state.require_open()
-            raise InvalidTransactionState("this transaction is committed by the program that opened it")
-        if state.is_failed:
-            self.rollback()
-            return
-        later, state.pending_builds = state.pending_builds, []
-        is_committed = False
-        try:
-            if self.backend.is_terminated:
-                self.backend.require_alive()
-            self._check_deferred(rows)
-            if self._temporary.at_commit and transaction.core.write_count:
-                self._end_temporary(rows)
-            if transaction._draft_key or transaction.holder.for_commit:
-                self.run(self._end_definitions, writes=False, uses_rows=False, is_query=False)
-            if self.commits is not None:
-                self.commits.take(transaction, is_all=False)
-            with charged_to(None):  # a commit must not fail halfway
-                transaction.commit()
-            is_committed = True
-        except BaseException as error:
-            transaction.rollback()
-            self.backend.note_failure(self, "sql", "COMMIT", code_of(error))
-            raise
-        finally:
-            self._end(is_committed)
-        if self._private:
-            self._forget_private(rows.catalog)
-        if later:
-            self.build(later)
+    def _prepare_commit(self, rows: RowTransaction) -> None:
+        """Does what may precede a commit: deferred checks, ON COMMIT of temporary tables, the end of definitions."""
+        transaction = rows.transaction
+        self.backend.require_alive()
+        self._check_deferred(rows)
+        if self._temporary.at_commit and transaction.core.write_count:
+            self._end_temporary(rows)
+        if transaction._draft_key or transaction.holder.for_commit:
+            self.run(self._end_definitions, writes=False, uses_rows=False, is_query=False)
 
     def _end_definitions(self, rows: RowTransaction) -> None:
         rows.transaction.holder.lock_for_commit(waits=True)
         if rows.transaction._draft_key:
             self.engine.tables.catalogs.publish(rows.transaction)
-
-    def rollback(self) -> None:
-        """Undoes everything since begin(); without a transaction it does nothing."""
-        state = self.transaction_state
-        if state.transaction is not None:
-            if not state.is_owned:
-                state.require_open()
-                raise InvalidTransactionState("this transaction is rolled back by the program that opened it")
-            state.transaction.rollback()
-            self._end()
 
     def _end_cursors(self, is_committed: bool) -> None:
         self.cursors = {name: cursor for name, cursor in self.cursors.items() if cursor.outlives(is_committed)}
@@ -555,7 +487,8 @@ class Session(DefiningSession):
         changed, unless the statement only reads, in a transaction of its own. Raises StalePlan if the catalog is not at
         `version`. Raises FieldMismatch if a plan.Field has another type; the error's `label` is its path. After either
         error nothing was done, and the statement may be planned again."""
-        statement = self._as_one_plan(statement)
+        if type(statement) is not plan.Query or statement.locks is not None:
+            statement = self._as_one_plan(statement)
         fast = self.executor.prepared.first(statement)
         result = None if fast is None else self._run_first(fast, parameters)
         if result is None:
@@ -581,7 +514,8 @@ class Session(DefiningSession):
         writes: bool,
         rows: RowTransaction,
     ) -> Result:
-        _require_version(rows, version)
+        if version is not None and rows.catalog.version != version:
+            raise StalePlan
         rows.use_tables(used)
         result = self.executor.execute(statement, rows, parameters, tag)
         if writes or self.transaction_state.transaction is not None:  # afterwards: FOR UPDATE must be the first to read

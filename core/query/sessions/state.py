@@ -107,6 +107,7 @@ class SessionState(SessionFields):
     ) -> None:
         self._database = database  # keeps it open
         self.engine = engine = database.queries
+        self._tables = engine.tables
         self.name = name
         self.cancellation: Cancellation | None = None  # of the statement that runs
         self.within: Cancellation | None = None  # of the request that the statements belong to
@@ -226,27 +227,6 @@ class SessionState(SessionFields):
     def commit_leaves_state(self) -> bool:
         """Whether the open transaction may leave temporary objects, cursors or changed settings when it commits."""
         return bool(self.cursors or self._temporary.are_used or self.settings.has_changes_to_commit)
-
-    @property
-    def ends_at_once(self) -> bool:
-        """Whether a transaction is open whose commit leaves the session as its rollback would."""
-        state = self.transaction_state
-        rows = state.rows
-        return (
-            rows is not None
-            and (self.settings.after_rollback is None or not self.settings.has_changes_to_commit)
-            and rows._pending is None
-            and not (
-                state.is_failed
-                or self.cursors
-                or self._temporary.are_used
-                or self.commits
-                or self.backend.listener
-                or self.backend.is_terminated
-                or rows.transaction._changes_catalog
-                or rows.transaction.holder.for_commit
-            )
-        )
 
     @property
     def isolation(self) -> Isolation:

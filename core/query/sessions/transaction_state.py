@@ -66,13 +66,12 @@ class TransactionState(TransactionFields):
     """A session has the same object for all its transactions. `transaction` and `rows` are None between them, and also
     during a statement in autocommit, except while one of its routines runs."""
 
-    __slots__ = ("_call_stack", "_settings", "_tables", "_temporary", "has_queried")
+    __slots__ = ("_call_stack", "_settings", "_tables", "_temporary")
 
     def __init__(
         self, tables: TableStore, temporary: TemporaryObjects, settings: Settings, call_stack: CallStack
     ) -> None:
         self._tables, self._temporary, self._settings, self._call_stack = tables, temporary, settings, call_stack
-        self.has_queried = False  # since BEGIN, even if no table was read
 
     def current(self) -> tuple[KeyTransaction, RowTransaction]:
         """Returns the open transaction and its rows. Raises InvalidTransactionState if none is open."""

@@ -12,8 +12,6 @@ keeps from it, and its commit checks what the lock would have ensured.
 
 from __future__ import annotations
 
-import itertools
-import os
 from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from functools import cache
@@ -22,10 +20,11 @@ from threading import get_ident
 from types import ModuleType
 from typing import NamedTuple
 
+from phantomdb.core._ext.storage.transactions.lock_owners import HolderFields, Owner
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import RetryableConflict, TransactionClosed
 from phantomdb.core.storage.locks.modes import CONFLICTS, Mode, RowMode, Target
-from phantomdb.core.storage.locks.table import Locks, Owner, Watchable, is_timeout, serials
+from phantomdb.core.storage.locks.table import Watchable, is_timeout, serials
 from phantomdb.core.support.stopping import thread
 
 RowLock = tuple[bytes, RowMode]  # with an internal key
@@ -36,8 +35,6 @@ TURN_KEYS = 4  # of a statement's writes, among which it looks for the key that 
 # other for ever, so at one refusal of this many the intents are kept, and the cycle shows.
 REFUSALS_PER_KEPT_INTENTS = 16
 _OF_WRITES = Mode(RowMode.NO_KEY_UPDATE)  # the mode of a writer's turn
-# The start is random, so that the numbers of different nodes differ.
-_numbers = itertools.count(1 + int.from_bytes(os.urandom(7)))
 
 
 class LockAwaited(RetryableConflict):
@@ -66,45 +63,22 @@ class Obstacle(NamedTuple):
         return not self.locks.waiter_count(("turn", self.key)) and self.locks.watch(("transaction", self.number), ended)
 
 
-class LockHolder(Owner, eq=False, kw_only=True):
+class LockHolder(HolderFields):
     """A transaction as the lock table sees it. It is a separate object to avoid a reference cycle between transaction
     and keyspace: so an abandoned transaction ends at once, and not when the garbage collector runs.
 
     Its waits raise RetryableConflict after a deadlock, or when the session's time limit is over."""
 
-    core: TransactionCore
-    table: Locks
-    locks_tables: bool = False  # its statements lock the tables that they use, and so wait for them
-    is_implicit: bool = False  # of a load or a text outside of BEGIN: it runs again after a conflict
-    can_repeat: bool = False  # its running statement starts again after a wait for a lock on a table
-    rows: dict[RowLock, int] | None = None  # its locks in the engine, with their serials
-    ranges: dict[tuple[bytes, bytes], int] | None = None  # those of LOCK TABLE
-    for_commit: dict[tuple[Target, Mode], int] | None = None  # what its definitions have yet to lock
-    turn: bytes | None = None  # the key whose turn its running statement has, but not the row
-    obstacle: Obstacle | None = None  # of its last statement, in a thread that must not wait
-    refused_by: int = 0  # the transaction for which lock_row() has last returned False
+    __slots__ = ()
 
     @property
     def patience_s(self) -> float:
         return (self.session or self).timeout_s
 
     @property
-    def has_older_nodes(self) -> bool:
-        """Whether its cluster may have nodes of version 0.2.0. They lock a row by an entry of the table, and by a read
-        that locks the row when the statement ends; this transaction then does both as well."""
-        return (routing := self.core.engine.routing) is not None and routing.router.has_older_nodes()
-
-    @property
     def is_optimistic(self) -> bool:
         """Whether its commit is validated."""
         return bool(_engine_side().is_optimistic(self.core))
-
-    def enter(self) -> int:
-        """Returns the transaction's number, by which others can wait for its end from now on."""
-        if not self.number:
-            self.number = next(_numbers)
-            self.table.enter(self)
-        return self.number
 
     def wait_for_end(self, number: int, timeout_s: float) -> None:
         self.table.wait_for(self, ("transaction", number), Mode.SHARE, timeout_s)
@@ -443,33 +417,6 @@ class LockHolder(Owner, eq=False, kw_only=True):
             _intents_side(self.core).give_back(self.core, number, rows, ranges, intents)
         if entries:
             self.table.release(self, entries)
-
-    # ---------------------------------------------------------------- the end
-
-    @property
-    def ends_without_request(self) -> bool:
-        """Whether its end has to wait for no other node: for neither the release of a lock, nor the proof that its
-        locks have lasted."""
-        remote = self.core.routed
-        if remote is not None and not (remote.is_local and (self.core.write_count or not (self.rows or self.ranges))):
-            return False
-        return not self.table.is_known(self)
-
-    def commit(self) -> int:
-        """Calls TransactionCore.commit(). A transaction that has only locked rows in other engines has nothing to
-        commit there, but must learn if it has lost those locks."""
-        remote = self.core.routed
-        if remote is None or self.core.write_count or not (self.rows or self.ranges):
-            return self.core.commit()
-        with remote.released_after(must_have_lasted=True):
-            return self.core.commit()
-
-    def rollback(self) -> None:
-        if (remote := self.core.routed) is None:
-            self.core.rollback()
-            return
-        with remote.released_after(must_have_lasted=False):
-            self.core.rollback()
 
 
 def _intents_side(core: TransactionCore) -> ModuleType:

@@ -27,34 +27,16 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple, Protocol
 
-from msgspec import Struct
-
+from phantomdb.core._ext.storage.transactions.lock_owners import Owner
 from phantomdb.core.errors import InvalidArgument, NotLeader, PhantomError, RetryableConflict, TransactionClosed
 from phantomdb.core.storage.locks.modes import CONFLICTS, Mode, Target, described
 from phantomdb.core.support.stopping import check, waiting
 
-LOCK_TIMEOUT_S = 10.0
 CHECK_S = 0.1  # interval at which a waiter checks whether it should stop
 LONGEST_CHECK_S = 0.5  # in a crowd, whose checks would take the processor from the holder
 CHECKS_PER_S = 500  # of all waiters together, up to that interval
 
 serials = itertools.count(1)  # put locks and savepoints in order
-
-
-class Owner(Struct, eq=False):
-    """A transaction or a session. A transaction and its session are one party: their locks do not conflict, and a wait
-    of one is a wait of both."""
-
-    age: int = 0  # smaller for older ones
-    pid: int = 0  # of its session, if it has one
-    number: int = 0  # by which others wait for its end; 0: nobody does
-    session: Owner | None = None
-    thread: int = 0  # that has begun the transaction; 0: unknown
-    is_programs: bool = False  # a transaction of db.transaction(), here or at a client
-    timeout_s: float = LOCK_TIMEOUT_S  # of a session: how long its transactions wait
-    held: dict[tuple[Target, Mode], int] = {}  # its entries, with their serials
-    reads: set[int] = set()  # the relations that it holds in ACCESS SHARE mode
-    writes: set[int] = set()  # and in ROW EXCLUSIVE mode
 
 
 class Locks(Protocol):

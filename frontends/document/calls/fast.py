@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from phantomdb.core._ext.rows.documents.rows import DOCUMENTS, ROWS
 from phantomdb.core._ext.rows.documents.writer import DocumentWriter
 from phantomdb.core._ext.rows.row_reader import STALE
-from phantomdb.core._ext.rows.statement_runs import RunCounter
+from phantomdb.core._ext.rows.runs.statements import RunCounter
 from phantomdb.core._ext.rows.writes import begin as begin_fenced
 from phantomdb.core.query.fast.statements import FastChange
 from phantomdb.core.roles import Role

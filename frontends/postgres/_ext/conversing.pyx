@@ -75,7 +75,7 @@ cdef class BackendFields:
     cdef bint handle_cached(self, bytes data) except -1:
         """Answers bytes that are a whole request for a cached statement. Returns False, having done nothing, for any
         other bytes."""
-        cdef Request request = self.fast.request(data)
+        cdef Request request = self.fast.request_in(data)
         if request is None:
             return False
         try:

@@ -1,7 +1,10 @@
 # Known statements; see fast_queries.pyx.
 cimport cython
 
-from .fields cimport RowWriter, ValueReader
+from phantomdb.core._ext.rows.result_fields cimport ResultFields
+from phantomdb.core._ext.sessions.session_fields cimport SessionFields
+
+from .fields cimport Bind, RowWriter, ValueReader
 
 @cython.final
 cdef class Known:
@@ -9,6 +12,7 @@ cdef class Known:
     cdef bint is_change, is_query, is_control, is_beginning, is_ending, needs_context
     cdef bint needs_cursor           # it has had more rows than the first Execute of a named portal takes
     cdef tuple places
+    cdef bint are_in_order           # the places are 0, 1, 2 and so on
     cdef RowWriter writer
     cdef bytes head, tag
     cdef public object source, finished, unnamed_of
@@ -21,7 +25,8 @@ cdef class Known:
 @cython.final
 cdef class Request:
     cdef Known known
-    cdef list given                  # the constants of a text, or the bytes of parameters
+    cdef list constants              # of the text of a Query
+    cdef bytes bound                 # or else the values of Bind
     cdef bint is_simple, closes_portal
     cdef long long limit
     cdef object unnamed              # the unnamed statement afterwards
@@ -31,7 +36,8 @@ cdef class Request:
     cdef readonly str text
 
 cdef class FastQueries:
-    cdef object sql, session, prepared_class, lift, convert, commit_after, send_part
+    cdef SessionFields session
+    cdef object sql, prepared_class, lift, convert, commit_after, send_part
     cdef dict named, portals
     cdef tuple refusals
     cdef public object unnamed
@@ -46,13 +52,14 @@ cdef class FastQueries:
     cdef bint closes(self, const char **at, const char *end) except -1
     cdef bint runs_in_batch(self, Request request, const char *at, const char *end) except -1
     cdef int ready(self, bytearray out, bint has_ended) except -1
-    cpdef Request request(self, bytes data)
+    cdef Request request_in(self, bytes data)
     cdef Request simple(self, const char *at, const char *end)
     # The query or change with which these bytes begin, if another message follows its Execute.
     cdef Request step(self, bytearray received)
     cdef Request extended(self, const char *at, const char *end)
     cdef Request executed(self, const char **at, const char *end)
-    cdef Request by_shape(self, bytes parse, bytes formats, list raw)
+    cdef Known known_of(self, prepared, const Bind *bind)
+    cdef Request by_shape(self, bytes parse, const Bind *bind)
     cdef bint run(self, Request request, bint waits) except -1
     cdef bint may_open(self, Request request, bint waits) except -1
-    cdef bint write_rows(self, Request request, result, bint may_send) except -1
+    cdef bint write_rows(self, Request request, ResultFields result, bint may_send) except -1

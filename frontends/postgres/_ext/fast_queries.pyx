@@ -8,16 +8,18 @@ far as it gets: JDBC's BEGIN and SAVEPOINT before a statement, or a pipeline. ru
 Everything else is left to backend.py.
 """
 cimport cython
-from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_GET_SIZE
+from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_FromStringAndSize, PyByteArray_GET_SIZE
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
+from cpython.object cimport PyObject
 from cpython.unicode cimport PyUnicode_DecodeUTF8
 from libc.string cimport memchr, memcmp, memcpy
 
 from functools import partial
 
+from phantomdb.core._ext.rows.result_fields cimport recycle
 from phantomdb.core._ext.rows.work_limit import limited
 
-from .fields cimport bind_fields, digits_of, grown, load, store
+from .fields cimport Span, bytes_of, digits_of, grown, load, parse_bind, store
 
 cdef enum:
     HEAD_BYTES = 5
@@ -26,7 +28,7 @@ cdef enum:
     DIGITS_BYTES = 24
     PORTION_ROWS = 500               # converted at a time
 
-cdef bytes PARSE_COMPLETE = b"1\0\0\0\4", BIND_COMPLETE = b"2\0\0\0\4", SUSPENDED = b"s\0\0\0\4"
+cdef bytes BOUND = b"2\0\0\0\4", PARSED_AND_BOUND = b"1\0\0\0\4" + BOUND, SUSPENDED = b"s\0\0\0\4"
 cdef bytes IDLE = b"Z\0\0\0\5I", IN_TRANSACTION = b"Z\0\0\0\5T"
 cdef bytes SYNC = b"S\0\0\0\4", FLUSH = b"H\0\0\0\4"
 cdef bytes CLOSE_PORTAL = b"C\0\0\0\6P\0", CLOSE_COMPLETE = b"3\0\0\0\4"
@@ -39,6 +41,7 @@ cdef class Known:
         self.run, self.run_at_once, self.is_change, self.places = run, run_at_once, is_change, places
         self.writer, self.head, self.tag, self.needs_context = writer, head, tag, needs_context
         self.is_beginning, self.is_ending = tag in (b"BEGIN", b"START TRANSACTION"), tag in (b"COMMIT", b"ROLLBACK")
+        self.are_in_order = places == tuple(range(len(places)))
         self.is_query = tag == b"SELECT"
         self.is_control = tag not in (b"SELECT", b"INSERT 0", b"UPDATE", b"DELETE", b"MERGE")
 
@@ -53,14 +56,23 @@ cdef class Request:
     def parameter(self, Py_ssize_t index):
         if self.is_simple or self.known.reader_needs_context:
             raise LookupError(index)
-        return self.known.reader.read(self.given)[index]
+        return self.known.reader.read_bound(self.bound)[index]
 
 
-cdef inline Request request_for(Known known, str text, list given, bint is_simple):
+cdef inline Request request_for(Known known, str text, bytes begun):
+    """`begun`: the first messages of its answer."""
     cdef Request request = Request.__new__(Request)
-    request.known, request.given, request.is_simple, request.out = known, given, is_simple, bytearray()
-    request.text, request.portal = text, ""
+    request.known, request.text, request.portal = known, text, ""
+    request.out = PyByteArray_FromStringAndSize(PyBytes_AS_STRING(begun), PyBytes_GET_SIZE(begun))
     return request
+
+
+cdef inline bint is_inside(SessionFields session) noexcept:
+    return session.transaction_state.transaction is not None
+
+
+cdef inline bint begins_with(const char *data, Span span) noexcept:
+    return span.size == 0 or memcmp(data, span.data, span.size) == 0
 
 
 cdef inline int append(bytearray out, bytes data) except -1:
@@ -86,13 +98,13 @@ cdef inline const char *end_of(const char *at, const char *end, char letter) noe
     return at + 1 + size if 4 <= size < end - at else NULL
 
 
-cdef inline const char *end_for(const char *at, const char *end, char letter, bytes portal) noexcept:
+cdef inline const char *end_for(const char *at, const char *end, char letter, Span portal) noexcept:
     """Where the Describe or Execute of this portal ends. NULL: the message at `at` is another."""
     cdef const char *stop = end_of(at, end, letter)
-    cdef Py_ssize_t start = HEAD_BYTES + (letter == c'D'), size = PyBytes_GET_SIZE(portal) + 1
+    cdef Py_ssize_t start = HEAD_BYTES + (letter == c'D'), size = portal.size + 1
     if stop == NULL or stop - at != start + size + 4 * (letter == c'E') or (letter == c'D' and at[HEAD_BYTES] != c'P'):
         return NULL
-    return <const char *> NULL if memcmp(at + start, PyBytes_AS_STRING(portal), size) else stop
+    return <const char *> NULL if memcmp(at + start, portal.data, size) else stop
 
 
 cdef bint has_shape_of(list constants, Known known) except -1:
@@ -122,12 +134,12 @@ cdef class FastQueries:
         cdef Request request
         if not self.is_ready or PyBytes_GET_SIZE(data) > AT_ONCE_BYTES_MAX:
             return None
-        if self.done_bytes or (request := self.request(data)) is None:
+        if self.done_bytes or (request := self.request_in(data)) is None:
             return self.answer_other(data)
         if request.known.run_at_once is None or not self.run(request, False):
             return None
         self.ready(request.out, request.known.is_ending)
-        return bytes(request.out)
+        return PyBytes_FromStringAndSize(PyByteArray_AS_STRING(request.out), PyByteArray_GET_SIZE(request.out))
 
     cdef bytes answer_other(self, bytes data):
         cdef bytearray letters = bytearray()
@@ -147,7 +159,7 @@ cdef class FastQueries:
         except self.refusals:
             return None
         if answer is not None:
-            return answer + (IN_TRANSACTION if self.session.in_transaction else IDLE)
+            return answer + (IN_TRANSACTION if is_inside(self.session) else IDLE)
         if letters == b"Q" or count > AT_ONCE_STATEMENTS_MAX or not letters.endswith((b"S", b"Q")):
             return None
         try:
@@ -206,7 +218,7 @@ cdef class FastQueries:
         cdef bint is_synced = request.is_simple or skip(&at, end, SYNC), commits = known.is_ending
         if known.run_at_once is None or (self.sql.is_implicit and (known.is_control or request.is_simple)):
             return False
-        if not (known.is_beginning or self.session.in_transaction):
+        if not (known.is_beginning or is_inside(self.session)):
             if is_synced:
                 commits |= known.is_change
             elif known.is_control or not self.begin_implicit():
@@ -220,10 +232,10 @@ cdef class FastQueries:
         if self.has_new_settings:
             self.has_new_settings = False
             append(out, self.follow_settings())
-        return append(out, IDLE if has_ended or not self.session.in_transaction else IN_TRANSACTION)
+        return append(out, IDLE if has_ended or not is_inside(self.session) else IN_TRANSACTION)
 
     def is_brief(self, bytes data not None):
-        cdef Request request = self.request(data) if PyBytes_GET_SIZE(data) <= AT_ONCE_BYTES_MAX else None
+        cdef Request request = self.request_in(data) if PyBytes_GET_SIZE(data) <= AT_ONCE_BYTES_MAX else None
         return request is not None and request.known.run_at_once is not None
 
     def run_waiting(self, Request request not None):
@@ -231,7 +243,10 @@ cdef class FastQueries:
 
     # ---------------------------------------------------------------- reading the request
 
-    cpdef Request request(self, bytes data):
+    def request(self, bytes data not None):
+        return self.request_in(data)
+
+    cdef Request request_in(self, bytes data):
         cdef const char *at = PyBytes_AS_STRING(data)
         cdef Py_ssize_t size = len(data)
         if not self.is_ready or size <= HEAD_BYTES:
@@ -243,6 +258,7 @@ cdef class FastQueries:
 
     cdef Request simple(self, const char *at, const char *end):
         cdef Known known
+        cdef Request request
         cdef list constants = []
         if end_of(at, end, c'Q') != end or memchr(at + <int> HEAD_BYTES, 0, end - at - HEAD_BYTES) != end - 1:
             return None
@@ -255,7 +271,9 @@ cdef class FastQueries:
             known = self.shapes.get(shape)
             if known is None or rows is not None or not has_shape_of(constants, known):
                 return None
-        return request_for(known, text, constants, True)
+        request = request_for(known, text, b"")
+        request.constants, request.is_simple = constants, True
+        return request
 
     cdef Request step(self, bytearray received):
         cdef const char *begin = PyByteArray_AS_STRING(received)
@@ -285,8 +303,8 @@ cdef class FastQueries:
         cdef const char *described
         cdef bint is_parsed = stop != NULL
         cdef object unnamed = self.unnamed
-        cdef bytes parse = None, formats
-        cdef tuple fields
+        cdef bytes parse = None
+        cdef Bind bind
         cdef Known known
         cdef Request request
         if is_parsed:
@@ -295,33 +313,44 @@ cdef class FastQueries:
                 return None
             unnamed, at[0] = self.parsed.get(parse), stop
         stop = end_of(at[0], end, c'B')
-        if stop == NULL or (fields := bind_fields(at[0] + <int> HEAD_BYTES, stop)) is None or (is_parsed and fields[1]):
+        if stop == NULL or not parse_bind(at[0] + <int> HEAD_BYTES, stop, &bind) or (is_parsed and bind.statement.size):
             return None
-        described = end_for(stop, end, c'D', fields[0])
-        if (stop := end_for(stop if described == NULL else described, end, c'E', fields[0])) == NULL:
+        described = end_for(stop, end, c'D', bind.portal)
+        if (stop := end_for(stop if described == NULL else described, end, c'E', bind.portal)) == NULL:
             return None
-        prepared = self.named.get((<bytes> fields[1]).decode()) if fields[1] else unnamed
-        formats = <bytes> fields[2] + self.scope_key + <bytes> fields[4]
-        known = (<dict> prepared.known).get(formats) if type(prepared) is self.prepared_class else None
-        if known is not None:
-            request = request_for(known, known.text, fields[3], False)
-            request.unnamed = unnamed
-        elif not is_parsed or unnamed is not None or (request := self.by_shape(parse, formats, fields[3])) is None:
-            return None
-        known = request.known
-        if len(request.given) != len(known.reader.functions):
+        prepared = unnamed
+        if bind.statement.size:
+            prepared = self.named.get(PyUnicode_DecodeUTF8(bind.statement.data, bind.statement.size, NULL))
+        if (known := self.known_of(prepared, &bind)) is not None:
+            if bind.count != len(known.reader.functions):
+                return None
+            request = request_for(known, known.text, PARSED_AND_BOUND if is_parsed else BOUND)
+            request.bound, request.unnamed = bytes_of(bind.values), unnamed
+        elif not is_parsed or unnamed is not None or (request := self.by_shape(parse, &bind)) is None:
             return None
         request.limit, at[0] = load(stop - 4, 4), stop
-        if fields[0]:
-            request.portal = (<bytes> fields[0]).decode()
-        if is_parsed:
-            append(request.out, PARSE_COMPLETE)
-        append(request.out, BIND_COMPLETE)
+        if bind.portal.size:
+            request.portal = bytes_of(bind.portal).decode()
         if described != NULL:
-            append(request.out, known.head)
+            append(request.out, request.known.head)
         return request
 
-    cdef Request by_shape(self, bytes parse, bytes formats, list raw):
+    cdef Known known_of(self, prepared, const Bind *bind):
+        """prepared.known[formats + scope_key + result formats], without making that key; a statement has few."""
+        cdef Span scope = Span(PyBytes_AS_STRING(self.scope_key), PyBytes_GET_SIZE(self.scope_key))
+        cdef const char *key
+        cdef bytes whole
+        if type(prepared) is not self.prepared_class:
+            return None
+        for whole, known in (<dict?> prepared.known).items():
+            key = whole
+            if (PyBytes_GET_SIZE(whole) == bind.formats.size + scope.size + bind.result_formats.size
+                    and begins_with(key, bind.formats) and begins_with(key + bind.formats.size, scope)
+                    and begins_with(key + bind.formats.size + scope.size, bind.result_formats)):
+                return known
+        return None
+
+    cdef Request by_shape(self, bytes parse, const Bind *bind):
         """The request for an unnamed statement that differs from earlier ones only in constants."""
         cdef Known known
         cdef Request request
@@ -331,10 +360,14 @@ cdef class FastQueries:
         if (lifted := self.lift(text := (<bytes> written).decode())) is None:
             return None
         shape, constants, _ = lifted
-        known = self.shapes.get((shape, declared, formats))
-        if known is None or not has_shape_of(constants, known):
+        known = self.shapes.get(
+            (shape, declared, bytes_of(bind.formats) + self.scope_key + bytes_of(bind.result_formats)))
+        if known is None or not has_shape_of(constants, known) or (
+                bind.count + len(known.free) != len(known.reader.functions)):
             return None
-        request = request_for(known, text, raw + [str(constants[place]).encode() for place in known.free], False)
+        request = request_for(known, text, PARSED_AND_BOUND)
+        further = [str(constants[place]).encode() for place in known.free]
+        request.bound = bytes_of(bind.values) + b"".join([len(value).to_bytes(4, "big") + value for value in further])
         request.unnamed = known.unnamed_of(text)
         return request
 
@@ -343,7 +376,8 @@ cdef class FastQueries:
     cdef bint run(self, Request request, bint waits) except -1:
         """Completes the answer, up to ReadyForQuery. False: nothing has happened."""
         cdef Known known = request.known
-        cdef list given = request.given
+        cdef list values = request.constants
+        cdef ResultFields result
         cdef bint is_suspended = False
         if request.portal and not self.may_open(request, waits):
             return False
@@ -351,13 +385,14 @@ cdef class FastQueries:
         try:
             if not request.is_simple:
                 if known.reader_needs_context:
-                    given = self.convert((<object> known.reader).read, given)
+                    values = self.convert((<object> known.reader).read_bound, request.bound)
                 else:
-                    given = known.reader.read(given)
-            values = [given[place] for place in known.places]
+                    values = known.reader.read_bound(request.bound)
+            if request.is_simple or not known.are_in_order or len(values) != len(known.places):
+                values = [values[place] for place in known.places]
             if waits:
                 result = None
-            elif known.is_change and not self.session.in_transaction:
+            elif known.is_change and not is_inside(self.session):
                 result = self.commit_after(partial(known.run_at_once, self.session, values))
             else:
                 result = known.run_at_once(self.session, values)
@@ -384,24 +419,25 @@ cdef class FastQueries:
                 known.needs_cursor = True
                 return False
             self.keep_finished(request.portal, known.finished)
-        elif not (request.is_simple or request.closes_portal) and self.session.in_transaction:
+        elif not (request.is_simple or request.closes_portal) and is_inside(self.session):
             self.portals[request.portal] = known.finished.with_rows(result) if is_suspended else known.finished
         elif self.portals:
             self.portals.pop("", None)
         if request.closes_portal:
             append(request.out, CLOSE_COMPLETE)
         self.unnamed = request.unnamed
+        recycle(<PyObject *> result)
         return True
 
     cdef bint may_open(self, Request request, bint waits) except -1:
         """Whether a named portal can do without a cursor that stores its rows. A query in a thread may have more of
         them than memory holds."""
         cdef Known known = request.known
-        if known.is_control or (known.is_query and (waits or known.needs_cursor)) or not self.session.in_transaction:
+        if known.is_control or (known.is_query and (waits or known.needs_cursor)) or not is_inside(self.session):
             return False
         return request.portal not in self.portals and request.portal not in self.session.cursors
 
-    cdef bint write_rows(self, Request request, result, bint may_send) except -1:
+    cdef bint write_rows(self, Request request, ResultFields result, bint may_send) except -1:
         """Returns whether the portal is suspended."""
         cdef Known known = request.known
         cdef long long count = 0, size

@@ -18,6 +18,7 @@ BINARY_TIMESTAMP: int
 BINARY_NUMERIC: int
 UTF8: int
 BOOLEAN: int
+DOUBLE: int
 FORMATTED: int
 NUMERIC: int
 FREE_SCALE: int
@@ -41,6 +42,8 @@ class ValueReader(_Converters):
     def __init__(self, converters: list[_Converter], decoded: Callable[[bytes], str]) -> None: ...
     def read(self, raw: list[bytes | None]) -> list[object]:
         """The values of the parameters. Raises the errors of the functions."""
+    def read_bound(self, values: bytes) -> list[object]:
+        """read() for the values as they stand in Bind, each after its size."""
 
 def read_bind(body: bytes) -> tuple[bytes, bytes, bytes, list[bytes | None], bytes] | None:
     """(portal, statement, formats of the parameters, their bytes, formats of the columns). None: it is malformed."""

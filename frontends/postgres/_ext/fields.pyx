@@ -3,13 +3,16 @@
 Each column or parameter has a code, the size of its integers, and a function (formats.py). The function converts
 whatever the code does not, and so raises all errors.
 """
+cimport cython
 from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_GET_SIZE, PyByteArray_Resize
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
+from cpython.conversion cimport PyOS_double_to_string
 from cpython.datetime cimport (date, datetime, datetime_year, import_datetime, timedelta_days, timedelta_microseconds,
                                timedelta_seconds)
 from cpython.long cimport PyLong_AsLongLongAndOverflow
+from cpython.mem cimport PyMem_Free
 from cpython.unicode cimport PyUnicode_AsUTF8AndSize, PyUnicode_DecodeUTF8
-from libc.string cimport memchr, memcpy
+from libc.string cimport memchr, memcpy, strlen
 
 from phantomdb.core._ext.values.timestamps cimport TIMESTAMP_BYTES, iso_date, iso_timestamp, iso_with_zone
 
@@ -21,7 +24,7 @@ import_datetime()
 cdef enum:
     BY_FUNCTION, AS_DIGITS, AS_BINARY, AS_UTF8, AS_LETTER, AS_LIST_OF_DIGITS, AS_LIST_OF_UTF8
     BY_FUNCTION_OF_UTF8, AS_BYTE, AS_MICROSECONDS, AS_BINARY_NUMERIC
-    AS_ISO_DATE, AS_ISO_TIMESTAMP, AS_ISO_WITH_ZONE, AS_NUMERIC, BY_FUNCTION_TO_UTF8
+    AS_ISO_DATE, AS_ISO_TIMESTAMP, AS_ISO_WITH_ZONE, AS_NUMERIC, AS_DOUBLE, BY_FUNCTION_TO_UTF8
 
 cdef enum:
     DIGITS_BYTES = 24
@@ -36,7 +39,7 @@ CALL, INTEGER, BINARY_INTEGER, UTF8, BOOLEAN = BY_FUNCTION, AS_DIGITS, AS_BINARY
 # Only for parameters. The function of PARSED takes a text, not bytes.
 INTEGERS, TEXTS, PARSED = AS_LIST_OF_DIGITS, AS_LIST_OF_UTF8, BY_FUNCTION_OF_UTF8
 # Only for columns. Their functions give a text, not bytes. The size of NUMERIC is its scale, or FREE_SCALE.
-FORMATTED, NUMERIC, FREE_SCALE = BY_FUNCTION_TO_UTF8, AS_NUMERIC, ANY_SCALE
+FORMATTED, NUMERIC, FREE_SCALE, DOUBLE = BY_FUNCTION_TO_UTF8, AS_NUMERIC, ANY_SCALE, AS_DOUBLE
 DATE, TIMESTAMP, TIMESTAMPTZ = AS_ISO_DATE, AS_ISO_TIMESTAMP, AS_ISO_WITH_ZONE
 # Only for columns. The size of BINARY_NUMERIC is that of NUMERIC.
 BINARY_BOOLEAN, BINARY_TIMESTAMP, BINARY_NUMERIC = AS_BYTE, AS_MICROSECONDS, AS_BINARY_NUMERIC
@@ -91,6 +94,15 @@ cdef inline int put_field(bytearray out, const char *data, Py_ssize_t size) exce
     return 0
 
 
+cdef int put_double(bytearray out, double value) except -1:
+    """Below 1e15, repr() without ".0" is PostgreSQL's text."""
+    cdef char *text = PyOS_double_to_string(value, c'r', 0, 0, NULL)
+    try:
+        return put_field(out, text, strlen(text))
+    finally:
+        PyMem_Free(text)
+
+
 cdef bint is_plain_numeric(const char *text, Py_ssize_t size, int scale) noexcept:
     """Whether str() of a Decimal is its text in a column of that scale: digits alone, and no negative zero."""
     cdef const char *point = <const char *> memchr(text, c'.', size)
@@ -140,6 +152,7 @@ cdef class _Converters:
         self.functions = tuple([converter[2] for converter in converters])
 
 
+@cython.final
 cdef class RowWriter(_Converters):
     def __init__(self, list converters not None, zone_now):
         super().__init__(converters)
@@ -229,6 +242,8 @@ cdef class RowWriter(_Converters):
             text = PyUnicode_AsUTF8AndSize(shown, &size)
             if is_plain_numeric(text, size, scale):
                 return put_field(out, text, size)
+        elif code == AS_DOUBLE and type(value) is float and -1e15 < <double> value < 1e15:
+            return put_double(out, value)
         if end != NULL:
             return put_field(out, moment, end - moment)
         shown = self.functions[column](value)
@@ -236,6 +251,7 @@ cdef class RowWriter(_Converters):
         return put_field(out, text, size)
 
 
+@cython.final
 cdef class ValueReader(_Converters):
     def __init__(self, list converters not None, decoded):
         super().__init__(converters)
@@ -243,22 +259,34 @@ cdef class ValueReader(_Converters):
 
     cpdef list read(self, list raw):
         cdef list values = []
-        cdef Py_ssize_t i
         cdef bytes data
         if len(raw) != len(self.functions):
             raise ValueError(f"{len(raw)} values for {len(self.functions)} parameters")
-        for i in range(len(raw)):
-            data, value = raw[i], None
-            if data is not None:
-                value = simple_value(PyBytes_AS_STRING(self.codes)[i], PyBytes_AS_STRING(self.sizes)[i],
-                                     PyBytes_AS_STRING(data), PyBytes_GET_SIZE(data))
-                if value is None and PyBytes_AS_STRING(self.codes)[i] == BY_FUNCTION_OF_UTF8:
-                    text = simple_value(AS_UTF8, 0, PyBytes_AS_STRING(data), PyBytes_GET_SIZE(data))
-                    value = self.functions[i](self.decoded(data) if text is None else text)
-                elif value is None:
-                    value = self.functions[i](data)
-            values.append(value)
+        for data in raw:
+            values.append(None if data is None else self.value(len(values), data, PyBytes_GET_SIZE(data)))
         return values
+
+    cpdef list read_bound(self, bytes values):
+        cdef list read = [None] * len(self.functions)
+        cdef const char *at = values
+        cdef const char *end = at + len(values)
+        cdef Py_ssize_t i, size
+        for i in range(len(read)):
+            if end - at < 4 or (size := load(at, 4)) > end - at - 4:
+                raise ValueError(f"too few values for {len(read)} parameters")
+            if size >= 0:
+                read[i] = self.value(i, at + 4, size)
+            at += 4 + max(size, 0)
+        return read
+
+    cdef object value(self, Py_ssize_t index, const char *data, Py_ssize_t size):
+        cdef char code = PyBytes_AS_STRING(self.codes)[index]
+        if (value := simple_value(code, PyBytes_AS_STRING(self.sizes)[index], data, size)) is not None:
+            return value
+        if code != BY_FUNCTION_OF_UTF8:
+            return self.functions[index](data[:size])
+        text = simple_value(AS_UTF8, 0, data, size)
+        return self.functions[index](self.decoded(data[:size]) if text is None else text)
 
 
 cdef object simple_value(char code, int width, const char *data, Py_ssize_t size):
@@ -309,47 +337,49 @@ cdef list elements(char code, int width, const char *at, const char *end):
     return values
 
 
-cdef bytes take_name(const char **at, const char *end):
-    cdef const char *start = at[0]
-    cdef const char *zero = <const char *> memchr(start, 0, end - start)
+cdef inline bint take_name(const char **at, const char *end, Span *name) noexcept:
+    cdef const char *zero = <const char *> memchr(at[0], 0, end - at[0])
     if zero == NULL:
-        return None
-    at[0] = zero + 1
-    return PyBytes_FromStringAndSize(start, zero - start)
+        return False
+    name.data, name.size, at[0] = at[0], zero - at[0], zero + 1
+    return True
 
 
-cdef bytes take_formats(const char **at, const char *end):
-    cdef Py_ssize_t size
+cdef inline bint take_formats(const char **at, const char *end, Span *formats) noexcept:
     if end - at[0] < 2:
-        return None
-    size = 2 * (load(at[0], 2) & 0xffff)
-    if end - at[0] - 2 < size:
-        return None
-    at[0] += 2 + size
-    return PyBytes_FromStringAndSize(at[0] - size, size)
+        return False
+    formats.data, formats.size = at[0] + 2, 2 * (load(at[0], 2) & 0xffff)
+    if end - formats.data < formats.size:
+        return False
+    at[0] = formats.data + formats.size
+    return True
 
 
-cdef tuple bind_fields(const char *at, const char *end):
-    cdef Py_ssize_t count, size
-    cdef list raw = []
-    if (portal := take_name(&at, end)) is None or (statement := take_name(&at, end)) is None or (
-            formats := take_formats(&at, end)) is None or end - at < 2:
-        return None
-    count = load(at, 2) & 0xffff
+cdef bint parse_bind(const char *at, const char *end, Bind *bind) noexcept:
+    cdef Py_ssize_t size
+    if not (take_name(&at, end, &bind.portal) and take_name(&at, end, &bind.statement)
+            and take_formats(&at, end, &bind.formats)) or end - at < 2:
+        return False
+    bind.count = load(at, 2) & 0xffff
     at += 2
-    for _ in range(count):
-        if end - at < 4:
-            return None
-        size = load(at, 4)
-        at += 4
-        if not -1 <= size <= end - at:
-            return None
-        raw.append(None if size < 0 else PyBytes_FromStringAndSize(at, size))
-        at += max(size, 0)
-    if (result_formats := take_formats(&at, end)) is None or at != end:
-        return None
-    return portal, statement, formats, raw, result_formats
+    bind.values.data = at
+    for _ in range(bind.count):
+        if end - at < 4 or not -1 <= (size := load(at, 4)) <= end - at - 4:
+            return False
+        at += 4 + max(size, 0)
+    bind.values.size = at - bind.values.data
+    return take_formats(&at, end, &bind.result_formats) and at == end
 
 
 def read_bind(bytes body not None):
-    return bind_fields(PyBytes_AS_STRING(body), PyBytes_AS_STRING(body) + PyBytes_GET_SIZE(body))
+    cdef Bind bind
+    cdef Py_ssize_t size
+    cdef list raw = []
+    if not parse_bind(PyBytes_AS_STRING(body), PyBytes_AS_STRING(body) + PyBytes_GET_SIZE(body), &bind):
+        return None
+    cdef const char *at = bind.values.data
+    for _ in range(bind.count):
+        size = load(at, 4)
+        raw.append(None if size < 0 else PyBytes_FromStringAndSize(at + 4, size))
+        at += 4 + max(size, 0)
+    return bytes_of(bind.portal), bytes_of(bind.statement), bytes_of(bind.formats), raw, bytes_of(bind.result_formats)

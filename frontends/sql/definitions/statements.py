@@ -66,7 +66,8 @@ from phantomdb.frontends.sql.definitions.steps import (
     Restart,
 )
 from phantomdb.frontends.sql.definitions.tables import bind_create_as, bind_create_table, bind_select_into, free_name
-from phantomdb.frontends.sql.parameters import Parameters, TypedValues, parameter_types, parameter_values, passed_types
+from phantomdb.frontends.sql.parameters import Parameters, parameter_types
+from phantomdb.frontends.sql._ext.passed_values import TypedValues, parameter_values, passed_types
 from phantomdb.frontends.sql.partitions import statements as partitions
 from phantomdb.frontends.sql.syntax.parse import Statement, kind_of, part
 

@@ -464,11 +464,18 @@ class SessionConfiguration:
 
     def __init__(self, session: Session) -> None:
         self._session = session
-        self.text = ""
         self.chance: Random | None = None
         self.prepared: dict[str, PreparedStatement] = {}
         self.defaults: dict[str, str] = {}  # what a client has set when it connected
         self.converts_text = False  # whether its protocol heeds client_encoding
+
+    @property
+    def text(self) -> str:
+        return self._session.backend.query_text
+
+    @text.setter
+    def text(self, text: str) -> None:
+        self._session.backend.query_text = text
 
     def show(self, name: str) -> str | None:
         try:

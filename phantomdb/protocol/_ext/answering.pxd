@@ -11,6 +11,7 @@ cdef class Answering(Sender):
     cdef public bint _is_busy, _is_ending, _is_admitted, _is_stalled, _is_draining
     cdef object would_block
     cdef object limit                # of the bytes of a message, after the login
+    cdef bint take_input(self) except -1
     cdef int take_bytes(self, bytes data) except -1
     # The caller of these three holds the mutex. False: the bytes need a thread.
     cdef bint take_at_once(self, bytes data) except -1

@@ -21,6 +21,9 @@ cdef class Answering(Sender):
         self._received = bytearray()
 
     def read(self):
+        return self.take_input()
+
+    cdef bint take_input(self) except -1:
         cdef bytes data = self.recv()
         if not data:
             return self._awaits_answer()
@@ -31,7 +34,7 @@ cdef class Answering(Sender):
         self.take_bytes(data)
 
     cdef int take_bytes(self, bytes data) except -1:
-        self.acquire()
+        self._mutex.acquire()
         try:
             if (self._own_answer is not None and not (self._is_busy or self._is_ending)
                     and not PyByteArray_GET_SIZE(self._unsent) and self.take_at_once(data)):
@@ -39,7 +42,7 @@ cdef class Answering(Sender):
         except self.would_block:                             # the request needs another node, and so a thread
             pass
         finally:
-            self.release()
+            self._mutex.release()
         self.receive(data)
         return 0
 
@@ -69,7 +72,7 @@ cdef class Answering(Sender):
     # ---------------------------------------------------------------- to a thread of the pool, and back
 
     def receive(self, data):
-        self.acquire()
+        self._mutex.acquire()
         try:
             if self._is_ending or self._is_gone:
                 return
@@ -80,7 +83,7 @@ cdef class Answering(Sender):
                 return
             self._is_busy = True
         finally:
-            self.release()
+            self._mutex.release()
         self._server.submit(self._work)
 
     def _resume(self):
@@ -112,7 +115,7 @@ cdef class Answering(Sender):
         cdef bint has_more, is_over
         cdef Py_ssize_t size
         data = None
-        self.acquire()
+        self._mutex.acquire()
         try:
             if answer:
                 self._put(answer)
@@ -130,7 +133,7 @@ cdef class Answering(Sender):
             if self.is_paused:
                 self._resume()
         finally:
-            self.release()
+            self._mutex.release()
         if is_over:
             self._close()
         return data

@@ -1,5 +1,6 @@
 # The calls of a server's connection that can be answered at once.
 from phantomdb.core._ext.values.scalars cimport Buffer
+from .mutex cimport Mutex
 from .messagepack cimport Codec
 from .zmtp cimport Frame, Frames
 
@@ -7,7 +8,7 @@ cdef class FastAnswers:
     cdef Frames frames
     cdef Codec codec
     cdef public int handle
-    cdef object mutex                # of the connection
+    cdef Mutex mutex                 # of the connection
     cdef bytearray unsent
     cdef object waiting
     cdef object put

@@ -1,10 +1,10 @@
 """The server's fast path: answers calls of known statements, from frame to frame."""
 
 from collections.abc import Callable, Sized
-from threading import Lock
 from typing import Any, Protocol, TypeAlias
 
 from phantomdb.protocol._ext.messagepack import Codec
+from phantomdb.protocol._ext.mutex import Mutex
 from phantomdb.protocol._ext.zmtp import Frames
 
 _Call: TypeAlias = Callable[..., tuple[Any, ...] | bool | None]
@@ -47,7 +47,7 @@ class FastAnswers:
         frames: Frames,
         codec: Codec,
         handle: int,
-        mutex: Lock,
+        mutex: Mutex,
         unsent: bytearray,
         waiting: Sized,
         put: Callable[[bytes], object],

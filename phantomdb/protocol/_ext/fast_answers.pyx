@@ -38,8 +38,8 @@ cdef class _Statement:
 
 
 cdef class FastAnswers:
-    def __init__(self, Frames frames not None, Codec codec not None, int handle, mutex, bytearray unsent not None,
-                 waiting, put, keys, tuple refusals not None):
+    def __init__(self, Frames frames not None, Codec codec not None, int handle, Mutex mutex not None,
+                 bytearray unsent not None, waiting, put, keys, tuple refusals not None):
         self.frames, self.codec, self.statements, self.calls = frames, codec, {}, {}
         self.handle, self.mutex, self.unsent, self.waiting, self.put = handle, mutex, unsent, waiting, put
         self.keys, self.generation_checked, self.refusals = keys, keys.generation, refusals

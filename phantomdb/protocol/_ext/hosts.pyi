@@ -4,6 +4,7 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from phantomdb.core._ext.storage.replicas.replication import Replica
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.frontends.interfaces import Conversation, RequestKind
 from phantomdb.core.query.sessions.session import Session
@@ -15,6 +16,9 @@ from phantomdb.server.cluster.member import Member
 from phantomdb.server.node.hosting import NodeHost
 
 _T = TypeVar("_T")
+
+AT_ONCE_WRITES_MAX: int
+"""Of a transaction that the loop ends."""
 
 class HostFields:
     """The base of NodeHost."""
@@ -41,6 +45,12 @@ class HostFields:
     def run(self, route: str, work: Callable[[], _T], kind: RequestKind = "statement") -> _T: ...
     def note_request(self, has_request: bool) -> None:
         """Called when a request begins or goes on, and when it has been answered."""
+    def begin(self, start: Callable[[], object] | None = None) -> None: ...
+    def _ending_core(self) -> TransactionCore | None:
+        """Returns the core of the open transaction, if the loop's thread may end that transaction."""
+    def rollback(self) -> bool: ...
+    def _end_transaction(self) -> None:
+        """Undoes what is not committed, and releases the locks."""
     def after_call(self) -> None:
         """Called when a conversation has answered: a transaction may have ended outside of run()."""
 

@@ -3,6 +3,7 @@ cimport cython
 
 from .admitting import Kind
 
+AT_ONCE_WRITES_MAX = 1000
 cdef dict KINDS = {one.value: one for one in Kind}
 
 
@@ -66,11 +67,35 @@ cdef class HostFields:
             self._is_cancelled = False
         self._has_request = has_request
 
+    def begin(self, start=None):
+        self._client.count_transaction(True)
+        try:
+            (start or self._session.begin)()
+        except BaseException:
+            self.follow_transaction()
+            raise
+
+    def _ending_core(self):
+        cdef RowsFields rows = self.rows()
+        if rows is None or not self._session.ends_at_once:
+            return None
+        is_brief = rows.core.write_count <= AT_ONCE_WRITES_MAX and rows.transaction.holder.ends_without_request
+        return rows.core if is_brief else None
+
+    def rollback(self):
+        if may_end := self._ending_core() is not None:
+            self._end_transaction()
+        return may_end
+
+    def _end_transaction(self):
+        self._session.rollback()
+        self._client.count_transaction(False)
+
     def after_call(self):
         self.follow_transaction()
 
     cdef int follow_transaction(self) except -1:
-        if self._session is not None and not self._session.in_transaction:
+        if self._session is not None and self._session.transaction_state.transaction is None:
             self._client.count_transaction(False)
         return 0
 

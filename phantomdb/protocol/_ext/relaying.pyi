@@ -51,6 +51,5 @@ class ShadowEnd(Answering):
     _image: bytes | None  # that has come, and that the conversation has not seen yet
     _handled_bytes: int  # of the client, since the last move
     _is_vacant: bool  # the session is elsewhere
-    def read(self) -> bool: ...
     def take_frames(self, data: bytes) -> None:
         """Passes each body that is not for take() to `_take_body(body)`. Raises CorruptionError and LimitExceeded."""

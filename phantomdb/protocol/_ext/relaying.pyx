@@ -80,11 +80,11 @@ cdef class LinkEnd(Sender):
         self.send(DATA_KIND, data)
 
     cdef int send(self, bytes head, bytes rest) except -1:
-        self.acquire()
+        self._mutex.acquire()
         try:
             return self.put(self.framing.framed(head, rest))
         finally:
-            self.release()
+            self._mutex.release()
 
     def receive(self, data):
         self.framing.received.feed(data)
@@ -108,11 +108,11 @@ cdef class HomeEnd(Answering):
 
     cdef Py_ssize_t send(self, bytes data) except -1:
         """Returns how much the client has left unread."""
-        self.acquire()
+        self._mutex.acquire()
         try:
             self.put(data)
         finally:
-            self.release()
+            self._mutex.release()
         return PyByteArray_GET_SIZE(self._unsent)
 
     cdef int take_bytes(self, bytes data) except -1:
@@ -136,7 +136,7 @@ cdef class ShadowEnd(Answering):
     cdef public object _image
     cdef public Py_ssize_t _handled_bytes
 
-    def read(self):
+    cdef bint take_input(self) except -1:
         cdef bytes data = self.recv()
         if data:
             self.take_bodies(data)

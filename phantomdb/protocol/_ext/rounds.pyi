@@ -4,6 +4,9 @@ from collections.abc import Callable
 
 from phantomdb.core.support.events import Poller
 from phantomdb.protocol._ext.turn_taking import SwitchInterval
+from phantomdb.server.node.across_nodes import AcrossNodes
+from phantomdb.server.node.brief_waits import BriefWaits
+from phantomdb.server.node.changes import Changes
 
 EAGER_S: float
 """For how long the loop asks again before it sleeps."""
@@ -20,6 +23,9 @@ class EagerPoll:
 class Rounds:
     """A base of NodeServer, which has `_peers`, `_expire()` and `_take_event()`."""
 
+    changes: Changes
+    brief_waits: BriefWaits
+    across_nodes: AcrossNodes | None
     _eager_poll: EagerPoll | None
     _keys_may_differ: Callable[[], bool]
     _switch_interval: SwitchInterval

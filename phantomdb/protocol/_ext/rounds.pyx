@@ -6,6 +6,9 @@ for twice as many rounds.
 """
 cimport cython
 
+from .answering cimport Answering
+from .turn_taking cimport SwitchInterval
+
 from select import POLLERR as _ERROR, POLLHUP as _HUNG_UP, POLLIN as _READABLE, POLLOUT as _WRITABLE
 from time import perf_counter
 
@@ -29,10 +32,10 @@ cdef class EagerPoll:
         if self.to_pass:
             self.to_pass -= 1
             return self.ask(timeout_s)
-        if not self.is_idle():
-            return self.ask(timeout_s)
         if events := self.ask(0):    # which tells nothing of whether asking again pays
             return events
+        if not self.is_idle():
+            return self.ask(timeout_s)
         until_s = perf_counter() + EAGER_S
         while perf_counter() < until_s:
             if events := self.ask(0):
@@ -47,7 +50,9 @@ cdef class Rounds:
 
     cdef public dict _peers
     cdef public EagerPoll _eager_poll
-    cdef public object _keys_may_differ, _switch_interval
+    cdef public SwitchInterval _switch_interval
+    cdef public object _keys_may_differ, _tasks, _poller, changes, brief_waits, across_nodes
+    cdef public double _rests_until_s
     cdef public int _woken_number
     cdef int only, alone_count       # the only active descriptor, and for how many rounds
 
@@ -86,7 +91,7 @@ cdef class Rounds:
         try:
             if event & OUTPUT:
                 peer.flush()
-            if event & INPUT and not peer.read():
+            if event & INPUT and not ((<Answering> peer).take_input() if isinstance(peer, Answering) else peer.read()):
                 self._drop(peer)
         except Exception as error:                           # it ends one connection
             self._note_failure(self._peers.get(number, peer), error)

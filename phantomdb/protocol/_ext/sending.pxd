@@ -1,11 +1,12 @@
 # A connection of a server: what it receives, and the output that its client has not read yet.
+from .mutex cimport Mutex
 
 cdef class Sender:
-    cdef readonly object _server, connection, _mutex
+    cdef readonly object _server, connection
+    cdef readonly Mutex _mutex
     cdef readonly bytearray _unsent
     cdef public bint _is_gone, is_paused
     cdef int handle                  # -1: it has TLS, so the methods of `connection` read and write
-    cdef object acquire, release     # of the mutex
     # What has arrived; nothing if the client is gone. BlockingIOError.
     cdef bytes recv(self)
     # The caller holds the mutex.

@@ -1,8 +1,8 @@
 """A connection's output: sent at once as far as the socket takes it, and the rest when the client has read."""
 
 import socket
-import threading
 
+from phantomdb.protocol._ext.mutex import Mutex
 from phantomdb.server.node.server_state import ServerState
 
 RECEIVED_BYTES: int
@@ -19,7 +19,7 @@ class Sender:
 
     _server: ServerState
     connection: socket.socket
-    _mutex: threading.Lock  # guards what is below
+    _mutex: Mutex  # guards what is below
     _unsent: bytearray
     _is_gone: bool
     is_paused: bool  # the loop does not read the connection

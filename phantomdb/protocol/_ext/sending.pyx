@@ -9,7 +9,6 @@ from cpython.exc cimport PyErr_SetFromErrno
 from libc.stddef cimport size_t
 
 import socket
-import threading
 from contextlib import suppress
 
 cdef extern from "<sys/socket.h>" nogil:
@@ -34,8 +33,7 @@ cdef class Sender:
     def __init__(self, server, connection):
         self._server, self.connection = server, connection
         self.handle = connection.fileno() if type(connection) is socket.socket else -1
-        self._mutex, self._unsent = threading.Lock(), bytearray()
-        self.acquire, self.release = self._mutex.acquire, self._mutex.release
+        self._mutex, self._unsent = Mutex(), bytearray()
 
     @property
     def has_unsent(self):

@@ -27,7 +27,6 @@ if TYPE_CHECKING:
     from phantomdb.server.node.server_state import ServerState
 
 T = TypeVar("T")
-AT_ONCE_WRITES_MAX = 1000  # of a transaction that the loop ends
 EXACT_LOCK_S, EXACT_STATEMENT_S = 1.0, 10.0  # shorter limits leave no time for a wait without a thread
 _TERM_OVER = "the cluster's leader has changed, and what this session held is lost; connect again"
 log = logging.getLogger("phantomdb.server")
@@ -182,25 +181,6 @@ class NodeHost(HostFields):
         self.note_request(True)
         return obstacle
 
-    def begin(self, start: Callable[[], object] | None = None) -> None:
-        assert self._session is not None
-        self._client.set_in_transaction(True)
-        try:
-            (start or self._session.begin)()
-        except BaseException:
-            self.after_call()
-            raise
-
-    def _ending_core(self) -> TransactionCore | None:
-        """Returns the core of the open transaction, if the loop's thread may end that transaction."""
-        session = self._session
-        if session is None or (rows := session.transaction_state.rows) is None or not session.ends_at_once:
-            return None
-        core, holder = rows.transaction.core, rows.transaction.holder
-        if core.write_count > AT_ONCE_WRITES_MAX or not holder.ends_without_request:
-            return None
-        return core
-
     def commit(self, done: Callable[[], object]) -> bool:
         if (core := self._ending_core()) is None:
             return False
@@ -252,17 +232,6 @@ class NodeHost(HostFields):
             self.ending = error if isinstance(error, PhantomError) else CommitUnknown()
             self._client.note("commit", self.ending.code, 0.0)
         done()
-
-    def rollback(self) -> bool:
-        if may_end := self._ending_core() is not None:
-            self._end_transaction()
-        return may_end
-
-    def _end_transaction(self) -> None:
-        """Undoes what is not committed, and releases the locks."""
-        assert self._session is not None
-        self._session.rollback()
-        self._client.set_in_transaction(False)
 
     # ---------------------------------------------------------------- the connection
 

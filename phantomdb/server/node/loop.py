@@ -371,10 +371,12 @@ class NodeServer(ServerState, Rounds):
         number = peer.connection.fileno()
         if self._peers.pop(number, None) is None:
             return
-        self.admit(peer.connection)
         with contextlib.suppress(OSError, ValueError):
             self._poller.unregister(number)
-        peer.leave()
+        try:
+            peer.leave()
+        finally:
+            self.admit(peer.connection)  # afterwards: until it has left, its thread may make it a stranger again
         if not self._peers:
             self.empty_since = time.monotonic()
 

@@ -55,14 +55,14 @@ class ServerState:
         database.store.key_names = admission.keys.names
         self.pool = Workers("phantomdb-call")
         self.submit = self.pool.submit
-        self.changes = Changes(database.store.engine, database.store.replica if has_fast_path else None)
+        self.changes: Changes = Changes(database.store.engine, database.store.replica if has_fast_path else None)
         member = None if host is None else host.member
         self.across_nodes: AcrossNodes | None = None
         if member is not None and has_fast_path:
             from phantomdb.server.node import across_nodes  # it loads the cluster's modules
 
             self.across_nodes = across_nodes.AcrossNodes(member)
-        self.brief_waits = BriefWaits(self.soon)
+        self.brief_waits: BriefWaits = BriefWaits(self.soon)
         self.holders = Holders()
         self.attached: set[socket.socket] = set()  # the connections of programs that are workers
         self._poller = new_poller()

@@ -1,6 +1,9 @@
 """Known statements are answered without a thread, and all that holds for other statements holds for them."""
 
 from __future__ import annotations
+import threading
+from phantomdb.server.node.mongo.peer import WirePeer
+import gc
 
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -79,6 +82,24 @@ def client(wire: Wire, way: str) -> Wire:
         for text, values in (("BEGIN", ()), (READ, (1,)), (ADD, (0, 1)), ("COMMIT", ())):
             ask(wire, way, text, *values)
     return wire
+
+
+def test_a_client_that_has_left_is_not_waited_for(
+    wire: Wire, admission: Admission, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """As long as the loop waits for any, each of its rounds looks at the clock."""
+    (server,), finish, finished = admission.ports, WirePeer._finish, threading.Event()
+
+    def finish_late(peer: WirePeer, answer: bytes) -> None:
+        wire.close()
+        until(lambda: peer._is_gone)
+        finish(peer, answer)
+        finished.set()
+
+    monkeypatch.setattr(WirePeer, "_finish", finish_late)
+    wire.socket.sendall(message(b"X"))
+    assert finished.wait(PATIENCE_S)
+    assert not server._strangers
 
 
 @each_way
@@ -846,7 +867,8 @@ def test_a_fault_of_a_known_statement_is_not_hidden(
 
     if not db.stats()["shortcuts"]:
         pytest.skip("fast paths are off")
-    monkeypatch.setattr(FastRead, "run", fail)
+    for fast in [item for item in gc.get_objects() if type(item) is FastRead]:  # the connection has its own copy
+        monkeypatch.setattr(fast, "read", fail)
     with suppress(Exception):  # the connection ends, or the client gets an internal error
         ask(client, way, READ, 1)
     until(lambda: "planted" in caplog.text)

@@ -36,8 +36,8 @@ cdef enum:
     JOINED_KEYS = 1024               # fewer keys are never joined into ranges
 
 cdef size_t KEY_BYTES_MAX = 1 << 30                     # sizes and capacities have 32 bits
-cdef size_t FIRST_TABLE_SIZE = 16
-cdef size_t FIRST_ARRAY_BYTES = 512                     # so that a short transaction allocates each array once
+cdef size_t FIRST_TABLE_SIZE = 64
+cdef size_t FIRST_ARRAY_BYTES = 1024                    # so that a short transaction allocates each array once
 cdef size_t MAX_REUSED_BYTES = 65536                         # by read_set_clear
 
 

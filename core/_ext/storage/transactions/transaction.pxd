@@ -1,4 +1,5 @@
 # Transactions: reads at one snapshot, writes kept aside until commit.
+cimport cython
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
@@ -14,6 +15,7 @@ cdef enum TransactionState:
     TRANSACTION_COMMITTED = 1
     TRANSACTION_ROLLED_BACK = 2
 
+@cython.final
 cdef class TransactionCore:
     cdef readonly Engine engine
     cdef WriteSet *writes
@@ -32,6 +34,12 @@ cdef class TransactionCore:
     cdef public object routed        # where it has intents on other nodes; None: nowhere
     cdef int start(self, bint serializable, uint64_t as_of) except -1
     cdef bint start_again(self, bint serializable) except -1
+    cpdef bint refresh(self) except -1
+    cpdef bint renew(self) except -1
+    cpdef make_pessimistic(self, uint64_t number)
+    cpdef validate_and_lock(self)
+    cpdef commit(self)
+    cpdef rollback(self)
     cdef bint commit_now(self) except -1
     cdef bint commit_by(self, object install) except -1
     cdef bint is_routed(self) noexcept
@@ -58,6 +66,7 @@ cdef class TransactionKeySpace:
     cdef object read(self, object key, bint is_validated, bint loads=*)
     cdef int cover_own_writes(self, Key *low, Key *high) except -1
 
+@cython.final
 cdef class TransactionScan:
     cdef TransactionCore core
     cdef Scan scan
@@ -72,3 +81,7 @@ cdef class TransactionScan:
     cdef int begin_range(self) except -1
     cdef int widen(self, object key) except -1
     cdef Scan read_all(self)
+
+# TransactionKeySpace.scan()
+cdef TransactionScan scan_within(TransactionCore core, uint8_t prefix, object start, object stop, bint reverse,
+                                 object limit)

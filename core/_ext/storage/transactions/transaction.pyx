@@ -50,7 +50,15 @@ cdef enum:
     FAST_BYTES = 2048
     FAST_KEYS = 16
 
+cdef uint64_t _epoch_count = 0
 cdef object _closed_error = None     # core/transactions.py sets the class for a transaction that has ended
+
+
+cdef inline uint64_t new_epoch() noexcept:
+    """A value for `reads_epoch` that no transaction has had. The GIL guards the count."""
+    global _epoch_count
+    _epoch_count += 1
+    return _epoch_count
 
 
 def set_closed_error(error_class):
@@ -78,6 +86,7 @@ cdef bint hold_value(TransactionCore core, uint8_t prefix, object key, object va
         key_free(&internal_key)
 
 
+@cython.final
 @cython.no_gc_clear                  # __dealloc__ needs the engine, even in a garbage cycle
 cdef class TransactionCore:
     """The engine's half of a transaction; core/transactions.py has the public interface."""
@@ -100,7 +109,7 @@ cdef class TransactionCore:
         if status < 0:
             return raise_status(status)
         self.state = TRANSACTION_OPEN
-        self.has_read = as_of != 0
+        self.has_read, self.reads_epoch = as_of != 0, new_epoch()
         self.tracks_reads = serializable
         return 0
 
@@ -204,7 +213,7 @@ cdef class TransactionCore:
         gaps_clear(self.writes.gaps)
         return True
 
-    def refresh(self):
+    cpdef bint refresh(self) except -1:
         """Moves the snapshot to now, if nothing has been read yet; whether it moved."""
         self.require_open()
         return not self.has_read and self.move_snapshot()
@@ -225,7 +234,7 @@ cdef class TransactionCore:
         self.tracks_reads = enabled
         return before
 
-    def make_pessimistic(self, uint64_t number):
+    cpdef make_pessimistic(self, uint64_t number):
         """From now on each statement ends with validate_and_lock(). Others know the transaction by `number`, which must
         not be 0. If it tracks its reads, validate_and_lock() also locks them against changes."""
         if self.intents == NULL:
@@ -235,7 +244,7 @@ cdef class TransactionCore:
         self.intents.locks_reads, self.intents.only_locks = self.tracks_reads, False
 
     cdef int forget_reads(self) except -1:
-        self.reads_epoch += 1
+        self.reads_epoch = new_epoch()
         if not read_set_clear(self.reads):
             read_set_free(self.reads)
             self.reads = read_set_new(MAX_READ_BYTES, MAX_READ_KEYS)
@@ -243,7 +252,7 @@ cdef class TransactionCore:
                 raise MemoryError()
         return 0
 
-    def renew(self):
+    cpdef bint renew(self) except -1:
         """Moves the snapshot to the present for the next statement at "read committed", and forgets earlier reads.
         Returns whether the snapshot moved."""
         cdef uint64_t before = self.snapshot_ts
@@ -253,7 +262,7 @@ cdef class TransactionCore:
             self.move_snapshot()
         return self.snapshot_ts != before
 
-    def validate_and_lock(self):
+    cpdef validate_and_lock(self):
         """Ends a statement. Returns 0 if its writes are safe from others until the transaction ends, or if the
         transaction is optimistic. Otherwise the statement must be rolled back and retried: the result is -1 if
         others have changed what it read, or the number of the transaction with a conflicting lock."""
@@ -303,7 +312,7 @@ cdef class TransactionCore:
                 status = self.engine.validate_and_lock(validation, data, size, True)
         return status
 
-    def commit(self):
+    cpdef commit(self):
         """Validates and applies the writes; returns the commit timestamp (of the snapshot, when nothing was
         written). RetryableConflict: rolled back, run it again."""
         if not self.commit_now():
@@ -405,7 +414,7 @@ cdef class TransactionCore:
             raise_status(status)
         return (self.committed_ts, end_lsn) if status == 0 else None
 
-    def rollback(self):
+    cpdef rollback(self):
         """Ends the transaction without effect; ending it twice is fine."""
         if self.state == TRANSACTION_OPEN:
             self.finish(TRANSACTION_ROLLED_BACK)
@@ -592,52 +601,7 @@ cdef class TransactionKeySpace:
     def scan(self, start=None, stop=None, reverse=False, limit=None):
         """Iterator of (key, value) with start <= key < stop in key order (or backwards), own writes included. It
         sees the writes made before it began."""
-        cdef TransactionCore core = self.core
-        cdef TransactionScan result = TransactionScan.__new__(TransactionScan)
-        cdef Cursor *own = NULL
-        cdef Cursor *source
-        cdef const RangeTombstone *tombstones = NULL
-        cdef RangeTombstone *hidden = NULL
-        cdef size_t tombstone_count = 0
-        cdef Key low, high
-        cdef Scan scan
-        cdef int status
-        cdef bint has_own
-        cdef uint64_t own_ts = core.snapshot_ts | 1         # odd, so that no commit has it; a snapshot may be odd, too
-        core.require_open()
-        core.has_read = True
-        low.data = low.storage
-        high.data = high.storage
-        try:
-            bound_build(&low, self.prefix, start, False)
-            bound_build(&high, self.prefix, stop, True)
-            status = own_rows_cursor(core.writes, low.data, low.size, high.data, high.size, own_ts, &own)
-            if status == 0 and write_set_count(core.writes):
-                status = write_set_tombstones(core.writes, &tombstones, &tombstone_count)
-            if status < 0:
-                raise_status(status)
-            if tombstone_count:
-                result.hidden = copy_tombstones(tombstones, tombstone_count, own_ts)
-                hidden = <RangeTombstone *> PyBytes_AS_STRING(result.hidden)
-            has_own = own != NULL or tombstone_count != 0
-            source, own = own, NULL                         # open_scan owns it from here on, even when it raises
-            scan = open_scan(core.engine, self.prefix, start, stop, reverse, limit, own_ts, source,
-                             hidden, tombstone_count)
-            scan.owner = core
-            if has_own:
-                scan.set_own_writes(core.writes)
-            result.core, result.scan, result.prefix, result.is_reverse = core, scan, self.prefix, reverse
-            if core.tracks_reads:
-                result.is_tracked = True
-                result.near_bound = high.data[:high.size] if reverse else low.data[:low.size]
-                result.far_bound = low.data[:low.size] if reverse else high.data[:high.size]
-                result.begin_range()
-        finally:
-            if own != NULL:
-                own.free(own)
-            key_free(&low)
-            key_free(&high)
-        return result
+        return scan_within(self.core, self.prefix, start, stop, reverse, limit)
 
     def own_writes(self, start=None, stop=None, size_t limit=100):
         """Up to `limit` (key, value) pairs that this transaction has put with start <= key < stop, in key order. They
@@ -698,6 +662,56 @@ cdef class TransactionKeySpace:
         return self.scan()
 
 
+cdef TransactionScan scan_within(TransactionCore core, uint8_t prefix, object start, object stop, bint reverse,
+                                 object limit):
+    cdef TransactionScan result = TransactionScan.__new__(TransactionScan)
+    cdef Cursor *own = NULL
+    cdef Cursor *source
+    cdef const RangeTombstone *tombstones = NULL
+    cdef RangeTombstone *hidden = NULL
+    cdef size_t tombstone_count = 0
+    cdef Key low, high
+    cdef Scan scan
+    cdef int status
+    cdef bint has_own
+    cdef uint64_t own_ts = core.snapshot_ts | 1             # odd, so that no commit has it; a snapshot may be odd, too
+    core.require_open()
+    core.has_read = True
+    low.data = low.storage
+    high.data = high.storage
+    try:
+        bound_build(&low, prefix, start, False)
+        bound_build(&high, prefix, stop, True)
+        status = own_rows_cursor(core.writes, low.data, low.size, high.data, high.size, own_ts, &own)
+        if status == 0 and write_set_count(core.writes):
+            status = write_set_tombstones(core.writes, &tombstones, &tombstone_count)
+        if status < 0:
+            raise_status(status)
+        if tombstone_count:
+            result.hidden = copy_tombstones(tombstones, tombstone_count, own_ts)
+            hidden = <RangeTombstone *> PyBytes_AS_STRING(result.hidden)
+        has_own = own != NULL or tombstone_count != 0
+        source, own = own, NULL                             # open_scan owns it from here on, even when it raises
+        scan = open_scan(core.engine, prefix, start, stop, reverse, limit, own_ts, source, hidden, tombstone_count)
+        scan.owner = core
+        if has_own:
+            scan.set_own_writes(core.writes)
+        result.core, result.scan, result.prefix, result.is_reverse = core, scan, prefix, reverse
+        if core.tracks_reads:
+            result.is_tracked = True
+            result.near_bound = high.data[:high.size] if reverse else low.data[:low.size]
+            result.far_bound = low.data[:low.size] if reverse else high.data[:high.size]
+            result.begin_range()
+    finally:
+        if own != NULL:
+            own.free(own)
+        key_free(&low)
+        key_free(&high)
+    return result
+
+
+@cython.final
+@cython.freelist(4)
 cdef class TransactionScan:
     """Iterator of (key, value); records for validation only the range that was actually read."""
 

@@ -8,7 +8,7 @@
 #   runs      sorted files (runs.pxd): payload and index go there when they are full
 #
 # Writing only appends to the payload. The index is made by the first read that needs it and catches
-# up at each later one, so a transaction that only writes, or writes a handful of keys, has none.
+# up at each later one, so a transaction that only writes, or writes a few dozen keys, has none.
 #
 # One thread at a time (the transaction's lock). Sequence numbers grow in call order: 1, 2, 3 ... until a rollback.
 from libc.stdint cimport uint32_t, uint64_t
@@ -22,8 +22,9 @@ from .runs cimport RunFolder, Runs, runs_last
 cdef enum:
     # charged against the limit for each operation besides its encoded bytes: its nodes in the index
     WRITE_SET_OPERATION_BYTES = 64
-    # up to here a walk over the payload is cheaper than an index
-    WRITE_SET_LINEAR_OPERATIONS = 8
+    # up to here a filter, and a walk over the payload for the keys that pass it, are cheaper than an index
+    WRITE_SET_LINEAR_OPERATIONS = 48
+    WRITE_SET_FILTER_WORDS = 16
     WRITE_SET_FIRST_INDEX_BYTES = 16384
     # Keys of one table or index share a prefix of this length, their area: the keyspace's prefix and an id.
     WRITE_SET_AREA_BYTES = 5
@@ -68,6 +69,7 @@ cdef struct WriteSet:
     uint32_t largest_size[WRITE_SET_AREAS]       # 0: not known
     uint32_t area_count              # WRITE_SET_AREAS + 1: too many to track
     bint has_range_deletes           # including rolled-back ones
+    uint64_t filter[WRITE_SET_FILTER_WORDS]      # a bit for the key of each of the first linear operations
 
 cdef WriteSet *write_set_new(size_t limit_bytes, const RunFolder *folder) noexcept nogil           # NULL: no memory
 cdef void write_set_free(WriteSet *write_set) noexcept nogil           # NULL is fine; open cursors live on

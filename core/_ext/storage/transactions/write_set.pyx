@@ -5,7 +5,7 @@ encoded batch of batch.pxd in call order; commit hands it to the log unchanged. 
 operations, with sequence numbers in place of commit timestamps; it exists only if the transaction reads its own writes.
 (RocksDB keeps the same pair as `WriteBatchWithIndex`, but indexes at every write.)
 
-    add ------> payload            get  few operations: walk the payload, the last match counts
+    add ------> payload            get  few operations: ask the filter, walk the payload; the last match counts
                    |                    more: catch up the index, ask it
                    | catch up      scan    catch up the index, cursor over it
                    v               rollback   cut the payload; remember what the index has of it
@@ -24,7 +24,7 @@ from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdio cimport snprintf
 from libc.stdlib cimport calloc, free, realloc
-from libc.string cimport memcmp
+from libc.string cimport memcmp, memset
 
 from ..budget cimport counted_free, counted_realloc
 from ..batch cimport Operation, operation_get, operation_put, operation_size, varint_size
@@ -42,7 +42,7 @@ from ..status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, 
 
 cdef uint64_t LAST_SEQUENCE = <uint64_t> 0xFFFFFFFFFFFFFFFF
 cdef size_t MAX_REUSED_BYTES = 65536                         # by write_set_clear
-cdef size_t FIRST_PAYLOAD_BYTES = 256
+cdef size_t FIRST_PAYLOAD_BYTES = 1024                  # malloc keeps blocks up to this size at hand
 cdef size_t FIELD_BYTES_MAX = <size_t> 0xFFFFFFFF        # sizes in an operation have 32 bits
 cdef uint64_t INDEX_BYTES_MAX = <uint64_t> 1 << 35       # what a memtable can address
 
@@ -90,7 +90,16 @@ cdef bint write_set_clear(WriteSet *write_set) noexcept nogil:
     write_set.last_sequence = write_set.step_count = 0
     write_set.next_step = WRITE_SET_STEP_BYTES
     write_set.has_range_deletes = False
+    memset(write_set.filter, 0, sizeof(write_set.filter))
     return True
+
+
+cdef inline size_t _filter_word(uint64_t hash_value) noexcept nogil:
+    return (hash_value >> 6) % WRITE_SET_FILTER_WORDS
+
+
+cdef inline uint64_t _filter_bit(uint64_t hash_value) noexcept nogil:
+    return <uint64_t> 1 << (hash_value & 63)
 
 
 cdef size_t _charged_bytes(const WriteSet *write_set) noexcept nogil:
@@ -203,6 +212,7 @@ cdef int write_set_add(WriteSet *write_set, int kind, uint32_t hash_prefix, cons
                        const char *value, size_t value_size) noexcept nogil:
     cdef size_t size
     cdef size_t left = write_set.limit_bytes
+    cdef uint64_t hash_value
     cdef int status
     if kind < KIND_PUT or kind > KIND_RANGE_DELETE or hash_prefix > 0xFFFF:
         return fail(INVALID, "not a kind of write or not a slot", NULL, <uint64_t> NO_OFFSET)
@@ -225,6 +235,9 @@ cdef int write_set_add(WriteSet *write_set, int kind, uint32_t hash_prefix, cons
     write_set.payload_size += size
     write_set.operation_count += 1
     write_set.last_sequence += 1
+    if write_set.operation_count <= WRITE_SET_LINEAR_OPERATIONS:
+        hash_value = key_hash(key, key_size)
+        write_set.filter[_filter_word(hash_value)] |= _filter_bit(hash_value)
     if write_set.gaps != NULL and kind != KIND_DELETE and kind != KIND_RANGE_DELETE:
         gaps_cut(write_set.gaps, key, key_size)
     if kind == KIND_RANGE_DELETE:
@@ -379,7 +392,9 @@ cdef int write_set_get(WriteSet *write_set, const char *key, size_t key_size, ui
     cdef uint64_t deleted_at
     cdef int status
     if write_set.operation_count <= WRITE_SET_LINEAR_OPERATIONS and write_set.runs == NULL:
-        return _get_by_walk(write_set, key, key_size, out)
+        if write_set.filter[_filter_word(hash_value)] & _filter_bit(hash_value) or write_set.has_range_deletes:
+            return _get_by_walk(write_set, key, key_size, out)
+        return 0
     if write_set_ends_before(write_set, key, key_size):
         return 0
     status = _catch_up(write_set)

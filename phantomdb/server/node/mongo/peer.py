@@ -77,7 +77,7 @@ class WirePeer(Answering):
         self.client = Client(admission, limits, "mongodb" if plugin is None else plugin.name, origin, self.hang_up)
         self._counted = 0  # of the answers without a thread, how many the counters have
         # The mutex guards what is below, too.
-        self._was_read = threading.Condition(self._mutex)
+        self._was_read = threading.Condition(self._mutex)  # type: ignore[arg-type]
         self._end_input: Callable[[], None] | None = None  # of a conversation that goes on after its client has closed
         self._has_closed = False  # the client has
 
@@ -212,7 +212,7 @@ class WirePeer(Answering):
                 self._resume()
                 if not self._unsent:
                     self.end_output()
-        self._server.expect_hello(self.connection)  # which limits how long that takes
+                self._server.expect_hello(self.connection)  # which limits how long that takes
         self._close()  # it stays busy, so leave() does not close it again
 
     def _close(self) -> None:

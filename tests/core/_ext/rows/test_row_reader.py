@@ -1,6 +1,8 @@
 """The row reader reads the rows that RowTransaction reads, and has them validated as that does."""
 
 from __future__ import annotations
+from phantomdb.core._ext.rows.row_expressions import ColumnValue
+from phantomdb.core._ext.rows.runs.statements import KeyRead
 
 from collections.abc import Iterator
 from decimal import Decimal
@@ -93,6 +95,19 @@ def test_outputs_come_in_the_order_asked_for(house: House) -> None:
     assert found == [(None, 7, Decimal("1.50"), "x", 7, key)]
     assert str(found[0][2]) == "1.50"  # declared digits, which the key does not have
     assert layout.reader(house.database.store.engine, []).get(None, (Decimal("1.5"), 7)) == [()]
+
+
+@pytest.mark.parametrize("types", [[INT] * 10, [INT, INT, TEXT, INT], [TEXT, INT, INT]])
+@pytest.mark.parametrize("outputs", [(1, 2, 3), (3, 1), (2, 2, 1), (-1,), (-1, -2, 1)])
+def test_any_columns_of_a_key_of_numbers_are_read(house: House, types: list[Type], outputs: tuple[int, ...]) -> None:
+    columns = {f"c{place}": type_ for place, type_ in enumerate(types)}
+    table = house.table("t", columns, key=list(columns))
+    row = tuple([str(place) if type_ == TEXT else (-7) ** place for place, type_ in enumerate(types)])
+    house.insert(table, row)
+    ids = [output if output > 0 else len(types) + 1 + output for output in outputs]
+    with house.transaction() as rows:
+        reader = rows.layout(table).reader(house.database.store.engine, ids)
+    assert reader.get(None, row) == [tuple([row[number - 1] for number in ids])]
 
 
 def test_a_column_added_later_has_its_default(house: House) -> None:
@@ -200,9 +215,9 @@ def test_a_pair_joins_a_row_with_its_parent(house: House) -> None:
         line = rows.layout(lines).reader(engine, [3, 2])
         item = rows.layout(table).reader(engine, [3, 2])
         for core in (None, rows.transaction.core):
-            assert line.pair(item, (1,), (0, 2, 3, 0), core, (1,)) == [(10, "n4", 1, 10)]
+            assert KeyRead(line, [ColumnValue(0)], item, (1,), (0, 2, 3, 0))(core, (1,), None) == [(10, "n4", 1, 10)]
             for missing in (2, 3, 4):  # NULL, no such item, no such line
-                assert line.pair(item, (1,), (0, 2), core, (missing,)) == []
+                assert KeyRead(line, [ColumnValue(0)], item, (1,), (0, 2))(core, (missing,), None) == []
 
 
 # -------------------------------------------------------------------- which catalog
@@ -217,7 +232,7 @@ def test_reads_with_an_outdated_catalog_version_return_stale(house: House) -> No
     def answers(version: bytes) -> list[Any]:
         return [
             reader.get(None, (1,), version),
-            reader.pair(reader, (0,), (0,), None, (1,), version),
+            KeyRead(reader, [ColumnValue(0)], reader, (0,), (0,))(None, (1,), version),
             reader.range(None, *layout.range(), version=version),
             reader.through(None, index.keys.codec, *index.keys.range((1,)), version=version),
         ]

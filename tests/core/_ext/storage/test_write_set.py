@@ -13,7 +13,7 @@ from phantomdb.core._ext.storage.transactions.write_set import WriteSetProbe
 from phantomdb.core.errors import InvalidArgument, LimitExceeded
 
 PUT, DELETE, POINTER, RANGE_DELETE = range(4)
-WALKED = 8  # up to so many operations no index is made for get
+WALKED = 48  # up to so many operations no index is made for get
 OPERATION_BYTES = 64  # charged for each operation besides its encoding
 
 
@@ -127,6 +127,17 @@ def test_get_returns_the_latest_write_of_a_key(others: int) -> None:
     assert write_set.get(b"k") == (PUT, others + 7, b"again")
     assert write_set.get(b"") is None
     assert write_set.get(b"kk") == (DELETE, others + 6, b"")
+
+
+def test_each_write_is_found_on_both_sides_of_the_limit_of_the_walk() -> None:
+    write_set = WriteSetProbe()
+    for count in range(1, 2 * WALKED):
+        mark = write_set.mark()
+        write_set.put(b"undone %d" % count, b"")
+        write_set.rollback(mark)
+        write_set.put(b"%d" % count, b"v")
+        assert all(write_set.get(b"%d" % i) is not None for i in range(1, count + 1))
+        assert write_set.get(b"undone %d" % count) is None
 
 
 def test_the_index_is_built_only_for_a_scan_or_a_get_among_many_writes() -> None:
@@ -304,11 +315,11 @@ steps = st.one_of(operations, operations, operations, st.sampled_from(["get", "s
 
 
 @settings(max_examples=300, deadline=None)
-@given(st.lists(steps, max_size=80))
-def test_any_history_equals_the_model(history: list[tuple[int, bytes, bytes] | str]) -> None:
+@given(st.sampled_from([0, WALKED - 4, WALKED]), st.lists(steps, max_size=80))
+def test_any_history_equals_the_model(earlier: int, history: list[tuple[int, bytes, bytes] | str]) -> None:
     write_set, model = WriteSetProbe(), Model()
     marks: list[tuple[int, int]] = []
-    for step in history:
+    for step in [*[(PUT, b"earlier %d" % i, b"") for i in range(earlier)], *history]:
         if isinstance(step, tuple):
             apply(write_set, *step)
             model.add(step, write_set.mark())

@@ -180,3 +180,29 @@ def test_altering_a_table_conflicts_with_a_transaction_that_read_it(
     two.execute("ALTER TABLE pair ADD COLUMN extra integer")
     with pytest.raises(RetryableConflict):
         one.execute("COMMIT")
+
+
+def test_each_transaction_of_a_shared_statement_conflicts_with_a_definition(db: phantomdb.Database) -> None:
+    read, write = "SELECT b FROM pair WHERE a = ? AND b = ?", "INSERT INTO heap VALUES (?, ?)"
+    sessions = warmed(db, (read, (1, "x")), (write, (1, "x")))
+    assert sessions[0]._fast[read] is sessions[1]._fast[read]
+    for sql in sessions * 2:
+        sql.execute(read, (1, "x"))
+        sql.execute(write, (1, "x"))
+    opened(db).execute("ALTER TABLE pair ADD COLUMN extra integer")
+    for sql in sessions:
+        with pytest.raises(RetryableConflict):
+            sql.execute("COMMIT")
+
+
+def test_a_repeated_statement_at_read_committed_sees_a_new_definition(db: phantomdb.Database) -> None:
+    sql, other = opened(db), opened(db)
+    fill(sql)
+    read, other_read = "SELECT * FROM line WHERE id = ?", "SELECT c FROM pair WHERE a = ? AND b = 'x'"
+    for _ in range(2):
+        sql.execute(read, (1,))
+        sql.execute(other_read, (1,))
+    sql.execute("BEGIN ISOLATION LEVEL READ COMMITTED")
+    sql.execute(other_read, (1,))
+    other.execute("ALTER TABLE line ADD COLUMN extra integer DEFAULT 7")
+    assert sql.execute(read, (1,)).fetchall() == [(1, 1, 10, 7)]

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, TypeAlias
 
+from phantomdb.core._ext.rows.result_fields import TextRuns
 from phantomdb.core._ext.rows.row_expressions import ParameterTypes, RowExpression
 from phantomdb.core._ext.rows.row_reader import RowReader
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
@@ -17,13 +18,11 @@ from phantomdb.core.query.sessions.state import SessionState
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.values import Type
 
-_Write: TypeAlias = Callable[..., int | list[tuple[Any, ...]] | None]  # RowChange.attempt()
-
 _Row: TypeAlias = tuple[Any, ...]
 
 def set_classes(
     result: type[Result],
-    refusals: tuple[type[BaseException], ...],
+    errors: tuple[type[BaseException], ...],
     attempt: type[Attempt],
     enter: Callable[[Any], object],
     leave: Callable[[Any], None],
@@ -42,6 +41,10 @@ class RunCounter:
         """What note() takes as `began_s`."""
     def note(self, session: SessionState, began_s: float, rows: int) -> None:
         """Counts a run that has succeeded, unless it is a part of another statement."""
+    def counting(
+        self, run: Callable[[Session, Sequence[object]], Result | None], session: Session, values: Sequence[object]
+    ) -> Result | None:
+        """Calls `run`, and counts that as a run without rows unless it returns None."""
 
 class StatementRun(RunCounter):
     """The fields of a fast statement."""
@@ -50,17 +53,19 @@ class StatementRun(RunCounter):
     tag: str
     fits: ParameterTypes | None
     is_exact: bool
+    has_own_run: bool  # its class has a run() in Python
+    stored_version: int  # of `catalog`
     used: frozenset[int]
     fences: tuple[bytes, ...]
     version_row: bytes
+    def run(self, session: SessionState, parameters: Sequence[object]) -> Result | None:
+        """The result, or None: nothing has changed, and the statement needs the general path."""
     def is_for(self, catalog: Catalog) -> bool: ...
     def counted(self, session: SessionState, parameters: Sequence[object]) -> Result | None:
         """run() for a client's statement, which pg_stat_statements counts."""
 
 class ControlRun(StatementRun):
     """Does what its tag says."""
-
-    def run(self, session: SessionState, parameters: Sequence[object]) -> Result | None: ...
 
 class ReadRun(StatementRun):
     """Runs `read`."""
@@ -78,7 +83,6 @@ class ReadRun(StatementRun):
         version: bytes | None,
     ) -> object:
         """counted() for a caller that needs no Result, and brings the `read`."""
-    def run(self, session: SessionState, parameters: Sequence[object]) -> Result | None: ...
 
 class QueryRun(StatementRun):
     """Runs `prepared`. It checks no time limit, and so runs under one only if it `is_brief`."""
@@ -87,8 +91,19 @@ class QueryRun(StatementRun):
     names: tuple[str, ...]
     types: tuple[Type, ...]
     prepared: PreparedQuery
-    def run(self, session: SessionState, parameters: Sequence[object]) -> Result | None: ...
     def run_in(self, attempt: Attempt, parameters: Sequence[object]) -> Result | None: ...
+
+class Change:
+    """The base of the classes in changes.pyx."""
+
+    def __call__(
+        self,
+        core: TransactionCore,
+        parameters: Sequence[object],
+        rows: RowTransaction | None = None,
+        attempt: Attempt | None = None,
+    ) -> int | list[_Row] | None:
+        """Returns the number of changed rows, or the rows of RETURNING; None: it gives up."""
 
 class ChangeRun(StatementRun):
     """Runs `apply`; with `needs_attempt`, inside an Attempt."""
@@ -100,7 +115,6 @@ class ChangeRun(StatementRun):
     types: tuple[Type, ...]
     takes_numbers: bool
     needs_attempt: bool
-    def run(self, session: SessionState, parameters: Sequence[object]) -> Result | None: ...
     def run_in(self, attempt: Attempt, parameters: Sequence[object]) -> Result | None: ...
     def _run(self, session: SessionState, apply: Callable[..., Any], parameters: object) -> Any:
         """The result of `apply`, in the open transaction or in one of its own. None: nothing has changed."""
@@ -120,90 +134,25 @@ class GuardedRun(StatementRun):
     run_values: Callable[[SessionState, _Row], _Row] | None
     count: int
     width: int
-    def run(self, session: SessionState, parameters: Sequence[object]) -> Result | None: ...
 
 class KeyRead:
-    """A read by key, whose values `key_of` takes from the parameters."""
+    """The row whose key the expressions `key` take from the parameters. With `other` it is joined with the row of that
+    reader whose key it has at the positions `links`; `picks` are then the positions to return, over both rows."""
 
-    def __init__(self, get: Callable[..., object], key_of: Callable[[Sequence[object]], _Row]) -> None: ...
-    def read(self, core: TransactionCore | None, parameters: Sequence[object], version: bytes | None) -> Any: ...
+    def __init__(
+        self,
+        reader: RowReader,
+        key: Iterable[RowExpression],
+        other: RowReader | None = None,
+        links: tuple[int, ...] = (),
+        picks: tuple[int, ...] = (),
+    ) -> None: ...
+    def __call__(self, core: TransactionCore | None, parameters: Sequence[object], version: bytes | None) -> Any:
+        """As RowReader.get()."""
 
 class ComparedRead:
     def __init__(self, get: Callable[..., object], key: tuple[int, ...], compared: int, kind: type) -> None: ...
     def read(self, core: TransactionCore | None, parameters: Sequence[object], version: bytes | None) -> Any: ...
-
-class ValuesChange:
-    """Writes the rows of VALUES by `write`, a RowChange.attempt. `is_raw`: the writer tests the parameters, not
-    `fits`."""
-
-    def __init__(
-        self,
-        write: _Write,
-        fits: ParameterTypes,
-        cells: tuple[tuple[RowExpression, ...], ...],
-        is_raw: bool,
-    ) -> None: ...
-    def apply(
-        self,
-        core: TransactionCore,
-        parameters: Sequence[object],
-        rows: RowTransaction | None = None,
-        attempt: Attempt | None = None,
-    ) -> int | list[_Row] | None: ...
-    def apply_many(
-        self,
-        core: TransactionCore,
-        many: Sequence[Sequence[object]],
-        rows: RowTransaction | None = None,
-        attempt: Attempt | None = None,
-    ) -> int | None: ...
-
-class KeyChange:
-    """Writes the row of `query`, if there is one, which `shaped` turns into a source row unless it is one already."""
-
-    def __init__(
-        self,
-        write: _Write,
-        fits: ParameterTypes,
-        query: KeyQuery,
-        shaped: Callable[[Iterable[_Row], _Row], Iterable[_Row]] | None,
-    ) -> None: ...
-    def apply(
-        self,
-        core: TransactionCore,
-        parameters: Sequence[object],
-        rows: RowTransaction | None = None,
-        attempt: Attempt | None = None,
-    ) -> int | list[_Row] | None: ...
-
-class ScanChange:
-    """The same for the rows of a prepared query, whose plan may cost `most_cost`."""
-
-    def __init__(
-        self,
-        write: _Write,
-        fits: ParameterTypes,
-        query: PreparedQuery,
-        most_cost: float,
-        shaped: Callable[[Iterable[_Row], _Row], Iterable[_Row]] | None,
-        is_streamed: bool,
-    ) -> None: ...
-    def apply(
-        self,
-        core: TransactionCore,
-        parameters: Sequence[object],
-        rows: RowTransaction | None = None,
-        attempt: Attempt | None = None,
-    ) -> int | list[_Row] | None: ...
-
-class KeyQuery:
-    """Computes expressions over the row that `reader` finds by its key, and the parameters."""
-
-    def __init__(
-        self, reader: RowReader, key_of: Callable[[Sequence[object]], _Row], expressions: tuple[RowExpression, ...]
-    ) -> None: ...
-    def read(self, core: TransactionCore, parameters: Sequence[object]) -> list[_Row] | None:
-        """None: the key needs a conversion."""
 
 class ParameterOrder:
     """Which of the user's parameters are $1, $2, ... of a plan: `keys` are their names, or their indexes. `count`: how
@@ -213,7 +162,7 @@ class ParameterOrder:
     def keys(self) -> tuple[int | str, ...]: ...
     def __init__(self, keys: tuple[int | str, ...], count: int) -> None: ...
 
-class KnownTexts:
+class KnownTexts(TextRuns):
     """Finds the fast statement of a text in the dictionary `_fast`, and runs it. Its subclass has `_execute_lifted` and
     `_execute` for other texts."""
 

@@ -1,8 +1,9 @@
 """The work that each run of a prepared query repeats around its RowProgram, without Python's interpreter."""
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any, TypeAlias
 
+from phantomdb.core._ext.rows.runs.change_counts import ChangeCounts
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.rows.row_operators import RowProgram
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
@@ -42,7 +43,7 @@ class PreparedRun:
     `_variant(parameters)` and `_give_up()`."""
 
     _plan: RowPlan | None
-    _changed: Mapping[int, int]  # rows, by table
+    _changed: ChangeCounts | None  # None: it has no limits
     _limits: tuple[tuple[int, float, float], ...]  # (table, changes, changes if no run has overrun)
     _deciding: tuple[Deciding, ...]  # what chooses a variant
     _confined: object  # None: for_run() has no other query

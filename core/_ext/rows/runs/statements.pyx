@@ -5,32 +5,31 @@
     ParameterOrder               from named or reordered parameters to those of a plan
     ReadRun, QueryRun, ChangeRun test the session and its transaction, read or change, make the Result
     ControlRun                   BEGIN, COMMIT and ROLLBACK
-    ValuesChange, KeyChange,     the `apply` of a change: from parameters to the source rows of the row writer
-    ScanChange
+    Change                       what a ChangeRun applies; changes.pyx has the subclasses
     GuardedRun                   puts the values that policies need before the parameters of another statement
-    KeyQuery                     the query of a change that finds its row by the primary key
+    KeyRead, ComparedRead        what a ReadRun reads
 """
 cimport cython
-from cpython.ref cimport Py_INCREF
-from cpython.tuple cimport PyTuple_New, PyTuple_SET_ITEM
+from cpython.list cimport PyList_GET_SIZE
 from libc.stdint cimport uint64_t
 
 from functools import partial
 
-from ..storage.platform cimport load_u64
-from ..storage.transactions.transaction cimport TRANSACTION_OPEN, TransactionCore, is_holding, is_pessimistic
-from ..storage.transactions.write_set cimport write_set_mark
-from .call_checks cimport give_up_at
-from .result_fields cimport ResultFields, are_plain
-from .row_expressions cimport RowExpression
-from .row_expressions import computed_rows
-from .row_reader cimport RowReader, is_current
-from .row_reader import STALE as _STALE
-from ..sessions.session_fields cimport AttemptFields, RowsFields, SessionFields, SettingsFields, TransactionFields
-from ..sessions.statement_statistics cimport monotonic_s
-from .writes import LoneChanges
+from ...storage.platform cimport load_u64
+from ...storage.transactions.transaction cimport TRANSACTION_OPEN, TransactionCore, is_holding, is_pessimistic
+from ...storage.transactions.write_set cimport write_set_mark
+from ..call_checks cimport give_up_at
+from .change_counts cimport ChangeCount, ChangeCounts
+from ..result_fields cimport ResultFields, TextRuns, are_plain, new_result
+from ..row_expressions cimport RowExpression
+from ..row_reader cimport RowReader, is_current
+from ..row_reader import STALE as _STALE
+from ...sessions.session_fields cimport AttemptFields, RowsFields, SessionFields, SettingsFields, TransactionFields
+from ...sessions.session_transactions cimport SessionTransactions
+from ...sessions.statement_statistics cimport monotonic_s
+from ..writes import LoneChanges
 
-cdef object _computed_rows = computed_rows, _stale = _STALE
+cdef object _stale = _STALE
 cdef type _result = None
 cdef object _attempt = None, _enter = None, _leave = None
 cdef tuple _refusals = ()
@@ -41,135 +40,169 @@ cdef int UNTIMED_RUNS = 15
 cdef int PASSED_RUNS = 63            # of a change under a timeout that are not tried after one has outlasted it
 
 
-def set_classes(type result not None, tuple refusals not None, attempt, enter, leave):
+def set_classes(type result not None, tuple errors not None, attempt, enter, leave):
     global _result, _refusals, _attempt, _enter, _leave
     if not issubclass(result, ResultFields):
         raise TypeError(f"{result} is not a class of results")
-    _result, _refusals, _attempt, _enter, _leave = result, refusals, attempt, enter, leave
+    _result, _refusals, _attempt, _enter, _leave = result, errors, attempt, enter, leave
+
+
+cdef tuple refusals():
+    return _refusals
+
+
+cdef inline double start_of_run(RunCounter counter) noexcept:
+    """0: this run is not timed."""
+    if counter.untimed:
+        counter.untimed -= 1
+        return 0
+    return monotonic_s()
+
+
+cdef inline int add_run(RunCounter counter, SessionFields session, double began_s, long long rows) except -1:
+    if session.backend.statement is not None:
+        return 0
+    if began_s:
+        counter.duration_s = monotonic_s() - began_s
+        counter.untimed = UNTIMED_RUNS if counter.is_sampled and counter.duration_s < BRIEF_S else 0
+    return session.backend.note_fast(session, session.scope, counter.language, counter.text, counter.duration_s, rows)
 
 
 cdef class RunCounter:
     """Counts the runs of one statement in pg_stat_statements."""
 
-    cdef public str language, text
-    cdef public bint is_sampled
-    cdef double duration_s           # of the last run that was timed
-    cdef int untimed                 # runs until the next
-
     def __init__(self, str language not None, str text not None, *, bint is_sampled):
         self.language, self.text, self.is_sampled = language, text, is_sampled
 
-    # Not cpdef, which would look for an override in each run of a subclass written in Python.
     def start_clock(self):
-        return self.clock_s()
+        return start_of_run(self)
 
     def note(self, SessionFields session not None, double began_s, long long rows):
-        self.add_run(session, began_s, rows)
+        add_run(self, session, began_s, rows)
 
-    @cython.final
-    cdef inline double clock_s(self) noexcept:
-        """0: this run is not timed."""
-        if self.untimed:
-            self.untimed -= 1
-            return 0
-        return monotonic_s()
-
-    @cython.final
-    cdef inline int add_run(self, SessionFields session, double began_s, long long rows) except -1:
-        if session.backend.statement is not None:
-            return 0
-        if began_s:
-            self.duration_s = monotonic_s() - began_s
-            self.untimed = UNTIMED_RUNS if self.is_sampled and self.duration_s < BRIEF_S else 0
-        return session.backend.note_fast(session, session.scope, self.language, self.text, self.duration_s, rows)
+    def counting(self, run, SessionFields session not None, values):
+        cdef double began_s = start_of_run(self)
+        if (result := run(session, values)) is not None:
+            add_run(self, session, began_s, 0)
+        return result
 
 
 cdef class StatementRun(RunCounter):
     """The fields of a fast statement."""
 
-    cdef public object catalog, tag, fits
-    cdef public bint is_exact
-    cdef public frozenset used
-    cdef public tuple fences
-    cdef public bytes version_row
-    cdef list described
-    cdef bint is_plain               # its results need no conversion for programs
+    def run(self, SessionFields session not None, parameters):
+        return self.perform(session, parameters)
+
+    cdef object perform(self, SessionFields session, parameters):
+        raise NotImplementedError
 
     def counted(self, SessionFields session not None, parameters):
         return self.run_counted(session, parameters)
 
     cdef object run_counted(self, SessionFields session, parameters):
         cdef unsigned long long count = session.backend.count
-        cdef double began_s = self.clock_s()
-        result = self.run(session, parameters)
+        cdef double began_s = start_of_run(self)
+        if not self.has_own_run:
+            result = self.perform(session, parameters)
+        elif (result := self.run(session, parameters)) is not None and not isinstance(result, ResultFields):
+            raise TypeError(f"{result!r} is not a result")
         if result is not None and session.backend.count == count:            # else it has counted itself
-            self.add_run(session, began_s, (<ResultFields?> result).row_count)
+            add_run(self, session, began_s, (<ResultFields> result).row_count)
         return result
 
     cpdef bint is_for(self, catalog) except -1:
         return catalog is self.catalog or catalog.version == self.catalog.version
 
-    cdef bint may_run_in(self, SessionFields session, RowsFields rows, object written) except -1:
-        """Begins a statement in the open transaction, and locks its tables. False: the transaction has failed, is
-        passing a lock or sees another catalog, or a lock is not to be had at once."""
-        if session.transaction_state.is_failed or not rows.locks_at_once(self.used, written):
-            return False
-        if rows.core.intents != NULL and not is_pessimistic(rows.core) and rows.transaction.is_passing:
-            return False
-        if (rows.awaits_snapshot or is_pessimistic(rows.core)) and not session.call_stack.is_enclosed:
-            if not self.renews(session, rows):
-                session.transaction_state.renew(rows)
-        return rows.catalog is self.catalog or self.is_for(rows.catalog)
 
-    cdef bint renews(self, SessionFields session, RowsFields rows) except -1:
-        """TransactionState.renew() while the store has the catalog of this statement. False: that has more to do."""
-        cdef TransactionCore core = rows.core
-        if is_holding(core) or rows.catalog is not self.catalog or (
-                session.transaction_state.stored_version != self.catalog.stored_version):
-            return False
-        if core.has_read:
-            rows.awaits_snapshot = False
-        if rows.awaits_snapshot:
-            core.require_open()                             # an attached engine catches up
-            if not core.engine.has_router and load_u64(&core.engine.visible_ts) == core.snapshot_ts:
-                return True
-            core.refresh()
-        elif not is_pessimistic(core):
-            return True
-        elif rows.keeps_snapshot:
-            core.forget_reads()
-            rows.fenced.clear()
-            return True
-        else:
-            core.renew()
-            rows.fenced.clear()
-        return is_current(core.engine, core.snapshot_ts, self.version_row)
+cdef inline bint may_run_in(StatementRun statement, SessionFields session, RowsFields rows, object written) except -1:
+    """Begins a statement in the open transaction, and locks its tables. False: the transaction has failed, is passing a
+    lock or sees another catalog, or a lock is not to be had at once."""
+    if session.transaction_state.is_failed or not rows.locks_at_once(statement.used, written):
+        return False
+    if rows.core.intents != NULL and not is_pessimistic(rows.core) and rows.transaction.is_passing:
+        return False
+    if (rows.awaits_snapshot or is_pessimistic(rows.core)) and not session.call_stack.is_enclosed:
+        if not renews(statement, session, rows):
+            session.transaction_state.renew(rows)
+    return rows.catalog is statement.catalog or statement.is_for(rows.catalog)
 
-    cdef ResultFields result(self, names, types, rows, count):
-        cdef ResultFields result = <ResultFields> _result.__new__(_result)
-        if self.described is None:
-            self.described, self.is_plain = [], are_plain(types)
-        result.names, result.types, result._rows, result._part = names, types, rows, ()
-        result.tag, result.row_count, result.described = self.tag, count, self.described
-        result.is_plain = self.is_plain
-        return result
+
+cdef bint renews(StatementRun statement, SessionFields session, RowsFields rows) except -1:
+    """TransactionState.renew() while the store has the catalog of the statement. False: that has more to do."""
+    cdef TransactionCore core = rows.core
+    cdef object version = session.transaction_state.stored_version
+    if is_holding(core) or rows.catalog is not statement.catalog or (
+            version is not statement.stored_version and version != statement.stored_version):
+        return False
+    if core.has_read:
+        rows.awaits_snapshot = False
+    if rows.awaits_snapshot:
+        core.require_open()                                  # an attached engine catches up
+        if not core.engine.has_router and load_u64(&core.engine.visible_ts) == core.snapshot_ts:
+            return True
+        core.refresh()
+        return has_catalog_of(statement, rows)
+    if not is_pessimistic(core):
+        return True
+    if rows.fenced:
+        rows.fenced.clear()
+    if rows.keeps_snapshot:
+        core.forget_reads()
+        return True
+    core.renew()
+    return has_catalog_of(statement, rows)
+
+
+cdef inline bint has_catalog_of(StatementRun statement, RowsFields rows) except -1:
+    """Whether the store has the statement's catalog at the snapshot. It is asked once for each snapshot."""
+    if rows.checked_ts != rows.core.snapshot_ts or rows.checked_version is not statement.stored_version:
+        if not is_current(rows.core.engine, rows.core.snapshot_ts, statement.version_row):
+            return False
+        rows.checked_ts, rows.checked_version = rows.core.snapshot_ts, statement.stored_version
+    return True
+
+
+cdef inline int fence(StatementRun statement, RowsFields rows, bint writes) except -1:
+    """Reads the statement's fences, unless it has added them to this very read set."""
+    if statement.fenced_epoch != rows.core.reads_epoch:
+        rows.fence_at(statement.used, statement.fences, writes)
+        if not is_pessimistic(rows.core):
+            statement.fenced_epoch = rows.core.reads_epoch
+    return 0
+
+
+cdef ResultFields result_of(StatementRun statement, names, types, rows, count):
+    cdef ResultFields result = new_result(_result)
+    if statement.described is None:
+        statement.described, statement.is_plain = [], are_plain(types)
+    result.names, result.types, result._rows, result._part = names, types, rows, ()
+    result.tag, result.row_count, result.described = statement.tag, count, statement.described
+    result.is_plain = statement.is_plain
+    return result
 
 
 cdef class ControlRun(StatementRun):
     """Does what its tag says."""
 
-    def run(self, SessionFields session not None, parameters):
+    cdef object perform(self, SessionFields session, parameters):
+        cdef SessionTransactions transactions = <SessionTransactions?> session
         cdef bint begins = self.tag == "BEGIN"
         cdef TransactionFields state = session.transaction_state
         if parameters or state.is_failed or session.call_stack.depth or (state.rows is None) != begins:
             return None
         if begins:
-            session.begin()
+            transactions.begin_at(None, None, False)
         elif self.tag == "COMMIT":
-            session.commit()
+            transactions.commit_open()
         else:
-            session.rollback()
-        return self.result((), (), None, -1)
+            transactions.roll_back_open()
+        return result_of(self, (), (), None, -1)
+
+
+cdef inline object rows_of(read, TransactionCore core, parameters, bytes version):
+    if type(read) is KeyRead:
+        return (<KeyRead> read).rows(core, parameters, version)
+    return read(core, parameters, version)
 
 
 @cython.auto_pickle(True)            # for copy.copy()
@@ -180,33 +213,35 @@ cdef class ReadRun(StatementRun):
     cdef public Py_ssize_t parameter_count
 
     def counted_read(self, SessionFields session not None, read not None, core, parameters, version):
-        cdef double began_s = self.clock_s()
+        cdef double began_s = start_of_run(self)
         if len(parameters) != self.parameter_count or session.must_wait_for(self.used):
             return None
-        rows = read(core, parameters, version)
+        rows = rows_of(read, core, parameters, version)
         if type(rows) is list:
-            self.add_run(session, began_s, len(<list> rows))
+            add_run(self, session, began_s, len(<list> rows))
         return rows
 
-    def run(self, SessionFields session not None, parameters):
+    cdef object perform(self, SessionFields session, parameters):
         cdef RowsFields rows = session.transaction_state.rows
         if len(parameters) != self.parameter_count:
             return None
         try:
             if rows is None:
-                found = None if session.must_wait_for(self.used) else self.read(None, parameters, self.version_row)
-            else:
-                if not self.may_run_in(session, rows, None):
+                if session.must_wait_for(self.used):
                     return None
-                found = self.read(rows.core, parameters, None)
-                rows.fence_at(self.used, self.fences, False)
+                found = rows_of(self.read, None, parameters, self.version_row)
+            else:
+                if not may_run_in(self, session, rows, None):
+                    return None
+                found = rows_of(self.read, rows.core, parameters, None)
+                fence(self, rows, False)
                 if is_holding(rows.core) and not rows.transaction.validate_and_lock():
                     return None
         except _refusals:
             return None
         if found is None or found is _stale:
             return None
-        return self.result(self.names, self.types, found, len(found))
+        return result_of(self, self.names, self.types, found, len(found))
 
 
 cdef class QueryRun(StatementRun):
@@ -215,21 +250,21 @@ cdef class QueryRun(StatementRun):
     cdef public object names, types, prepared
     cdef public bint is_brief
 
-    def run(self, SessionFields session not None, parameters):
+    cdef object perform(self, SessionFields session, parameters):
         cdef RowsFields rows = session.transaction_state.rows
-        values = self.fits(parameters)
+        values = self.fits.values(parameters)
         if values is None or session.transaction_state.is_failed:
             return None
         if session.settings.statement_timeout_s is not None and not self.is_brief:
             return None
-        if session.must_wait_for(self.used) if rows is None else not self.may_run_in(session, rows, None):
+        if session.must_wait_for(self.used) if rows is None else not may_run_in(self, session, rows, None):
             return None
         try:
             if rows is None:
                 found = self.prepared.rows(None, values, None, self.version_row)
             else:
                 found = self.prepared.rows(rows.core, values, rows)
-                rows.fence_at(self.used, self.fences, False)
+                fence(self, rows, False)
                 if is_holding(rows.core) and not rows.transaction.validate_and_lock():
                     return None
         except _refusals:
@@ -239,17 +274,27 @@ cdef class QueryRun(StatementRun):
         if rows is not None and not session.call_stack.is_enclosed:
             rows.awaits_snapshot = False                     # also if it has read no table
             session.transaction_state.has_queried = True
-        return self.result(self.names, self.types, found, len(found))
+        return result_of(self, self.names, self.types, found, len(found))
 
     def run_in(self, AttemptFields attempt not None, parameters):
         attempt.use(self.used, self.fences)
-        if (values := self.fits(parameters)) is None:
+        if (values := self.fits.values(parameters)) is None:
             return None
         if attempt.is_of_call:
             found = self.prepared.rows(attempt.core, values, attempt.open_rows, None, attempt.check)
         else:
             found = self.prepared.rows(attempt.core, values)
-        return None if found is None else self.result(self.names, self.types, found, len(found))
+        return None if found is None else result_of(self, self.names, self.types, found, len(found))
+
+
+cdef class Change:
+    """A change that is called as a function, or directly by a ChangeRun."""
+
+    def __call__(self, TransactionCore core not None, parameters, RowsFields rows=None, attempt=None):
+        return self.apply(core, parameters, rows, attempt)
+
+    cdef object apply(self, TransactionCore core, parameters, RowsFields rows, attempt):
+        raise NotImplementedError
 
 
 cdef class ChangeRun(StatementRun):
@@ -257,13 +302,13 @@ cdef class ChangeRun(StatementRun):
 
     cdef public object table, apply, apply_many, names, types
     cdef public bint takes_numbers, needs_attempt
-    cdef object counts               # PlannerStatistics' changed rows, by table
+    cdef ChangeCount changed_rows    # of the table, for the planner
     cdef int to_pass
 
-    def run(self, SessionFields session not None, parameters):
+    cdef object perform(self, SessionFields session, parameters):
         changed = self.applied(session, self.apply, parameters)
         if self.takes_numbers:
-            session.sequence_values.update(session.engine.tables.sequences.noted())
+            session.sequence_values.update(session._tables.sequences.noted())
         if changed is None:
             return None
         return self.noted(session, changed)
@@ -276,12 +321,12 @@ cdef class ChangeRun(StatementRun):
     cdef ResultFields noted(self, SessionFields session, changed):
         """Counts the changed rows, and makes their result."""
         count = changed if self.names is None else len(changed)
-        if self.counts is None:
-            self.counts = session.engine.statistics.changed
-        self.counts[self.table] += count
+        if self.changed_rows is None:
+            self.changed_rows = (<ChangeCounts?> session.engine.statistics.changed).of(self.table)
+        self.changed_rows.rows += <long long> count
         if self.names is None:
-            return self.result((), (), None, count)
-        return self.result(self.names, self.types, changed, count)
+            return result_of(self, (), (), None, count)
+        return result_of(self, self.names, self.types, changed, count)
 
     def _run(self, SessionFields session not None, apply, parameters):
         return self.applied(session, apply, parameters)
@@ -307,12 +352,12 @@ cdef class ChangeRun(StatementRun):
     cdef object applied_anywhere(self, SessionFields session, apply, parameters):
         cdef SettingsFields settings = session.settings
         cdef RowsFields rows = session.transaction_state.rows
-        cdef object role = (<dict?> settings.values).get("session_replication_role")
+        cdef object role = settings.values.get("session_replication_role") if settings.values else None
         if not session.identity.may_write or (role is not None and role == "replica"):
             return None
         if rows is not None:
             return self.applied_within(session, rows, apply, parameters)
-        if session._temporary.at_commit or settings.values.get("default_transaction_read_only") == "on":
+        if session._temporary.at_commit or settings.are_read_only():
             return None
         holder, commits = session.advisory_holder, session.commits
         if holder.term is not None:
@@ -336,14 +381,16 @@ cdef class ChangeRun(StatementRun):
         cdef uint64_t mark
         if core.state != TRANSACTION_OPEN or session.transaction_state.is_read_only:
             return None
-        if not self.may_run_in(session, rows, self.table):
+        if not may_run_in(self, session, rows, self.table):
             return None
         core.require_open()
         mark, had_read = write_set_mark(core.writes), core.has_read
         try:
-            rows.fence_at(self.used, self.fences, True)
+            fence(self, rows, True)
             if self.needs_attempt:
                 changed = self._attempted(session, apply, core, parameters, rows)
+            elif isinstance(apply, Change):
+                changed = (<Change> apply).apply(core, parameters, rows, None)
             else:
                 changed = apply(core, parameters, rows)
             if changed is not None and is_pessimistic(core) and (holder := core.validate_and_lock()):
@@ -370,6 +417,8 @@ cdef class ChangeRun(StatementRun):
         attempt = _attempt(session, self.catalog, core, rows)
         token = _enter(attempt)
         try:
+            if isinstance(apply, Change):
+                return (<Change> apply).apply(core, parameters, rows, attempt)
             return apply(core, parameters, rows, attempt)
         finally:
             _leave(token)
@@ -381,12 +430,12 @@ cdef class GuardedRun(StatementRun):
     cdef public object inner, session_values, run_values
     cdef public Py_ssize_t count, width
 
-    def run(self, SessionFields session not None, parameters):
+    cdef object perform(self, SessionFields session, parameters):
         cdef tuple given, values
         if len(parameters) != self.count:
             return None
         try:
-            if self.fits is not None and (parameters := self.fits(parameters)) is None:
+            if self.fits is not None and (parameters := self.fits.values(parameters)) is None:
                 return None
             given = tuple(parameters)
             if self.session_values is not None:
@@ -399,17 +448,45 @@ cdef class GuardedRun(StatementRun):
         return self.inner.run(session, given if len(given) == self.width else given[:self.width])
 
 
+# -------------------------------------------------------------------- reads
+
 @cython.final
 cdef class KeyRead:
-    """A read by key, whose values `key_of` takes from the parameters."""
+    """The row whose key the expressions `key` take from the parameters. With `other` it is joined with the row of that
+    reader whose key it has at the positions `links`; `picks` are then the positions to return, over both rows."""
 
-    cdef object get, key_of
+    cdef RowReader reader, other
+    cdef tuple key, links, picks
 
-    def __init__(self, get, key_of):
-        self.get, self.key_of = get, key_of
+    def __init__(self, RowReader reader not None, key, RowReader other=None, tuple links=(), tuple picks=()):
+        self.reader, self.key = reader, tuple([<RowExpression?> expression for expression in key])
+        self.other, self.links, self.picks = other, links, picks
 
-    def read(self, core, parameters, version):
-        return self.get(core, self.key_of(parameters), version)
+    def __call__(self, TransactionCore core, parameters, bytes version):
+        return self.rows(core, parameters, version)
+
+    cdef object rows(self, TransactionCore core, parameters, bytes version):
+        cdef uint64_t snapshot
+        cdef tuple row
+        if not self.reader.open(core, version, &snapshot):
+            return _stale
+        try:
+            row = self.reader.point(core, snapshot, parameters, self.key)
+            if row is not None and self.other is not None:
+                row = self.joined(core, snapshot, row)
+            return [] if row is None else [row]
+        finally:
+            self.reader.close(core, snapshot)
+
+    cdef tuple joined(self, TransactionCore core, uint64_t snapshot, tuple row):
+        cdef tuple key = tuple([row[position] for position in self.links]), second
+        for value in key:
+            if value is None:
+                return None
+        if (second := self.other.point(core, snapshot, key)) is None:
+            return None
+        row += second
+        return tuple([row[position] for position in self.picks])
 
 
 @cython.final
@@ -437,124 +514,6 @@ cdef class ComparedRead:
         return found
 
 
-# -------------------------------------------------------------------- source rows
-
-cdef tuple computed(tuple expressions, object row):
-    cdef tuple values = PyTuple_New(len(expressions))
-    cdef Py_ssize_t i
-    for i in range(len(expressions)):
-        value = (<RowExpression?> expressions[i]).value(row)
-        Py_INCREF(value)
-        PyTuple_SET_ITEM(values, i, value)
-    return values
-
-
-@cython.final
-cdef class KeyQuery:
-    """Computes expressions over one stored row and the parameters."""
-
-    cdef RowReader reader
-    cdef object key_of
-    cdef tuple expressions
-
-    def __init__(self, RowReader reader not None, key_of, tuple expressions not None):
-        self.reader, self.key_of, self.expressions = reader, key_of, expressions
-
-    cpdef list read(self, TransactionCore core, parameters):
-        cdef tuple row
-        if core is None:
-            raise TypeError("a change needs a transaction")
-        try:
-            core.require_open()
-            row = self.reader.point(core, core.snapshot_ts, self.key_of(parameters))
-        except _refusals:                                    # the key needs a conversion
-            return None
-        return [] if row is None else [computed(self.expressions, row + tuple(parameters))]
-
-
-@cython.final
-cdef class ValuesChange:
-    """Writes the rows of VALUES."""
-
-    cdef object write, fits
-    cdef tuple cells
-    cdef Py_ssize_t count
-    cdef bint is_raw
-
-    def __init__(self, write, fits, tuple cells not None, bint is_raw):
-        self.write, self.fits, self.cells, self.count, self.is_raw = write, fits, cells, len(fits), is_raw
-
-    def apply(self, core, parameters, rows=None, attempt=None):
-        if self.is_raw:
-            if len(parameters) != self.count:
-                return None
-            return self.write(core, rows, self.rows_for(parameters), (), True, attempt)
-        values = self.fits(parameters)
-        return None if values is None else self.write(core, rows, self.rows_for(values), values, False, attempt)
-
-    def apply_many(self, core, many, rows=None, attempt=None):
-        if self.is_raw:
-            if set(map(len, many)) != {self.count}:
-                return None
-        elif (many := self.fits.all(many)) is None:
-            return None
-        changed = self.write(core, rows, self.source(many), (), self.is_raw, attempt)
-        return len(changed) if type(changed) is list else changed
-
-    cdef list rows_for(self, tail):
-        return [computed(expressions, tail) for expressions in self.cells]
-
-    cdef list source(self, tails):
-        if len(self.cells) == 1:
-            return _computed_rows(tails, self.cells[0])
-        return [computed(expressions, tail) for tail in tails for expressions in self.cells]
-
-
-@cython.final
-cdef class KeyChange:
-    """Writes the row of a KeyQuery."""
-
-    cdef object write, fits, shaped
-    cdef KeyQuery query
-
-    def __init__(self, write, fits, KeyQuery query not None, shaped):
-        self.write, self.fits, self.query, self.shaped = write, fits, query, shaped
-
-    def apply(self, core, parameters, rows=None, attempt=None):
-        if (values := self.fits(parameters)) is None or (source := self.query.read(core, values)) is None:
-            return None
-        if self.shaped is not None:
-            source = list(self.shaped(source, tuple(values)))
-        return self.write(core, rows, source, values, False, attempt)
-
-
-@cython.final
-cdef class ScanChange:
-    """Writes the rows of a prepared query, if they are few. `is_streamed`: without a list of them, if possible."""
-
-    cdef object write, fits, query, shaped, most_cost
-    cdef bint is_streamed
-
-    def __init__(self, write, fits, query, most_cost, shaped, bint is_streamed):
-        self.write, self.fits, self.query, self.most_cost = write, fits, query, most_cost
-        self.shaped, self.is_streamed = shaped, is_streamed
-
-    def apply(self, core, parameters, rows=None, attempt=None):
-        if (values := self.fits(parameters)) is None:
-            return None
-        if self.is_streamed:
-            return self.query.few_rows(core, values, self.most_cost,
-                                       partial(self._consume, core, rows, values, attempt))
-        if (source := self.query.few_rows(core, values, self.most_cost)) is None:
-            return None
-        if self.shaped is not None:
-            source = list(self.shaped(source, tuple(values)))
-        return self.write(core, rows, source, values, False, attempt)
-
-    def _consume(self, core, rows, values, attempt, source):
-        return self.write(core, rows, source, values, False, attempt)
-
-
 # -------------------------------------------------------------------- texts
 
 @cython.final
@@ -579,7 +538,7 @@ cdef class ParameterOrder:
             return None
 
 
-cdef class KnownTexts:
+cdef class KnownTexts(TextRuns):
     """Finds the fast statement of a text, and runs it."""
 
     cdef public SessionFields session
@@ -587,17 +546,20 @@ cdef class KnownTexts:
 
     def execute_stored(self, text, parameters=()):
         """Runs the statements of a text; gives the result of the last, with its values as they are stored."""
+        return self.run_text(text, parameters)
+
+    cdef object run_text(self, text, parameters):
         cdef SessionFields session = <SessionFields?> self.session
         cdef ParameterOrder order
         cdef bint is_named = type(parameters) is dict
-        if self.notices:
+        if self.notices is not None and PyList_GET_SIZE(self.notices):
             self.notices.clear()
         if session.scope is not self._scope:
             self._fast, self._scope = self._plans.fast(session), session.scope
         if session.settings.only_executor is None and (
                 is_named or type(parameters) is tuple or type(parameters) is list):
-            self.configuration.text = text
-            if not parameters:
+            session.backend.query_text = text
+            if not (len(<tuple> parameters) if type(parameters) is tuple else len(parameters)):
                 if (result := self.run_known(session, text, ())) is None:
                     result = self._execute_lifted(text)
             elif is_named or (result := self.run_known(session, text, parameters)) is None:

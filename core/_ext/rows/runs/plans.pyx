@@ -1,11 +1,13 @@
 """The work that each run of a prepared query repeats around its RowProgram, without Python's interpreter."""
 from libc.math cimport INFINITY
 
-from .work_limit cimport limit_work
+from .change_counts cimport ChangeCounts
+from ..row_operators cimport RowProgram
+from ..work_limit cimport limit_work
 
-from ..values.giving_up import GiveUp as _GiveUp
-from .row_operators import TooManyRows as _TooManyRows
-from .row_reader import STALE as _STALE
+from ...values.giving_up import GiveUp as _GiveUp
+from ..row_operators import TooManyRows as _TooManyRows
+from ..row_reader import STALE as _STALE
 
 cdef enum:
     BRIEF_ROWS = 250                 # that may be read while others wait
@@ -31,17 +33,14 @@ cdef class PlanRun:
                                is_profiled, consume)
 
     cdef object run_within(self, read_limit, core, parameters, rows, version, check, bint is_profiled, consume):
-        try:
-            idle = self._idle.pop()
-        except IndexError:
-            idle = self._program()
-        program, context = idle
+        cdef tuple idle = self._idle.pop() if self._idle else self._program()
+        cdef RowProgram program = idle[0]
         self.run_count += 1
-        context.rows = rows
+        program.context.rows = rows
         try:
             return program.run(core, parameters, version, read_limit, check, is_profiled, consume)
         finally:
-            context.rows = None
+            program.context.rows = None
             if <double> program.read_count > self._expected:
                 self.has_overrun = True
             self._idle.append(idle)
@@ -51,14 +50,18 @@ cdef class PreparedRun:
     """The runs of a PreparedQuery (core/query/fast/prepared.py)."""
 
     cdef public PlanRun _plan
-    cdef public object _changed, _confined
+    cdef public ChangeCounts _changed
+    cdef public object _confined
     cdef public tuple _limits, _deciding
     cdef public Py_ssize_t _passed, _to_pass
 
-    cpdef bint _is_stale(self) except -1:
+    def _is_stale(self):
+        return self.is_stale()
+
+    cdef bint is_stale(self) except -1:
         cdef bint is_proven = self._plan is not None and not self._plan.has_overrun
-        for table, limit, proven_limit in self._limits:
-            if self._changed.get(table, 0) > (proven_limit if is_proven else limit):
+        for table, limit, proven_limit in self._limits if self._changed is not None else ():
+            if self._changed.of(table).rows > <double> (proven_limit if is_proven else limit):
                 return True
         return False
 
@@ -75,7 +78,7 @@ cdef class PreparedRun:
                 return _STALE
             if (confined := self.for_run(core, parameters)) is not self:
                 return (<PreparedRun?> confined).result(core, parameters, rows, version, check, consume, most_cost)
-        if plan is None or self._is_stale():
+        if plan is None or self.is_stale():
             plan = self.row_plan(core)
         if self._deciding and (variant := self._variant(parameters)) is not self:
             return (<PreparedRun?> variant).result(core, parameters, rows, version, check, consume, most_cost)
@@ -85,7 +88,7 @@ cdef class PreparedRun:
             self._to_pass -= 1
             return None
         try:
-            result = plan.run(core, parameters, rows, version, check, False, True, consume)
+            result = plan.run_within(plan.read_limit, core, parameters, rows, version, check, False, consume)
         except _TooManyRows:
             self._give_up()
             return None
@@ -112,7 +115,7 @@ cdef class BriefRun:
                 return None
             prepared = <PreparedRun?> variant
         plan = prepared._plan
-        if plan is None or plan.needs_rows or prepared._is_stale():
+        if plan is None or plan.needs_rows or prepared.is_stale():
             return None
         if self.to_pass:
             self.to_pass -= 1

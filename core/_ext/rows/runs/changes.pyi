@@ -1,0 +1,58 @@
+"""From the parameters of a fast change (core/query/fast/changes.py) to the source rows of the row writer."""
+
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, TypeAlias
+
+from phantomdb.core._ext.rows.row_changes import RowChange
+from phantomdb.core._ext.rows.row_expressions import ParameterTypes, RowExpression
+from phantomdb.core._ext.rows.row_reader import RowReader
+from phantomdb.core._ext.rows.runs.statements import Change
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core.query.fast.attempts import Attempt
+from phantomdb.core.query.fast.prepared import PreparedQuery
+from phantomdb.core.tables.rows import RowTransaction
+
+_Row: TypeAlias = tuple[Any, ...]
+_Shape: TypeAlias = Callable[[Iterable[_Row], _Row], Iterable[_Row]]
+
+class KeyQuery:
+    """Computes expressions over the row that `reader` finds by its key, and the parameters. `key`: expressions over the
+    parameters."""
+
+    def __init__(
+        self, reader: RowReader, key: Iterable[RowExpression], expressions: Iterable[RowExpression]
+    ) -> None: ...
+    def read(self, core: TransactionCore, parameters: Sequence[object]) -> list[_Row] | None:
+        """None: the key needs a conversion."""
+
+class ValuesChange(Change):
+    """Writes the rows of VALUES. `is_raw`: the writer tests the parameters, not `fits`."""
+
+    def __init__(
+        self, change: RowChange, fits: ParameterTypes, cells: Iterable[Iterable[RowExpression]], is_raw: bool
+    ) -> None: ...
+    def apply_many(
+        self,
+        core: TransactionCore,
+        many: Sequence[Sequence[object]],
+        rows: RowTransaction | None = None,
+        attempt: Attempt | None = None,
+    ) -> int | None: ...
+
+class KeyChange(Change):
+    """Writes the row of `query`, if there is one, which `shaped` turns into a source row unless it is one already."""
+
+    def __init__(self, change: RowChange, fits: ParameterTypes, query: KeyQuery, shaped: _Shape | None) -> None: ...
+
+class ScanChange(Change):
+    """The same for the rows of a prepared query, whose plan may cost `most_cost`."""
+
+    def __init__(
+        self,
+        change: RowChange,
+        fits: ParameterTypes,
+        query: PreparedQuery,
+        most_cost: float,
+        shaped: _Shape | None,
+        is_streamed: bool,
+    ) -> None: ...

@@ -1,0 +1,18 @@
+# The beginning and the end of a KeyTransaction; see key_transaction.pyx.
+from .lock_owners cimport HolderFields
+from .transaction cimport TransactionCore
+
+cdef class KeyTransactionFields:
+    cdef public TransactionCore core
+    cdef public HolderFields holder
+    cdef public object isolation, term
+    cdef public bytes _draft_key
+    cdef public bint is_pessimistic, renews, is_holding, is_programs, is_passing, _changes_catalog
+    cdef int open(self, object store, object isolation, object age, object as_of) except -1
+    cdef int make_pessimistic(self) except -1
+    cdef int make_waiting(self) except -1
+    cdef object commit_and_release(self)
+    cdef int roll_back_and_release(self) except -1
+
+# KeyTransaction(store, None, isolation)
+cdef KeyTransactionFields new_transaction(object store, object isolation)

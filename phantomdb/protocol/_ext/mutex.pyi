@@ -1,0 +1,13 @@
+"""A threading.Lock that compiled code takes without a call of Python."""
+
+from types import TracebackType
+
+class Mutex:
+    """Any thread may release it. No signal ends a wait for it."""
+
+    def acquire(self, blocking: bool = True) -> bool: ...
+    def release(self) -> int: ...
+    def __enter__(self) -> None: ...
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None: ...
