@@ -5,21 +5,24 @@
     facts(node)           the same, and `created`: the columns that it creates
 
 Planning needs the facts of the same conditions many times. Plans never change, so their facts stay true.
+
+A part has the facts of all its parts, which compiled code gathers (core/_ext/plans/gathering.pyx). The rules here say
+what each class adds to them.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from functools import lru_cache
-from typing import Any, TypeGuard
+from typing import Any, NamedTuple, TypeGuard, cast
 
 from msgspec import Struct
 
+from phantomdb.core._ext.plans import gathering
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import PYTHON_PREFIX, Volatility
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import is_immutable_cast
-from phantomdb.core.plans.rewrite import created_columns, outputs, reading_names, walk
+from phantomdb.core.plans.rewrite import creating_names, outputs, reading_names, walk
 from phantomdb.core.values import TEXT, Kind, Type
 
 NULL = 1  # it has a constant that is NULL
@@ -44,58 +47,15 @@ SCORES = 1 << 25  # it has `<@>`
 SCANS = 1 << 26  # it reads a table
 JOINS = 1 << 27  # it has a join, or a subquery that may become one
 
-SHARED_SETS, SHARED_COLUMNS_MAX = 4096, 64
-_NONE: frozenset[int] = frozenset()
-
 
 class Facts(Struct, eq=False, gc=False):  # it holds only numbers, and a cached plan has dozens
     columns: frozenset[int]
     traits: int
-    created: frozenset[int] = _NONE
+    created: frozenset[int]
 
 
-NOTHING = Facts(_NONE, 0)
-_OF_NULL = Facts(_NONE, NULL)
-_OF_PARAMETER = Facts(_NONE, PARAMETER)
-_keep: Callable[[plan.Part, Facts], None] = vars(plan.Part)["facts"].__set__  # plans are frozen
-
-
-@lru_cache(maxsize=SHARED_SETS)
-def _shared(columns: frozenset[int]) -> frozenset[int]:
-    """Returns one object for equal sets. Each statement numbers its columns from 1, so cached plans have the same few
-    sets by the thousand, and each full collection of garbage visits them all."""
-    return columns
-
-
-def facts(part: plan.Part) -> Facts:
-    """The facts of `part`. Raises RecursionError if it is nested too deeply for Python; a long chain of operators is
-    not."""
-    try:
-        result: Facts = part.facts
-        return result
-    except AttributeError:
-        pass
-    if part.__class__ is not plan.Call:
-        result = _RULES.get(part.__class__, _of_parts)(part)
-        if len(result.columns) + len(result.created) <= SHARED_COLUMNS_MAX:
-            result.columns, result.created = _shared(result.columns), _shared(result.created)
-        _keep(part, result)
-        return result
-    chain = [part]  # a chain a + b + c + ... nests in its first argument
-    while chain[-1].arguments:
-        first = chain[-1].arguments[0]
-        if first.__class__ is not plan.Call or hasattr(first, "facts"):
-            break
-        chain.append(first)
-    for call in reversed(chain):
-        result = _of_call(call)
-        _keep(call, result)
-    return result
-
-
-def traits_of(statement: plan.Statement) -> int:
-    """The traits of all parts of a statement."""
-    return _of_parts(statement).traits
+facts = cast("Callable[[plan.Part], Facts]", gathering.facts)
+traits_of: Callable[[plan.Statement], int] = gathering.traits_of
 
 
 def changes_rows(statement: plan.Statement) -> bool:
@@ -128,14 +88,6 @@ def has_guarded_subquery(tree: plan.Part) -> bool:
     )
 
 
-def _of_literal(literal: plan.Literal) -> Facts:
-    return _OF_NULL if literal.value is None else NOTHING
-
-
-def _of_column(column: plan.Column) -> Facts:
-    return Facts(frozenset((column.id,)), 0)
-
-
 _MAY_HOLD_TEXTS = (Kind.TEXT, Kind.JSON)
 
 
@@ -147,7 +99,7 @@ def writes_in_zone(result: Type, arguments: Iterable[Type]) -> bool:
     return any(not type_.is_text and not is_immutable_cast(type_, TEXT) for type_ in arguments)
 
 
-def _of_call(call: plan.Call) -> Facts:
+def _of_call(call: plan.Call, found: Facts) -> None:
     overload = call.overload
     volatility = overload.volatility
     traits = (
@@ -163,29 +115,26 @@ def _of_call(call: plan.Call) -> Facts:
         traits |= CONTEXT
     if call.name == "or":
         traits |= OR
-    elif overload.operation is Operation.SCORE:
-        traits |= SCORES
-    elif overload.operation is Operation.DYNAMIC_QUERY:
-        traits |= RECORD | ROUTINE
-    elif overload.operation is Operation.DISTANCE:  # settings say how widely an index searches by it
-        traits |= CONTEXT
+    elif overload.operation in _OF_OPERATION:
+        traits |= _OF_OPERATION[overload.operation]
     elif call.name.startswith(PYTHON_PREFIX):
         traits |= _of_python(call)
         if traits & BATCHES:  # else the row executor would have to make each call
             traits &= ~EFFECTS
-    columns = _NONE
-    for argument in call.arguments:
-        if argument.__class__ is plan.Literal:
-            if argument.value is None:
-                traits |= NULL
-            continue
-        argument_facts = facts(argument)
-        traits |= argument_facts.traits
-        if argument_facts.columns is not columns:
-            columns = columns | argument_facts.columns if columns else argument_facts.columns
-    if traits & VOLATILE and overload.needs_rows_if_volatile:
-        traits |= RECORD
-    return Facts(columns, traits)
+    found.traits |= traits
+    if found.traits & VOLATILE and overload.needs_rows_if_volatile:
+        found.traits |= RECORD
+
+
+def _of_other_call(call: plan.AggregateCall | plan.SetCall | plan.TableFunction, found: Facts) -> None:
+    if call.name in ("routine rows", "call aggregate"):
+        found.traits |= _of_routine(call)
+    elif call.name in ("transition rows", "ts_stat"):  # only the session's thread can read their rows
+        found.traits |= CONTEXT | RECORD | ROUTINE
+    if call.name.startswith(PYTHON_PREFIX):
+        found.traits |= _of_python(call)
+    elif call.__class__ is plan.AggregateCall and writes_in_zone(call.type, [item.type for item in call.arguments]):
+        found.traits |= CONTEXT
 
 
 def _of_routine(call: Any) -> int:
@@ -201,166 +150,84 @@ def _of_python(call: plan.AnyCall) -> int:
     return CONTEXT | ROUTINE | (BATCHES if declaration.is_for_any_thread else RECORD)
 
 
-def _of_cast(cast: plan.Cast) -> Facts:
-    argument_facts = facts(cast.argument)
-    if is_immutable_cast(cast.argument.type, cast.type):
-        return argument_facts
-    return Facts(argument_facts.columns, argument_facts.traits | CONTEXT)
+def _of_cast(conversion: plan.Cast, found: Facts) -> None:
+    if not is_immutable_cast(conversion.argument.type, conversion.type):
+        found.traits |= CONTEXT
 
 
-def _of_field(field: plan.Field) -> Facts:
-    document_facts = facts(field.document)
-    return Facts(document_facts.columns, document_facts.traits | FIELD)
-
-
-def _of_subquery(subquery: plan.Subquery) -> Facts:
-    plan_facts = facts(subquery.plan)
-    columns, traits = plan_facts.columns, plan_facts.traits | SUBQUERY
+def _of_subquery(subquery: plan.Subquery, found: Facts) -> None:
     if subquery.kind is not plan.SubqueryKind.SCALAR:
-        traits |= ROWS | JOINS
-    for left in subquery.left:
-        other = facts(left)
-        columns, traits = columns | other.columns, traits | other.traits
-    return Facts(columns, traits)
+        found.traits |= ROWS | JOINS
 
 
-def _of_scan(scan: plan.Scan) -> Facts:
-    created = frozenset([item.column.id for item in scan.columns])
-    traits = SCANS
+def _of_scan(scan: plan.Scan, found: Facts) -> None:
+    found.traits = SCANS if scan.as_of is None else SCANS | ELSEWHERE  # not those of the timestamp
     for item in scan.columns:
         if item.source == plan.ROW_RECORD:
-            traits |= RECORD
-    if scan.as_of is None:
-        return Facts(_NONE, traits, created)
-    return Facts(facts(scan.as_of).columns, traits | ELSEWHERE, created)
+            found.traits |= RECORD
 
 
-def _of_virtual_table(table: plan.VirtualTable) -> Facts:
-    return Facts(_NONE, ELSEWHERE | RECORD, frozenset([item.column.id for item in table.columns]))
+def _of_limit(node: plan.Limit, found: Facts) -> None:
+    for bound in (node.count, node.offset):
+        if bound is not None and facts(bound).columns:  # the vector executor takes no bound from an outer row
+            found.traits |= RECORD
 
 
-def _of_filter(node: plan.Filter) -> Facts:
-    below, condition_facts = facts(node.input), facts(node.condition)
-    return Facts(
-        (condition_facts.columns | below.columns) - below.created, condition_facts.traits | below.traits, below.created
-    )
+def _of_common_scan(scan: plan.CommonScan, found: Facts) -> None:
+    found.columns = frozenset(scan.outer)
+    if scan.is_locking:
+        found.traits |= LOCKS
 
 
-def _of_project(node: plan.Project) -> Facts:
-    below = facts(node.input)
-    traits = below.traits
-    columns = set(below.columns)
-    for item in node.items:
-        if item.expression.__class__ is plan.Column:  # most are, and need no facts of their own
-            columns.add(item.expression.id)
-            continue
-        item_facts = facts(item.expression)
-        traits |= item_facts.traits
-        columns |= item_facts.columns
-    return Facts(
-        frozenset(columns - below.created), traits, below.created.union([item.column.id for item in node.items])
-    )
+def _of_modify(node: plan.Modify, found: Facts) -> None:
+    found.columns, found.created = frozenset(), frozenset([column.id for column in outputs(node)])
 
 
-def _of_aggregate(node: plan.Aggregate) -> Facts:
-    below = _above(node.input, [item.expression for item in (*node.keys, *node.aggregates)])
-    created = below.created.union([column.id for column in outputs(node)])
-    return Facts(below.columns - created, below.traits, created)
-
-
-def _of_sort(node: plan.Sort) -> Facts:
-    return _above(node.input, [key.expression for key in node.keys])
-
-
-def _of_limit(node: plan.Limit) -> Facts:
-    bounds = [part for part in (node.count, node.offset) if part is not None]
-    limited = _above(node.input, bounds)
-    if any(facts(part).columns for part in bounds):  # the vector executor takes no bound from an outer row
-        limited.traits |= RECORD
-    return limited
-
-
-def _of_common_scan(scan: plan.CommonScan) -> Facts:
-    traits = COMMON | (LOCKS if scan.is_locking else 0)
-    return Facts(frozenset(scan.outer), traits, frozenset([column.id for column in scan.columns]))
-
-
-def _of_modify(node: plan.Modify) -> Facts:
-    traits = _of_parts(node.change).traits | MODIFIES | RECORD | VOLATILE
-    return Facts(_NONE, traits, frozenset([column.id for column in created_columns(node)]))
-
-
-def _above(source: plan.Node, expressions: list[plan.Expression]) -> Facts:
-    """Returns the facts of a node that creates no columns, from its input and its expressions."""
-    below = facts(source)
-    columns, traits = below.columns, below.traits
-    for expression in expressions:
-        expression_facts = facts(expression)
-        columns, traits = columns | expression_facts.columns, traits | expression_facts.traits
-    return Facts(columns - below.created, traits, below.created)
-
-
-def _of_join(node: plan.Join) -> Facts:
-    left, right = facts(node.left), facts(node.right)
-    on = NOTHING if node.condition is None else facts(node.condition)
-    created = left.created | right.created
-    traits = left.traits | right.traits | on.traits | JOINS
-    return Facts((left.columns | right.columns | on.columns) - created, traits, created)
-
-
-def _of_parts(part: Any) -> Facts:
-    """The facts of any other part: what its parts read, except columns that it or its inputs create."""
-    columns: set[int] = set()
-    created: set[int] = set()
-    traits = _TRAITS.get(part.__class__, 0)
-    if getattr(part, "name", "") in ("routine rows", "call aggregate"):
-        traits |= _of_routine(part)
-    elif getattr(part, "name", "") in ("transition rows", "ts_stat"):  # only the session's thread can read their rows
-        traits |= CONTEXT | RECORD | ROUTINE
-    if plan.calls_python(part):
-        traits |= _of_python(part)
-    elif part.__class__ is plan.AggregateCall and writes_in_zone(part.type, [item.type for item in part.arguments]):
-        traits |= CONTEXT
-    waiting = [getattr(part, name) for name in reading_names(part.__class__)]
-    while waiting:
-        item = waiting.pop()
-        if item.__class__ is tuple:
-            waiting += item
-        elif isinstance(item, plan.Part):
-            item_facts = facts(item)
-            columns |= item_facts.columns
-            created |= item_facts.created
-            traits |= item_facts.traits
-        else:
-            waiting += [getattr(item, name) for name in reading_names(item.__class__)]
-    if isinstance(part, plan.Node):
-        created.update(column.id for column in created_columns(part))
-        return Facts(frozenset(columns - created), traits, frozenset(created))
-    return Facts(frozenset(columns), traits)
-
-
-_TRAITS = {
+_OF_OPERATION = {
+    Operation.SCORE: SCORES,
+    Operation.DYNAMIC_QUERY: RECORD | ROUTINE,
+    Operation.DISTANCE: CONTEXT,  # settings say how widely an index searches by it
+}
+_TRAITS: dict[type, int] = {
+    plan.Parameter: PARAMETER,
+    plan.Field: FIELD,
+    plan.SetCall: SET_CALL,
+    plan.Subquery: SUBQUERY,
+    plan.VirtualTable: ELSEWHERE | RECORD,
     plan.FrameScan: ELSEWHERE,
     plan.GivenRows: ELSEWHERE | PARAMETER,
     plan.TableFunction: ELSEWHERE,
-    plan.SetCall: SET_CALL,
+    plan.Join: JOINS,
+    plan.CommonScan: COMMON,
     plan.Lock: LOCKS | RECORD,
+    plan.Modify: MODIFIES | RECORD | VOLATILE,
 }
-_RULES: dict[type, Callable[[Any], Facts]] = {
-    plan.Literal: _of_literal,
-    plan.Column: _of_column,
+_AMENDMENTS: dict[type, Callable[[Any, Facts], None]] = {
+    plan.Call: _of_call,
+    plan.AggregateCall: _of_other_call,
+    plan.SetCall: _of_other_call,
+    plan.TableFunction: _of_other_call,
     plan.Cast: _of_cast,
-    plan.Field: _of_field,
-    plan.Parameter: lambda _: _OF_PARAMETER,
     plan.Subquery: _of_subquery,
     plan.Scan: _of_scan,
-    plan.VirtualTable: _of_virtual_table,
-    plan.Filter: _of_filter,
-    plan.Project: _of_project,
-    plan.Join: _of_join,
-    plan.Aggregate: _of_aggregate,
-    plan.Sort: _of_sort,
     plan.Limit: _of_limit,
     plan.CommonScan: _of_common_scan,
     plan.Modify: _of_modify,
 }
+
+
+class Rule(NamedTuple):
+    """How the facts of a class come about. A node does not count as reading the columns that its inputs create."""
+
+    reading: tuple[str, ...]  # the fields whose facts it has
+    creating: tuple[str, ...]  # those with the columns that it creates
+    traits: int  # that it always has
+    amend: Callable[[Any, Facts], None] | None  # adds what depends on the part itself
+
+
+def _rule_of(cls: type) -> Rule:
+    reading = ("plan", "left") if cls is plan.Subquery else reading_names(cls)  # its outputs are columns of its plan
+    return Rule(reading, creating_names(cls), _TRAITS.get(cls, 0), _AMENDMENTS.get(cls))
+
+
+gathering.set_rules(_rule_of, Facts, plan, NULL)

@@ -86,23 +86,28 @@ def columns_of(tree: object) -> set[int]:
 
 
 # Fields that hold the columns that a part creates, not those that it reads.
-_CREATED: dict[type, set[str]] = {
-    plan.ScanColumn: {"column"},
-    plan.Item: {"column"},
-    plan.Values: {"columns"},
-    plan.CommonScan: {"columns"},
-    plan.TableFunction: {"columns", "ordinality"},
-    plan.SetOperation: {"columns"},
-    plan.Aggregate: {"grouping"},
+_CREATED: dict[type, tuple[str, ...]] = {
+    plan.ScanColumn: ("column",),
+    plan.Item: ("column",),
+    plan.Values: ("columns",),
+    plan.CommonScan: ("columns",),
+    plan.TableFunction: ("columns", "ordinality"),
+    plan.SetOperation: ("columns",),
+    plan.Aggregate: ("grouping",),
 }
 _reading: dict[type, tuple[str, ...]] = {}
+
+
+def creating_names(cls: type) -> tuple[str, ...]:
+    """The fields that hold the columns that a part creates."""
+    return _CREATED.get(cls, ())
 
 
 def reading_names(cls: type) -> tuple[str, ...]:
     """The fields of _PART_NAMES that hold what a part reads."""
     names = _reading.get(cls)
     if names is None:
-        created = _CREATED.get(cls, ())
+        created = creating_names(cls)
         names = _reading[cls] = tuple(name for name in _PART_NAMES[cls] if name not in created)
     return names
 
@@ -153,17 +158,6 @@ def outputs(node: plan.Node) -> tuple[plan.Column, ...]:
             returning = None if isinstance(node.change, plan.Merge) else node.change.returning
             return () if returning is None else tuple(item.column for item in returning.items)
     raise AssertionError(type(node).__name__)
-
-
-def created_columns(node: plan.Node) -> tuple[plan.Column, ...]:
-    """The output columns that do not come from the node's inputs."""
-    if isinstance(node, plan.Window):
-        return tuple(item.column for item in node.items)
-    if isinstance(
-        node, (plan.Filter, plan.Sort, plan.Limit, plan.With, plan.Join, plan.ProjectSet, plan.Distinct, plan.Lock)
-    ):
-        return ()
-    return outputs(node)
 
 
 def apart_from_changes(

@@ -1,0 +1,169 @@
+"""Gathers the facts of a part of a plan from those of its parts, and keeps them with it. core/plans/facts.py tells this
+module what each class adds, and exports its functions."""
+cimport cython
+from cpython.object cimport PyObject, PyObject_GenericSetAttr, PyObject_TypeCheck, PyTypeObject
+
+cdef extern from "Python.h":
+    int Py_EnterRecursiveCall(const char *where) except -1
+    void Py_LeaveRecursiveCall()
+
+cdef extern from "structmember.h":
+    ctypedef struct PyMemberDef:
+        Py_ssize_t offset
+
+    ctypedef struct PyMemberDescrObject:
+        PyMemberDef *d_member
+
+cdef enum:
+    SHARED_SETS = 4096
+    SHARED_COLUMNS_MAX = 64
+
+cdef object _rule_of, _Facts, _Part, _Node, _Call, _Column, _Literal
+cdef long _of_null
+cdef Py_ssize_t _facts_offset
+cdef dict _rules = {}, _shared = {}
+cdef frozenset _NONE = frozenset()
+
+
+def set_rules(rule_of, facts_class, plan, long of_null):
+    global _rule_of, _Facts, _Part, _Node, _Call, _Column, _Literal, _of_null, _facts_offset
+    _rule_of, _Facts, _of_null = rule_of, facts_class, of_null
+    _Part, _Node, _Call, _Column, _Literal = plan.Part, plan.Node, plan.Call, plan.Column, plan.Literal
+    slot = vars(_Part)["facts"]
+    _facts_offset = (<PyMemberDescrObject *> <PyObject *> slot).d_member.offset
+
+
+cdef inline bint is_a(part, cls) noexcept:
+    """isinstance(), which would ask the metaclass of structs."""
+    return PyObject_TypeCheck(part, <PyTypeObject *> cls)
+
+
+cdef inline PyObject *kept(part) noexcept:
+    """The slot `facts` of a Part; NULL while it is empty. getattr() would word an error for each new part."""
+    return (<PyObject **> (<char *> <PyObject *> part + _facts_offset))[0]
+
+
+cdef tuple rule_of(part):
+    rule = _rules.get(type(part))
+    if rule is None:
+        rule = _rules[type(part)] = tuple(_rule_of(type(part)))
+    return <tuple> rule
+
+
+cdef frozenset shared(frozenset columns):
+    """One object for equal sets. Each statement numbers its columns from 1, so cached plans have the same few sets by
+    the thousand, and each full collection of garbage visits them all."""
+    if len(columns) > SHARED_COLUMNS_MAX:
+        return columns
+    if len(_shared) >= SHARED_SETS:
+        _shared.clear()
+    return _shared.setdefault(columns, columns)
+
+
+@cython.final
+@cython.no_gc
+cdef class _Gathered:
+    """What the fields of one part hold."""
+
+    cdef long traits
+    cdef set columns            # that they read; None: no column
+    cdef frozenset below        # the columns that the nodes among them create
+    cdef list own               # ... that they create themselves; None: no column
+
+    cdef int read(self, item) except -1:
+        if type(item) is _Column:
+            if self.columns is None:
+                self.columns = set()
+            self.columns.add(item.id)
+        elif type(item) is _Literal:
+            self.traits |= _of_null if item.value is None else 0
+        elif type(item) is tuple:
+            for inner in <tuple> item:
+                self.read(inner)
+        elif is_a(item, _Part):
+            self.add(facts_of(item), is_a(item, _Node))
+        elif item is not None:
+            self.read_fields(item, rule_of(item))
+        return 0
+
+    cdef int add(self, found, bint is_of_node) except -1:
+        cdef frozenset columns = found.columns
+        self.traits |= <long> found.traits
+        if columns and self.columns is None:
+            self.columns = set(columns)
+        elif columns:
+            self.columns |= columns
+        if is_of_node:
+            self.below = self.below | found.created if self.below else found.created
+        return 0
+
+    cdef int read_fields(self, item, tuple rule) except -1:
+        for name in <tuple?> rule[0]:
+            self.read(getattr(item, name))
+        for name in <tuple?> rule[1]:
+            self.create(getattr(item, name))
+        return 0
+
+    cdef int create(self, item) except -1:
+        if type(item) is _Column:
+            if self.own is None:
+                self.own = []
+            self.own.append(item.id)
+        elif type(item) is tuple:
+            for inner in <tuple> item:
+                self.create(inner)
+        return 0
+
+
+cdef object gather(part):
+    cdef tuple rule = rule_of(part)
+    cdef _Gathered fields = _Gathered.__new__(_Gathered)
+    cdef frozenset created = _NONE
+    fields.traits, fields.below = rule[2], _NONE
+    if type(part) is _Column or type(part) is _Literal:
+        fields.read(part)
+    else:
+        fields.read_fields(part, rule)
+    if is_a(part, _Node):
+        created = shared(fields.below if fields.own is None else fields.below.union(fields.own))
+        if fields.columns:
+            fields.columns -= fields.below
+    found = _Facts(shared(frozenset(fields.columns)) if fields.columns else _NONE, fields.traits, created)
+    if rule[3] is not None:
+        rule[3](part, found)
+    return found
+
+
+cdef object gather_and_keep(part):
+    Py_EnterRecursiveCall(" in a plan")
+    try:
+        found = gather(part)
+    finally:
+        Py_LeaveRecursiveCall()
+    PyObject_GenericSetAttr(part, "facts", found)            # plans are frozen
+    return found
+
+
+cdef object facts_of(part):
+    cdef list chain
+    if kept(part) != NULL:
+        return <object> kept(part)
+    if type(part) is not _Call:
+        return gather_and_keep(part)
+    chain = [part]                                           # a + b + c + ... nests in its first argument
+    while (arguments := part.arguments) and type(part := arguments[0]) is _Call and kept(part) == NULL:
+        chain.append(part)
+    while len(chain) > 1:
+        gather_and_keep(chain.pop())
+    return gather_and_keep(chain.pop())
+
+
+@cython.binding(False)
+def facts(part, /):
+    if not is_a(part, _Part):
+        raise TypeError(f"only expressions and nodes have facts, not {type(part).__name__}")
+    return facts_of(part)
+
+
+def traits_of(statement):
+    return gather(statement).traits
