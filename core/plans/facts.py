@@ -38,6 +38,8 @@ ROUTINE = 512  # it calls a function that a user has defined
 WRITES = 1024  # ... which may change rows
 OR = 2048
 EFFECTS = 4096  # a call must be made even if its value is not needed: nextval(), or WRITES
+AGGREGATE = 1 << 13  # it calls an aggregate or grouping(), perhaps in a subquery or with OVER
+WINDOW = 1 << 14  # it has a call with OVER
 SET_CALL = 1 << 16  # a set-returning function that has no ProjectSet yet
 LOCKS = 1 << 17  # it locks rows
 MODIFIES = 1 << 18  # it has a Modify
@@ -55,7 +57,7 @@ class Facts(Struct, eq=False, gc=False):  # it holds only numbers, and a cached 
 
 
 facts = cast("Callable[[plan.Part], Facts]", gathering.facts)
-traits_of: Callable[[plan.Statement], int] = gathering.traits_of
+traits_of: Callable[[plan.Statement | plan.Node | tuple[object, ...]], int] = gathering.traits_of
 
 
 def changes_rows(statement: plan.Statement) -> bool:
@@ -115,6 +117,8 @@ def _of_call(call: plan.Call, found: Facts) -> None:
         traits |= CONTEXT
     if call.name == "or":
         traits |= OR
+    elif call.name == "grouping":
+        traits |= AGGREGATE
     elif overload.operation in _OF_OPERATION:
         traits |= _OF_OPERATION[overload.operation]
     elif call.name.startswith(PYTHON_PREFIX):
@@ -191,6 +195,8 @@ _OF_OPERATION = {
 _TRAITS: dict[type, int] = {
     plan.Parameter: PARAMETER,
     plan.Field: FIELD,
+    plan.AggregateCall: AGGREGATE,
+    plan.WindowCall: WINDOW,
     plan.SetCall: SET_CALL,
     plan.Subquery: SUBQUERY,
     plan.VirtualTable: ELSEWHERE | RECORD,

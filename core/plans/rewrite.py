@@ -9,8 +9,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from functools import cache
 from inspect import get_annotations
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -43,9 +44,6 @@ class _PartNames(dict[type, tuple[str, ...]]):
 
 
 _PART_NAMES = _PartNames()
-walks.set_classes(_PART_NAMES, plan)
-walk, transform, substitute = walks.walk, walks.transform, walks.substitute
-with_parts, with_operands = walks.with_parts, walks.with_operands
 
 
 def along(
@@ -95,7 +93,6 @@ _CREATED: dict[type, tuple[str, ...]] = {
     plan.SetOperation: ("columns",),
     plan.Aggregate: ("grouping",),
 }
-_reading: dict[type, tuple[str, ...]] = {}
 
 
 def creating_names(cls: type) -> tuple[str, ...]:
@@ -103,30 +100,15 @@ def creating_names(cls: type) -> tuple[str, ...]:
     return _CREATED.get(cls, ())
 
 
-def reading_names(cls: type) -> tuple[str, ...]:
+def _reading_names(cls: type) -> tuple[str, ...]:
     """The fields of _PART_NAMES that hold what a part reads."""
-    names = _reading.get(cls)
-    if names is None:
-        created = creating_names(cls)
-        names = _reading[cls] = tuple(name for name in _PART_NAMES[cls] if name not in created)
-    return names
+    return tuple(name for name in _PART_NAMES[cls] if name not in creating_names(cls))
 
 
-def references(tree: Any) -> set[int]:
-    """The ids of the columns that parts of `tree` read."""
-    columns: set[int] = set()
-    waiting = [tree]
-    while waiting:
-        part = waiting.pop()
-        cls = part.__class__
-        if cls is tuple:
-            waiting += part
-        elif cls is plan.Column:
-            columns.add(part.id)
-        else:
-            is_skipped = cls is plan.Distinct and part.on is not None
-            waiting += [getattr(part, name) for name in reading_names(cls) if not (is_skipped and name == "columns")]
-    return columns
+reading_names: Callable[[type], tuple[str, ...]] = cache(_reading_names)
+walks.set_classes(_PART_NAMES, reading_names, plan)
+walk, parts_among, outermost, references = walks.walk, walks.parts_among, walks.outermost, walks.references
+transform, substitute, with_parts = walks.transform, walks.substitute, walks.with_parts
 
 
 def outputs(node: plan.Node) -> tuple[plan.Column, ...]:

@@ -11,5 +11,5 @@ def facts(part: object, /) -> object:
     """The facts of an expression or a node. Raises RecursionError if it is nested too deeply for Python; a long chain
     of operators is not."""
 
-def traits_of(statement: object) -> int:
-    """The traits of all parts of a statement."""
+def traits_of(tree: object, /) -> int:
+    """The traits of all parts of a statement, a node or a plain tuple."""

@@ -165,5 +165,9 @@ def facts(part, /):
     return facts_of(part)
 
 
-def traits_of(statement):
-    return gather(statement).traits
+@cython.binding(False)
+def traits_of(tree, /):
+    cdef _Gathered fields = _Gathered.__new__(_Gathered)
+    fields.below = _NONE
+    fields.read(tree)
+    return fields.traits

@@ -1,25 +1,36 @@
 """The generic passes over plans. core/plans/rewrite.py tells this module the classes, and exports its functions."""
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterator, Mapping
 from types import ModuleType
 from typing import Any, TypeVar
 
 _T = TypeVar("_T")
 
-def set_classes(part_names: Mapping[type, tuple[str, ...]], plan: ModuleType) -> None:
-    """`part_names`: for any class, its fields that hold parts of a plan."""
+def set_classes(
+    part_names: Mapping[type, tuple[str, ...]], reading_names: Callable[[type], tuple[str, ...]], plan: ModuleType
+) -> None:
+    """`part_names`: for any class, its fields that hold parts of a plan. `reading_names`: those that it reads."""
 
 def walk(tree: object) -> Iterator[Any]:
     """Every expression and node in `tree`, itself included, from the top down; also those of subqueries."""
 
-def with_operands(call: _T, first: object, function: Callable[[Any], object]) -> _T:
-    """`call` with `first` as its first argument, unless that is None, and `function` applied to the others."""
+def parts_among(tree: object, classes: Container[type[_T]]) -> list[_T]:
+    """Those parts of walk() that have exactly one of the classes."""
+
+def outermost(tree: object, cls: type[_T]) -> list[_T]:
+    """The parts of that class which `tree` reads, without those inside them; the last comes first."""
+
+def references(tree: object) -> set[int]:
+    """The ids of the columns that parts of `tree` read."""
 
 def with_parts(tree: Any, function: Callable[[Any], Any]) -> Any:
     """`tree` with `function` applied to each item of a tuple, or to the fields of a part."""
 
 def transform(tree: _T, function: Callable[[Any], Any]) -> _T:
     """`tree` with `function` applied to every expression and node in it, from the leaves up."""
+
+def transform_where(traits: int, tree: _T, function: Callable[[Any], object]) -> _T:
+    """transform(), but it may skip the parts whose facts have none of the traits."""
 
 def substitute(tree: _T, function: Callable[[Any, bool], object]) -> _T:
     """Rewrites `tree` from the top down. A result of `function(part, inside)` other than None replaces the part and is

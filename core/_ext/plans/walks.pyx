@@ -4,16 +4,19 @@ from cpython.object cimport PyObject_TypeCheck, PyTypeObject
 
 from msgspec.structs import replace
 
+from .gathering import facts
+
 cdef extern from "Python.h":
     int Py_EnterRecursiveCall(const char *where) except -1
     void Py_LeaveRecursiveCall()
 
-cdef object _part_names, _Part, _Expression, _Node, _Call, _Column, _Literal, _Parameter
+cdef object _part_names, _reading_names, _Part, _Expression, _Node, _Call, _Column, _Literal, _Parameter, _Distinct
 
 
-def set_classes(part_names, plan):
-    global _part_names, _Part, _Expression, _Node, _Call, _Column, _Literal, _Parameter
-    _part_names, _Part, _Expression, _Node, _Call = part_names, plan.Part, plan.Expression, plan.Node, plan.Call
+def set_classes(part_names, reading_names, plan):
+    global _part_names, _reading_names, _Part, _Expression, _Node, _Call, _Column, _Literal, _Parameter, _Distinct
+    _part_names, _reading_names = part_names, reading_names
+    _Part, _Expression, _Node, _Call, _Distinct = plan.Part, plan.Expression, plan.Node, plan.Call, plan.Distinct
     _Column, _Literal, _Parameter = plan.Column, plan.Literal, plan.Parameter
 
 
@@ -57,6 +60,42 @@ def walk(tree):
     cdef _Walk parts = _Walk.__new__(_Walk)
     parts.waiting = [tree]
     return parts
+
+
+def parts_among(tree, classes):
+    return [part for part in walk(tree) if type(part) in classes]
+
+
+def outermost(tree, cls):
+    cdef list found = [], waiting = [tree]
+    if not isinstance(cls, type):
+        raise TypeError("a class is expected")
+    while waiting:
+        part = waiting.pop()
+        if is_a(part, cls):
+            found.append(part)
+        elif type(part) is tuple:
+            waiting.extend(part)
+        elif part is not None and not is_leaf(part):
+            for name in <tuple?> _reading_names(type(part)):
+                waiting.append(getattr(part, name))
+    return found
+
+
+def references(tree):
+    cdef set columns = set()
+    cdef list waiting = [tree]
+    while waiting:
+        part = waiting.pop()
+        if type(part) is _Column:
+            columns.add(part.id)
+        elif type(part) is tuple:
+            waiting.extend(part)
+        elif part is not None and not is_leaf(part):
+            for name in <tuple?> _reading_names(type(part)):
+                if not (type(part) is _Distinct and name == "columns" and part.on is not None):
+                    waiting.append(getattr(part, name))
+    return columns
 
 
 cdef class _Pass:
@@ -113,8 +152,12 @@ cdef class _Pass:
 
 @cython.final
 cdef class _Upwards(_Pass):
+    cdef long traits                                         # of which a part must have one; 0: all parts are asked
+
     cdef object changed(self, part):
         cdef list chain
+        if self.traits and is_a(part, _Part) and not self.traits & <long> facts(part).traits:
+            return part
         if is_leaf(part):
             return self.function(part)
         if type(part) is not _Call:
@@ -152,16 +195,18 @@ cdef class _Downwards(_Pass):
         return inner
 
 
-def with_operands(call, first, function):
-    return _Pass(function).with_operands(call, first)
-
-
 def with_parts(tree, function):
     return _Pass(function).with_parts(tree)
 
 
 def transform(tree, function):
     return _Upwards(function).of(tree)
+
+
+def transform_where(long traits, tree, function):
+    cdef _Upwards upwards = _Upwards(function)
+    upwards.traits = traits
+    return upwards.of(tree)
 
 
 def substitute(tree, function):

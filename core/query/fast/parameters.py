@@ -18,7 +18,7 @@ from phantomdb.core._ext.values.objects import classes_of
 from phantomdb.core.functions.properties import COMPARISONS
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import type_of_value
-from phantomdb.core.plans.facts import PARAMETER, facts
+from phantomdb.core.plans.facts import ELSEWHERE, PARAMETER, traits_of
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.fast.statements import FALLBACK_ERRORS
 from phantomdb.core.values import BIGINT, DOUBLE, INT, TEXT, Kind, Type, array, class_of
@@ -52,7 +52,8 @@ def fitting(
 ) -> ParameterTypes | None:
     """The test for the parameters of a query, or of the parts of a change. None: one has a type that no value tells.
     `values`: the rows of an INSERT's VALUES among the parts, if nothing else gets to see the parameters."""
-    if isinstance(tree, plan.Node) and not facts(tree).traits & PARAMETER:
+    signs = PARAMETER | ELSEWHERE if isinstance(tree, tuple) else PARAMETER  # facts do not tell one behind AS OF
+    if not traits_of(tree) & signs:
         return ParameterTypes(())
     types: dict[int, Type] = {}
     uses = Counter[int]()

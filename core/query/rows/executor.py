@@ -18,8 +18,9 @@ import math
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
+from functools import cache, cached_property
 from itertools import chain
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
@@ -35,6 +36,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts, filtered
 from phantomdb.core.plans.facts import (
     BATCHES,
+    COMMON,
     CONTEXT,
     EFFECTS,
     JOINS,
@@ -47,7 +49,7 @@ from phantomdb.core.plans.facts import (
     WRITES,
     facts,
 )
-from phantomdb.core.plans.rewrite import reading_names, walk
+from phantomdb.core.plans.rewrite import outermost, parts_among, walk
 from phantomdb.core.query.planning.optimizer import optimize
 from phantomdb.core.query.planning.optimizer.constants import constant_truth
 from phantomdb.core.query.planning.optimizer.pushdown import push_into
@@ -163,8 +165,8 @@ def prepare(
     `deciding` the parameters for whose values there may be better plans. `delegates_groups`: large aggregations run as
     queries of their own (delegated.py). Without `counts_trips` it plans sharded tables as their own groups would."""
     if core is not None and core.write_count:
-        for part in walk(query.plan):
-            if isinstance(part, plan.Scan) and isinstance(table := catalog.get(part.table), Table):
+        for scan in parts_among(query.plan, {plan.Scan}):
+            if isinstance(table := catalog.get(scan.table), Table):
                 engine.statistics.of(table, core)
     asks = facts(query.plan).traits
     is_forced = is_forced or bool(asks & (RECORD | EFFECTS))
@@ -289,7 +291,6 @@ class _Preparer:
         self._subplans: dict[int, tuple[PhysicalNode, bool]] = {}  # by id of the subquery
         self._subqueries: list[plan.Subquery] = []  # kept, so that their ids are not reused
         self._nested: list[plan.Query] = []  # likewise
-        self._common = CommonTables(self)
         self._alternatives = self._stacked = 0
 
     # ---------------------------------------------------------------- shared by all modules
@@ -319,9 +320,9 @@ class _Preparer:
         )
 
     def _count_uses(self, query: plan.Query) -> None:
-        for part in chain(_expressions(query.plan), query.columns):
-            self._users.add(id(part))
-            self._uses.update(facts(part).columns)
+        parts = [*_expressions(query.plan), *query.columns]
+        self._users.update(map(id, parts))
+        self._uses.update([number for part in parts for number in facts(part).columns])
 
     def nested(self, query: plan.Query, *, is_repeated: bool) -> PhysicalNode:
         """The plan of a query that a change has been compiled to, in the frame of the statement."""
@@ -369,9 +370,9 @@ class _Preparer:
     # ---------------------------------------------------------------- nodes
 
     def root(self, wanted: Preference | None = None) -> PhysicalNode:
-        if (tree := with_dependencies(self.query.plan)) is not self.query.plan:
-            self.query = replace(self.query, plan=tree)
-        physical = self.node(tree, wanted)
+        if facts(self.query.plan).traits & COMMON:
+            self.query = replace(self.query, plan=with_dependencies(self.query.plan))
+        physical = self.node(self.query.plan, wanted)
         self._under.clear()  # or a cached plan would keep all ways that were rejected, for each collection to visit
         if not self.has_changes:
             return physical
@@ -383,7 +384,7 @@ class _Preparer:
         self, node: plan.Node, conditions: list[plan.Expression], wanted: Preference | None = None
     ) -> PhysicalNode:
         """`node` with additional conditions. Results are cached, since joins repeat their requests."""
-        hints = [hint for own in self.hints.values() for hint in own]
+        hints = [hint for own in self.hints.values() for hint in own] if self.hints else ()
         key = (id(node), wanted, self.is_repeated, len(hints), *map(id, hints), *map(id, conditions))
         if key not in self._under:
             try:
@@ -442,78 +443,7 @@ class _Preparer:
         return delegated(node, physical, may_give_up=self.delegates_reports)
 
     def _own(self, node: plan.Node, wanted: Preference | None) -> PhysicalNode:
-        match node:
-            case plan.Scan():
-                from phantomdb.core.query.rows import scans
-
-                return scans.scan(self, node, (), wanted)
-            case plan.Filter():
-                return self.filter(node, wanted)
-            case plan.Project():
-                return self.project(node, wanted)
-            case plan.Join():
-                from phantomdb.core.query.rows import joins as row_joins
-
-                return row_joins.join(self, node, wanted)
-            case plan.Sort():
-                from phantomdb.core.query.rows import sorts
-
-                return sorts.sort(self, node, sorts.needed_rows(node.keys, wanted))
-            case plan.Limit():
-                from phantomdb.core.query.rows import sorts
-
-                return self.node(node.input, wanted) if node.is_barrier else sorts.limit(self, node)
-            case plan.Aggregate():
-                from phantomdb.core.query.rows import aggregates
-
-                return aggregates.aggregate(self, node, wanted)
-            case plan.Window():
-                from phantomdb.core.query.rows import windows
-
-                return windows.window(self, node, [], wanted)
-            case plan.Values():
-                return self.values(node)
-            case plan.TableFunction():
-                from phantomdb.core.query.rows import functions
-
-                return functions.table_function(self, node)
-            case plan.ProjectSet():
-                from phantomdb.core.query.rows import functions
-
-                return functions.project_set(self, node, wanted)
-            case plan.VirtualTable():
-                from phantomdb.core.query.rows import functions
-
-                return functions.virtual_table(self, node, ())
-            case plan.RowsByKey():
-                from phantomdb.core.query.rows import row_keys
-
-                return row_keys.by_key(self, node)
-            case plan.Distinct():
-                from phantomdb.core.query.rows import sorts
-
-                return sorts.distinct(self, node, wanted)
-            case plan.SetOperation():
-                from phantomdb.core.query.rows import sets
-
-                return sets.set_operation(self, node, wanted)
-            case plan.With():
-                return self._common.node(node, wanted)
-            case plan.CommonScan():
-                return self.common_scan(node, [], wanted)
-            case plan.Lock():
-                from phantomdb.core.query.rows import locks
-
-                return locks.lock(self, node, wanted)
-            case plan.Modify():
-                from phantomdb.core.query.rows import changes
-
-                return changes.modify(self, node)
-            case Best():
-                from phantomdb.core.query.rows import rankings, sorts
-
-                return rankings.best(self, node, sorts.checked_number)
-        raise NotForRows
+        return _planner_of(node.__class__)(self, node, wanted)
 
     def collected(self, node: plan.Node, wanted: Preference | None) -> PhysicalNode:
         """Plans a node that reads all its rows before it gives the first, so that it does not meet what functions write
@@ -560,14 +490,16 @@ class _Preparer:
             from phantomdb.core.query.rows import sorts
 
             return sorts.no_rows(self.node(node.input))
-        if facts(node.condition).traits & WRITES:  # these come last, and see the rows that are left
+        if not (traits := facts(node.condition).traits) & (WRITES | SUBQUERY | VOLATILE):
+            return self._under_filter(node.input, conditions, wanted)
+        if traits & WRITES:  # these come last, and see the rows that are left
             last = [condition for condition in conditions if facts(condition).traits & WRITES]
             first = [condition for condition in conditions if not facts(condition).traits & WRITES]
             return self.filtered(self.node(filtered(node.input, first)), last)
         if (once := list(filter(gates.is_gate, conditions))) and not facts(node.input).traits & _IN_ORDER:
             others = [condition for condition in conditions if not gates.is_gate(condition)]
             return gates.gated(self, self.node(filtered(node.input, others), wanted), once)
-        if (self._has_effects or facts(node.condition).traits & VOLATILE) and isinstance(node.input, plan.Scan):
+        if (self._has_effects or traits & VOLATILE) and isinstance(node.input, plan.Scan):
             conditions = [self._by_keys(condition, node.input) for condition in conditions]
         if any(map(_is_semi_join, conditions)):
             from phantomdb.core.query.rows import semi_joins
@@ -581,9 +513,9 @@ class _Preparer:
         self, node: plan.Node, conditions: list[plan.Expression], wanted: Preference | None
     ) -> PhysicalNode:
         if isinstance(node, plan.Scan):
-            from phantomdb.core.query.rows import scans
+            from phantomdb.core.query.rows.scans import scan
 
-            return scans.scan(self, node, conditions, wanted)
+            return scan(self, node, conditions, wanted)
         if isinstance(node, plan.VirtualTable):
             from phantomdb.core.query.rows import functions
 
@@ -697,12 +629,17 @@ class _Preparer:
 
     # ---------------------------------------------------------------- WITH
 
+    @cached_property
+    def common(self) -> CommonTables:
+        """Made when needed, since it refers back to this object: without it, a dropped plan is freed at once."""
+        return CommonTables(self)
+
     def common_scan(
         self, node: plan.CommonScan, conditions: list[plan.Expression], wanted: Preference | None
     ) -> PhysicalNode:
-        query = self._common.inline(node)
+        query = self.common.inline(node)
         if query is None:
-            return self.filtered(self._common.scan(node), conditions)
+            return self.filtered(self.common.scan(node), conditions)
         self._nested.append(plan.Query(narrowed := push_into(query, conditions), (), ()))
         physical = self._own(narrowed, wanted)
         scan = physical if isinstance(narrowed, plan.Project) else physical.inputs[0]
@@ -710,38 +647,106 @@ class _Preparer:
         return physical
 
 
+@cache
+def _planner_of(cls: type[plan.Node]) -> Callable[[_Preparer, Any, Preference | None], PhysicalNode]:
+    """What plans the nodes of a class. Its module is loaded when the first of them comes. Raises NotForRows if there is
+    no such thing."""
+    if cls is plan.Scan:
+        from phantomdb.core.query.rows import scans
+
+        return lambda preparer, node, wanted: scans.scan(preparer, node, (), wanted)
+    if cls is plan.Filter:
+        return _Preparer.filter
+    if cls is plan.Project:
+        return _Preparer.project
+    if cls is plan.Join:
+        from phantomdb.core.query.rows import joins
+
+        return joins.join
+    if cls is plan.Sort:
+        from phantomdb.core.query.rows import sorts
+
+        return lambda preparer, node, wanted: sorts.sort(preparer, node, sorts.needed_rows(node.keys, wanted))
+    if cls is plan.Limit:
+        from phantomdb.core.query.rows import sorts
+
+        return lambda preparer, node, wanted: (
+            preparer.node(node.input, wanted) if node.is_barrier else sorts.limit(preparer, node)
+        )
+    if cls is plan.Aggregate:
+        from phantomdb.core.query.rows import aggregates
+
+        return aggregates.aggregate
+    if cls is plan.Window:
+        from phantomdb.core.query.rows import windows
+
+        return lambda preparer, node, wanted: windows.window(preparer, node, [], wanted)
+    if cls is plan.Values:
+        return lambda preparer, node, _: preparer.values(node)
+    if cls is plan.TableFunction:
+        from phantomdb.core.query.rows import functions
+
+        return lambda preparer, node, _: functions.table_function(preparer, node)
+    if cls is plan.ProjectSet:
+        from phantomdb.core.query.rows import functions
+
+        return functions.project_set
+    if issubclass(cls, plan.VirtualTable):
+        from phantomdb.core.query.rows import functions
+
+        return lambda preparer, node, _: functions.virtual_table(preparer, node, ())
+    if cls is plan.RowsByKey:
+        from phantomdb.core.query.rows import row_keys
+
+        return lambda preparer, node, _: row_keys.by_key(preparer, node)
+    if cls is plan.Distinct:
+        from phantomdb.core.query.rows import sorts
+
+        return sorts.distinct
+    if cls is plan.SetOperation:
+        from phantomdb.core.query.rows import sets
+
+        return sets.set_operation
+    if cls is plan.With:
+        return lambda preparer, node, wanted: preparer.common.node(node, wanted)
+    if cls is plan.CommonScan:
+        return lambda preparer, node, wanted: preparer.common_scan(node, [], wanted)
+    if cls is plan.Lock:
+        from phantomdb.core.query.rows import locks
+
+        return locks.lock
+    if cls is plan.Modify:
+        from phantomdb.core.query.rows import changes
+
+        return lambda preparer, node, _: changes.modify(preparer, node)
+    if cls is Best:
+        from phantomdb.core.query.rows import rankings, sorts
+
+        return lambda preparer, node, _: rankings.best(preparer, node, sorts.checked_number)
+    raise NotForRows
+
+
 # -------------------------------------------------------------------- parts
 
 
-def _expressions(node: plan.Node) -> Iterator[plan.Expression]:
+def _expressions(node: plan.Node) -> list[plan.Expression]:
     """The expressions of a plan and its subqueries; conditions are split into their parts."""
+    expressions: list[plan.Expression] = []
     waiting: list[object] = [node]
     while waiting:
-        part = waiting.pop()
-        if isinstance(part, plan.Expression):
-            yield part
+        for part in outermost(waiting.pop(), plan.Expression):
+            expressions += conjuncts(part) if part.__class__ is plan.Call else (part,)
             if facts(part).traits & SUBQUERY:
                 waiting += [(subquery.plan, subquery.outputs) for subquery in _subqueries(part)]
-        elif part.__class__ is tuple:
-            waiting += part
-        else:
-            for name in reading_names(part.__class__):
-                children = getattr(part, name)
-                waiting += conjuncts(children) if name == "condition" else (children,)
+    return expressions
 
 
-def _subqueries(expression: plan.Expression) -> Iterator[plan.Subquery]:
+def _subqueries(tree: plan.Expression | tuple[plan.Expression, ...]) -> Iterator[plan.Subquery]:
     """The outermost subqueries in an expression."""
-    waiting: list[object] = [expression]
-    while waiting:
-        part = waiting.pop()
-        if part.__class__ is tuple:
-            waiting += part
-        elif part.__class__ is plan.Subquery:
-            yield part
-            waiting += part.left
-        elif not isinstance(part, plan.Expression) or facts(part).traits & SUBQUERY:
-            waiting += [getattr(part, name) for name in reading_names(part.__class__)]
+    for subquery in outermost(tree, plan.Subquery):
+        yield subquery
+        if subquery.left:
+            yield from _subqueries(subquery.left)
 
 
 def _is_semi_join(condition: plan.Expression) -> bool:
@@ -773,6 +778,7 @@ def _under(node: plan.Project, wanted: Preference | None, computed: dict[int, pl
     for item in node.items if lacking and wanted.row_count is not None else ():
         if (number := item.column.id) in lacking and not facts(item.expression).traits & (CONTEXT | SUBQUERY):
             meanings[number], computed[number] = number, item.expression
-    if any(number not in meanings for number, _, _ in wanted.order):
+    if not lacking <= meanings.keys():
         return None
-    return replace(wanted, order=tuple((meanings[number], down, first) for number, down, first in wanted.order))
+    order = tuple([(meanings[number], down, first) for number, down, first in wanted.order])
+    return Preference(order, wanted.row_count, wanted.may_sort)

@@ -22,22 +22,22 @@ from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.facts import EFFECTS, MODIFIES, VOLATILE, facts
-from phantomdb.core.plans.rewrite import outputs, references, transform, walk
+from phantomdb.core.plans.rewrite import outputs, parts_among, references, transform
 from phantomdb.core.query.planning.optimizer.pruning import prune_columns
 from phantomdb.core.values import Kind, Type
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
 
-_CONCERNED: frozenset[type] = frozenset({plan.Join, plan.Distinct, plan.Aggregate, plan.AggregateCall})
+_CONCERNED: frozenset[type[plan.Part]] = frozenset({plan.Join, plan.Distinct, plan.Aggregate, plan.AggregateCall})
 
 
 def use_keys(query: plan.Query, catalog: Catalog) -> plan.Query:
-    parts = [part for part in walk(query.plan) if type(part) in _CONCERNED]
+    parts = parts_among(query.plan, _CONCERNED)
     if not parts or facts(query.plan).traits & MODIFIES:
         return query
     keys = _Keys(catalog)
-    for join in filter(keys.only_adds_columns, parts):
+    for join in filter(keys.only_adds_columns, [part for part in parts if type(part) is plan.Join]):
         without = transform(query, partial(_without_join, join))
         if references(without).isdisjoint(facts(join.right).created):
             return use_keys(prune_columns(without), catalog)  # the join may have been the last reader of another
@@ -78,10 +78,10 @@ class _Keys:
     def __init__(self, catalog: Catalog) -> None:
         self._catalog = catalog
 
-    def only_adds_columns(self, join: plan.Part) -> bool:
-        """Whether it is a join that keeps each left row once, and whose right columns serve only its own conditions, as
-        far as the join itself tells."""
-        if not isinstance(join, plan.Join) or join.kind is not plan.JoinKind.LEFT or join.condition is None:
+    def only_adds_columns(self, join: plan.Join) -> bool:
+        """Whether the join keeps each left row once, and its right columns serve only its own conditions, as far as
+        the join itself tells."""
+        if join.kind is not plan.JoinKind.LEFT or join.condition is None:
             return False
         right = facts(join.right)
         return (
