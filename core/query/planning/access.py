@@ -6,7 +6,7 @@ index serves only if the conditions imply its predicate. Reading in the order of
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 from msgspec.structs import replace
 
@@ -107,6 +107,12 @@ def _accesses(request: Request, implies: Callable[[Index], list[plan.Expression]
             left = [condition for condition in request.conditions if condition not in covered]
             skips.append(skip_access(request, access or Access(index), index.columns, left))
     return accesses + [access for access in skips if access is not None]
+
+
+def is_any_keyed(table: Table, sources: Iterable[plan.Source]) -> bool:
+    """Whether a key or an index might find the rows by one of these columns."""
+    keyed = {*table.key_columns, plan.ROW_KEY, *[part.column for index in table.indexes for part in index.columns]}
+    return None in keyed or any(not isinstance(source, int) or source in keyed for source in sources)
 
 
 def key_column(source: plan.Source) -> KeyColumn | None:

@@ -21,15 +21,16 @@ from phantomdb.core.values.coercion import unlimited
 
 MOST_ITEMS = 32  # of a list that is taken apart
 MOST_MERGED = 8  # ranges that are read side by side
+_OF_LISTS = (Operation.IN, Operation.QUANTIFIED)
 
 
 def alternatives(condition: plan.Expression) -> Conditions:
     """Conditions of which one is true exactly where this one is; none if it has no such form."""
     if not isinstance(condition, plan.Call) or facts(condition).traits & VOLATILE:
         return []
-    if condition.operation is Operation.OR:
+    if (operation := condition.operation) is Operation.OR:
         return branches(condition)
-    if facts(condition).traits & (ROUTINE | SUBQUERY):
+    if facts(condition).traits & (ROUTINE | SUBQUERY) or not (operation in _OF_LISTS or condition.overload.any_of):
         return []
     match condition:
         case plan.Call(operation=Operation.IN, arguments=(side, *items)):

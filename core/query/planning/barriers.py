@@ -38,11 +38,9 @@ def compares_only(condition: plan.Expression, is_allowed: Callable[[plan.Express
             waiting += part.arguments
             continue
         operands = part.arguments if isinstance(part, plan.Call) and part.overload.is_leakproof else (part,)
-        if not all(
-            is_allowed(operand) and (operand.type.element or operand.type).kind is not Kind.DECIMAL
-            for operand in operands
-        ):
-            return False
+        for operand in operands:
+            if not is_allowed(operand) or (operand.type.element or operand.type).kind is Kind.DECIMAL:
+                return False
     return True
 
 
@@ -58,7 +56,7 @@ def is_safe_operand(operand: plan.Expression) -> bool:
         operand = operand.argument
     if isinstance(operand, plan.Field):
         operand = operand.document
-    return isinstance(operand, plan.Column | plan.Literal | plan.Parameter)
+    return isinstance(operand, (plan.Column, plan.Literal, plan.Parameter))
 
 
 def passing(node: plan.Limit) -> Callable[[plan.Expression], bool]:

@@ -54,7 +54,7 @@ def ahead(
 ) -> Operator:
     """Returns `operator`, that of the node `outer`, wrapped so that it fetches ahead for a loop over the `inner` nodes.
     Their operators must exist. Returns it unchanged if fetching ahead is of no use or not allowed."""
-    if outer.locks_lazily:  # a row that is fetched ahead would be locked, though nobody may ask for it
+    if not inner or outer.locks_lazily:  # a row that is fetched ahead would be locked, though nobody may ask for it
         return operator
     if not (asking := [node for node in inner if node in assembly.made and node.asking_scans and _is_repeatable(node)]):
         return operator

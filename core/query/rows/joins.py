@@ -18,10 +18,12 @@ from phantomdb.core._ext.rows.row_collectors import AppendRows, HashJoin
 from phantomdb.core._ext.rows.row_operators import ANTI, INNER, LEFT, SEMI, NestedLoop, Operator
 from phantomdb.core.functions.properties import RANGE_COMPARISONS, Operation
 from phantomdb.core.indexes.implication import is_told_by_equality
+from phantomdb.core.indexes.terms import widened
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
-from phantomdb.core.plans.facts import LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.facts import ELSEWHERE, LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import substitute
+from phantomdb.core.query.planning.access import is_any_keyed
 from phantomdb.core.query.planning.barriers import is_leakproof
 from phantomdb.core.query.planning.optimizer.pushdown import push_into
 from phantomdb.core.query.rows.ahead import ahead, first_rows, without_effects
@@ -35,6 +37,7 @@ MOST_TABLES = 8  # in a chain of inner joins
 OTHER_STARTS = 2  # tables that are tried as the first one, if the whole join costs START_FACTOR times as much as they
 START_FACTOR = 20.0
 LEAST_COST = 4.0  # a nested loop that costs no more is not compared with a hash join
+FEW_LOOPS = 4.0  # up to which a loop that no index serves is compared with a hash join
 RISK_FACTOR = 10.0  # a loop that is chosen for its first rows may cost this many times a hash join if all are read
 IMPLIED_COST = 4000.0  # of the side of a hash join, from which it is planned again with implied conditions
 _KINDS = {INNER: "inner", LEFT: "left", SEMI: "semi", ANTI: "anti"}
@@ -203,6 +206,10 @@ def joined(
     may_hash: bool = True,
 ) -> PhysicalNode:
     """The cheaper of a nested loop and a hash join."""
+    needs_all = mode in (INNER, LEFT) and (wanted is None or wanted.row_count is None)
+    only_hashes = may_hash and needs_all and _is_loop_hopeless(preparer, left, right, conditions)
+    if only_hashes and (hashed := _hashed(preparer, left, right, conditions, mode)) is not None:
+        return hashed
     try:
         nested = _nested(preparer, left, right, conditions, mode, first_rows(wanted))
     except NotForRows:
@@ -218,6 +225,23 @@ def joined(
     if hashed is None:
         return nested
     return cheaper(nested, hashed, wanted if _is_worth_the_risk(nested, hashed, wanted) else None)
+
+
+def _is_loop_hopeless(preparer: Preparer, left: PhysicalNode, right: plan.Node, conditions: Conditions) -> bool:
+    """Whether a loop would read the same rows of a table for each of many left rows, since no index has the one column
+    that links them. It is not planned then, unless the column has NULLs: only its estimate of the rows knows those."""
+    scan = right.input if isinstance(right, plan.Filter) else right
+    if left.rows <= FEW_LOOPS or len(conditions) != 1 or preparer.is_repeated or not isinstance(scan, plan.Scan):
+        return False
+    pair = _pair(conditions[0], {column.id for column in left.columns}, facts(scan).created)
+    if pair is None or facts(right).traits & (ELSEWHERE | SUBQUERY | VOLATILE):
+        return False
+    linked, table = widened(pair[1]), preparer.catalog.table(scan.table)
+    sources = [item.source for item in scan.columns if item.column == linked]
+    if not sources or is_any_keyed(table, sources) or any(index.predicate for index in table.indexes):
+        return False
+    statistics = preparer.statistics(table.id).column(sources[0]) if isinstance(sources[0], int) else None
+    return statistics is not None and not statistics.null_fraction and not table.spread_by
 
 
 def _is_worth_the_risk(nested: PhysicalNode, hashed: PhysicalNode, wanted: Preference | None) -> bool:

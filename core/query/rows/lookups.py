@@ -11,11 +11,11 @@ from collections.abc import Callable, Sequence
 from phantomdb.core._ext.rows.row_expressions import RowFunction
 from phantomdb.core._ext.rows.row_operators import Operator, TooManyRows
 from phantomdb.core._ext.rows.row_reads import KeyedRead
-from phantomdb.core.catalog.objects import Table
 from phantomdb.core.indexes.selectivity import FEW_ROWS, fraction_of_rest, is_guessed
 from phantomdb.core.indexes.terms import Choice, KeyTerm, terms
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, facts
+from phantomdb.core.query.planning.access import is_any_keyed
 from phantomdb.core.query.rows.parts import Assembly, Detail, PhysicalNode, Preference, Preparer
 from phantomdb.core.values import Kind
 
@@ -62,7 +62,9 @@ def lookup(
     cost, chosen = START_COST + statistics.row_count * COMPARED_COST + matches * MATCH_COST, by_column[column]
     if cost >= whole.cost_for(wanted):
         return None
-    least = 0.0 if _has_keys(table, node) else whole.cost_of(1.0 if wanted is not None and wanted.row_count else None)
+    columns, sources = whole.columns, [item.source for item in node.columns]  # the plan need not keep `whole`
+    first_rows = 1.0 if wanted is not None and wanted.row_count else None
+    least = 0.0 if is_any_keyed(table, sources) else whole.cost_of(first_rows)  # a join might use that key
     preparer.cost_without_lookup = min(preparer.cost_without_lookup, least)
 
     def make(assembly: Assembly) -> Operator:
@@ -76,9 +78,9 @@ def lookup(
                 raise TooManyRows
             return found
 
-        base, undecoded = assembly.scan_block(whole.columns)
+        base, undecoded = assembly.scan_block(columns)
         return KeyedRead(
-            layout.reader(engine.store.engine, [item.source for item in node.columns], undecoded),
+            layout.reader(engine.store.engine, sources, undecoded),
             RowFunction(keys),
             assembly.expressions(conditions),
             base,
@@ -88,13 +90,7 @@ def lookup(
         "Access": f"rows by the values of {table.column_by_id(column).name} in memory",
         "Filter": conditions,
     }
-    return PhysicalNode(whole.name, make, whole.columns, min(whole.rows, matches), cost, details=lambda: details)
-
-
-def _has_keys(table: Table, node: plan.Scan) -> bool:
-    """Whether a join might find the rows by a key or an index, with the columns that the query reads."""
-    keyed = {*table.key_columns, plan.ROW_KEY, *(part.column for index in table.indexes for part in index.columns)}
-    return None in keyed or any(not isinstance(item.source, int) or item.source in keyed for item in node.columns)
+    return PhysicalNode(whole.name, make, columns, min(whole.rows, matches), cost, details=lambda: details)
 
 
 def _is_plain(term: KeyTerm) -> bool:

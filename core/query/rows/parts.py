@@ -161,7 +161,7 @@ class PhysicalNode:
         start_cost: float = math.inf,
         loops: float = 1.0,
     ) -> None:
-        self.start_cost = min(start_cost, cost)
+        self.start_cost = cost if cost < start_cost else start_cost
         self.name, self.make, self.columns, self.rows, self.cost = name, make, columns, rows, cost
         self.inputs, self.details, self.order, self.fixed, self.skips = inputs, details, order, fixed, skips
         self.once: float = once
@@ -201,6 +201,8 @@ class PhysicalNode:
     def has_order(self, order: Sequence[OrderKey]) -> bool:
         if not order:
             return True
+        if not (self.order or self.fixed):
+            return False
         from phantomdb.core.query.planning.access import order_match  # it loads the modules for indexes
 
         return order_match(self.order, order, list(self.fixed)) is False
@@ -210,8 +212,8 @@ class PhysicalNode:
         return NodeSummary(self.name, details, [node.summary() for node in self.inputs], self.rows, self.operator)
 
 
-def cost_of_all(nodes: Iterable[PhysicalNode]) -> float:
-    return sum([node.cost for node in nodes])
+def cost_of_all(nodes: Sequence[PhysicalNode]) -> float:
+    return sum([node.cost for node in nodes]) if nodes else 0.0
 
 
 class Preparer(Protocol):
@@ -348,7 +350,7 @@ class Assembly:
             raise NotForRows from None
 
     def expressions(self, expressions: Iterable[plan.Expression]) -> list[RowExpression]:
-        return [self.expression(expression) for expression in expressions]
+        return list(map(self.expression, expressions))
 
     def is_alive(self, layout: TableLayout, start: int) -> list[RowExpression]:
         """The test that a row has not expired; the frame has all its columns from slot `start` on."""

@@ -317,24 +317,21 @@ class _Scan:
         self._tenant = preparer.tenant
         if hints:
             accesses += search_candidates(self.table, node, conditions, hints, self.statistics)
-        preparer.has_guessed |= any(access.is_guessed for access in accesses)
-        accesses += [
-            moved
-            for access in accesses
-            if self._direction(access) is None
-            and (moved := access.with_moved_nulls()) is not None
-            and self._direction(moved) is not None
-        ]
+        for access in accesses:
+            preparer.has_guessed |= access.is_guessed
+        if self.wanted:
+            accesses += [
+                moved
+                for access in accesses
+                if self._direction(access) is None
+                and (moved := access.with_moved_nulls()) is not None
+                and self._direction(moved) is not None
+            ]
         if self.trips is not None:
             for access in accesses:
                 access.trip_cost = 0.0 if self._stays_in_tenant(access) else self.trips.cost(access)
         elif self.row_count is not None and len(accesses) > 1:
             accesses = self._without_gambles(accesses)
-        # Few rows are assumed to have the words of a search, so another access must read far to fill a LIMIT.
-        self._most_rows = min(
-            [one.estimated_rows for one in accesses if any(call.whole not in one.rest for call in one.searched)],
-            default=math.inf,
-        )
         self.access = accesses[0] if len(accesses) == 1 else self._cheapest(accesses)
         if self.access.cost > GOOD_COST:
             preparer.deciding |= deciding_parameters(self.table, node, conditions, self.statistics)
@@ -377,8 +374,11 @@ class _Scan:
         """An access that is cheapest only for its first rows needs a wide lead over a closed range that it would filter
         by. The rows of a range often lie together in its order, as the ids of one day do, and then it reads nearly all.
         At the geometric mean of its two costs, either choice can be wrong by the same factor."""
-        best = min(accesses, key=self._cost)
-        if self.row_count is None or not best.rest or (first_cost := self._cost(best)) >= best.cost:
+        # Few rows are assumed to have the words of a search, so another access must read far to fill a LIMIT.
+        found = [one.estimated_rows for one in accesses for call in one.searched if call.whole not in one.rest]
+        cost_of = partial(self._cost, min(found, default=math.inf))
+        best = min(accesses, key=cost_of)
+        if self.row_count is None or not best.rest or (first_cost := cost_of(best)) >= best.cost:
             return best
         closed = [
             access
@@ -386,9 +386,9 @@ class _Scan:
             if access.low is not None and access.high is not None and not access.is_guessed
             if access.cost <= math.sqrt(first_cost * best.cost)
         ]
-        return min(closed, key=self._cost, default=best)
+        return min(closed, key=cost_of, default=best)
 
-    def _cost(self, access: Access) -> float:
+    def _cost(self, most_rows: float, access: Access) -> float:
         whole = access.cost
         if not self.wanted and self.row_count is None:
             return whole
@@ -396,7 +396,7 @@ class _Scan:
             return whole + SORT_COST * access.estimated_rows
         if self.row_count is None:
             return whole
-        return min(whole, whole * self.row_count / max(min(access.estimated_rows, self._most_rows), 1.0) + 2.0)
+        return min(whole, whole * self.row_count / max(min(access.estimated_rows, most_rows), 1.0) + 2.0)
 
     # ---------------------------------------------------------------- physical nodes
 
@@ -527,7 +527,7 @@ class _Scan:
             or self.table.is_flexible
         ):
             return 0.0
-        if not (plain := list(takewhile(is_leakproof, access.rest))):
+        if not access.rest or not (plain := list(takewhile(is_leakproof, access.rest))):
             return 0.0
         if len(plain) == len(access.rest):
             return access.read_rows - access.estimated_rows
@@ -595,10 +595,11 @@ class _Scan:
             extra.append(plan.ROW_KEY)
         width = len(self.columns)
         base, undecoded = assembly.scan_block(self.columns, len(extra))
-        # a range provides the row key only after its own tests
-        keys = {item.column.id for item in self.node.columns if item.source == plan.ROW_KEY}
-        late = [condition for condition in access.rest if facts(condition).columns & keys]
-        early = [condition for condition in access.rest if condition not in late]
+        early, late = access.rest, []
+        if plan.ROW_KEY in sources:  # a range provides it only after its own tests
+            keys = {item.column.id for item in self.node.columns if item.source == plan.ROW_KEY}
+            late = [condition for condition in access.rest if facts(condition).columns & keys]
+            early = [condition for condition in access.rest if condition not in late]
         tests = [*assembly.is_alive(self.layout, base + width), *assembly.expressions(early)]
         operator = self._operator(assembly, [*sources, *extra], undecoded, tests, self._tested_columns(early), base)
         if late:
