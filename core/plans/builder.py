@@ -28,7 +28,7 @@ from phantomdb.core.errors.statements import (
     UndefinedParameter,
 )
 from phantomdb.core.functions.properties import ARITHMETIC, COMPARING, Operation
-from phantomdb.core.functions.registry import FunctionKind, Like, Resolved, resolve
+from phantomdb.core.functions.registry import FunctionKind, Like, Resolved, overloads, resolve
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.collations import Derivation, declared_with, is_collatable, under, with_collation
 from phantomdb.core.types import Collation
@@ -87,7 +87,7 @@ _FIELD_KINDS = frozenset(
 def is_untyped(expression: plan.Expression) -> bool:
     """Whether the expression is a bare NULL, a quoted literal or a text parameter, which take their type from the
     context."""
-    return expression.type.kind is Kind.NULL or getattr(expression, "is_untyped", False)
+    return getattr(expression, "is_untyped", False) or expression.type.kind is Kind.NULL
 
 
 def _is_of_unknown_type(expression: plan.Expression) -> bool:
@@ -382,7 +382,7 @@ class Builder:
             _require_one_enumeration(name, arguments[0].type, arguments[1].type, position)
         if name in COMPARISONS:
             arguments = self._beside_vector(arguments)
-            if any(argument.type == JSON_TEXT for argument in arguments):
+            if JSON_TEXT in [argument.type for argument in arguments]:
                 arguments = list(map(self._constant_as_json, arguments))
         operands, resolved = self._resolved(name, arguments, position)
         if self.styles is not None and resolved.declared.writes_arguments:
@@ -452,7 +452,7 @@ class Builder:
 
     def ordered(self, keys: Sequence[plan.SortKey]) -> tuple[plan.SortKey, ...]:
         """The keys of ORDER BY, with the fields of each row that row() has made, so that it need not be written."""
-        self.require_comparable(key.expression for key in keys)
+        self.require_comparable([key.expression for key in keys])
         ordered: list[plan.SortKey] = []
         for key in keys:
             value, is_descending = key.expression, key.is_descending
@@ -510,14 +510,9 @@ class Builder:
         self, name: str, arguments: Sequence[plan.Expression], position: int | None
     ) -> tuple[list[plan.Expression], Resolved]:
         arguments = self._with_declared_texts(arguments)
+        types, untyped = tuple([argument.type for argument in arguments]), tuple(map(is_untyped, arguments))
         try:
-            resolved = resolve(
-                name,
-                [argument.type for argument in arguments],
-                untyped=[is_untyped(argument) for argument in arguments],
-                position=position,
-                extensions=self.extensions,
-            )
+            resolved = resolve(name, types, untyped=untyped, position=position, extensions=self.extensions)
         except UndefinedFunction:
             if (typed := self._with_typed_lists(arguments)) is not None:
                 return self._resolved(name, typed, position)
@@ -525,25 +520,18 @@ class Builder:
                 name,
                 [self.cast(argument, TEXT) if argument.type.names_object else argument for argument in arguments],
             )
-            resolved = resolve(
-                name,
-                [argument.type for argument in arguments],
-                untyped=[is_untyped(argument) for argument in arguments],
-                position=position,
-                extensions=self.extensions,
-            )
+            types, untyped = tuple([argument.type for argument in arguments]), tuple(map(is_untyped, arguments))
+            resolved = resolve(name, types, untyped=untyped, position=position, extensions=self.extensions)
         patterns = resolved.overload.arguments
         takes_arrays = Like.ARRAY in patterns or (
             resolved.overload.operation in COMPARING and bool(arguments) and arguments[0].type.element is not None
         )
         if takes_arrays and (typed := self._with_typed_lists(arguments)) is not None:
             return self._resolved(name, typed, position)
-        operands = [
-            self.cast(argument, type_, is_explicit=False, position=position)
-            if is_untyped(argument) or argument.type != type_
-            else argument
-            for argument, type_ in zip(arguments, resolved.arguments, strict=True)
-        ]
+        operands = list(arguments)
+        for index, type_ in enumerate(resolved.arguments):
+            if untyped[index] or (types[index] is not type_ and types[index] != type_):
+                operands[index] = self.cast(operands[index], type_, is_explicit=False, position=position)
         if resolved.is_collated or self._collations.explicit:
             return self._collated(arguments, operands, resolved, position)
         return operands, resolved
@@ -624,8 +612,6 @@ class Builder:
 
     def kind_of(self, name: str, count: int) -> FunctionKind | None:
         """The kind of the function `name`; None if there is no such function."""
-        from phantomdb.core.functions.registry import overloads
-
         candidates = overloads(name)
         fitting = [overload for overload in candidates if overload.accepts_count(count)] or candidates
         return fitting[0].kind if fitting else None
@@ -644,7 +630,7 @@ class Builder:
         arguments, resolved = self._resolved(name, arguments, position)
         if is_distinct or resolved.overload.operation in COMPARING:
             self.require_comparable(arguments, position)
-        self.require_comparable((key.expression for key in order_by), position)
+        self.require_comparable([key.expression for key in order_by], position)
         call = plan.AggregateCall(resolved.result, name, tuple(arguments), is_distinct, tuple(order_by), condition)
         return call.meaning(resolved.declared)
 

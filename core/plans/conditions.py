@@ -69,5 +69,5 @@ def conjunction(parts: Iterable[plan.Expression]) -> plan.Expression | None:
 
 
 def filtered(node: plan.Node, parts: Conditions) -> plan.Node:
-    condition = conjunction(parts)
+    condition = conjunction(parts) if parts else None
     return node if condition is None else plan.Filter(node, condition)

@@ -120,7 +120,7 @@ def _is_constant(expression: RowExpression) -> bool:
 
 
 def _is_fixed(expression: RowExpression) -> bool:
-    return isinstance(expression, Constant | ParameterValue | ParameterResult)
+    return isinstance(expression, (Constant, ParameterValue, ParameterResult))
 
 
 _COMPARISONS: dict[str, Callable[[Any, Any], bool]] = {
@@ -149,7 +149,7 @@ def comparison(name: str, left: Type, right: Type) -> Callable[[Any, Any], Any]:
 
 
 def _are_alike(left: Type, right: Type) -> bool:
-    return coercion.same_shape(coercion.without_parameters(left), coercion.without_parameters(right))
+    return left is right or coercion.same_shape(coercion.without_parameters(left), coercion.without_parameters(right))
 
 
 class _Compiler:
@@ -168,28 +168,27 @@ class _Compiler:
     def compile(self, expression: Expression, depth: int) -> RowExpression:
         if depth > MAX_NESTING:
             raise StatementTooComplex(f"an expression is nested more than {MAX_NESTING} levels deep")
-        match expression:
-            case Column():
-                column = ColumnValue(position := self.columns[expression.id])
-                return DecodedValue(column) if position in self.undecoded else column
-            case Literal():
-                return Constant(expression.value)
-            case Parameter():
-                return ParameterValue(self.context, expression.index)
-            case Call():
-                special = _SPECIAL.get(expression.operation)
-                return special(self, expression, depth + 1) if special else self.calls(expression, depth + 1)
-            case Cast():
-                return self.cast(expression, depth + 1)
-            case Case():
-                return self.case(expression, depth + 1)
-            case Field():
-                from phantomdb.core.values.field_values import field_reader
+        if type(expression) is Column:
+            column = ColumnValue(position := self.columns[expression.id])
+            return DecodedValue(column) if position in self.undecoded else column
+        if type(expression) is Literal:
+            return Constant(expression.value)
+        if type(expression) is Parameter:
+            return ParameterValue(self.context, expression.index)
+        if type(expression) is Call:
+            special = _SPECIAL.get(expression.operation)
+            return special(self, expression, depth + 1) if special else self.calls(expression, depth + 1)
+        if type(expression) is Cast:
+            return self.cast(expression, depth + 1)
+        if type(expression) is Case:
+            return self.case(expression, depth + 1)
+        if type(expression) is Field:
+            from phantomdb.core.values.field_values import field_reader
 
-                read = field_reader(expression.path, expression.type, expression.reading)
-                return FunctionValue(read, [self.compile(expression.document, depth + 1)], True)
-            case Subquery():
-                return self.subquery(expression, depth + 1)
+            read = field_reader(expression.path, expression.type, expression.reading)
+            return FunctionValue(read, [self.compile(expression.document, depth + 1)], True)
+        if type(expression) is Subquery:
+            return self.subquery(expression, depth + 1)
         raise FeatureNotSupported(f"{type(expression).__name__} cannot be evaluated for a row")
 
     def all(self, expressions: Iterable[Expression], depth: int) -> list[RowExpression]:
@@ -280,7 +279,7 @@ class _Compiler:
         if any(isinstance(argument, Constant) and argument.constant is None for argument in arguments):
             return Constant(None)
         compiled: RowExpression
-        is_same = coercion.same_shape(coercion.without_parameters(left.type), coercion.without_parameters(right.type))
+        is_same = _are_alike(left.type, right.type)
         if is_same and is_plain(left.type.for_equality if call.operation in _EQUALITIES else left.type):
             compiled = Comparison(call.name, *arguments)
         elif is_same and sort_key(left.type) is float_key:

@@ -127,7 +127,7 @@ class BaseQueryBinder(ABC):
 
     def resolve_types(self, query: plan.Query) -> plan.Query:
         """Returns the query in which the outputs that are quoted literals have become text."""
-        if not any(column.id in self.untyped for column in query.columns):
+        if not self.untyped or not any(column.id in self.untyped for column in query.columns):
             return query
         types = [self.builder.resolve_type(self.untyped.get(column.id, column)).type for column in query.columns]
         node, columns = self.converted(query, types)

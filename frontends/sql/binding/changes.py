@@ -513,8 +513,7 @@ class ChangeBinder:
                 )
             bound = binder.bind(value) if isinstance(value, dict) else value
             if steps:
-                before = expressions.get(column.id) or binder.scope.find(column.name, self._alias)
-                assert isinstance(before, plan.Expression)
+                before = expressions.get(column.id) or binder.scope.qualified(column.name, self._alias)
                 bound = with_subscripts(binder, before, steps, bound, column.name)
             expressions[column.id] = self._assigned(table, column, bound, position)
         assignments = tuple(plan.Assignment(number, value) for number, value in expressions.items())

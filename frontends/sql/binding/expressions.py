@@ -38,7 +38,7 @@ from phantomdb.frontends.sql.binding.json import calls as json_calls
 from phantomdb.frontends.sql.binding.rows import RowBinder, parts_of, subquery_of
 from phantomdb.frontends.sql.binding.scope import Relation
 from phantomdb.frontends.sql.binding.subscripts import rectangular
-from phantomdb.frontends.sql.syntax.parse import kind_of, location_of, names_of, part, text_of
+from phantomdb.frontends.sql.syntax.parse import kind_of, location_of, names_of, text_of
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -63,7 +63,7 @@ class ExpressionBinder(BaseExpressionBinder):
         return RowBinder(self)
 
     def bind(self, node: pg.Node) -> plan.Expression:
-        kind, body = part(node)
+        ((kind, body),) = node.items()
         method = _METHODS.get(kind)
         try:
             if method is None:  # a statement without calls does not load their code
@@ -142,8 +142,10 @@ class ExpressionBinder(BaseExpressionBinder):
 
     def _operator(self, body: pg.A_Expr) -> plan.Expression:
         """Binds a + b + c + ... without a call for each: a sum may have hundreds of parts."""
+        if "A_Expr" not in body.get("lexpr", ()):
+            return self._applied(body, None)
         chain = [body]
-        while "lexpr" in body and kind_of(body["lexpr"]) == "A_Expr":
+        while "A_Expr" in body.get("lexpr", ()):
             body = body["lexpr"]["A_Expr"]
             if body["kind"] != "AEXPR_OP" or "lexpr" not in body:
                 break

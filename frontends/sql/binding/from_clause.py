@@ -221,7 +221,8 @@ class FromBinder:
     def _relation(self, body: pg.RangeVar) -> FromItem:
         name, schema, position = body["relname"], body.get("schemaname", ""), body.get("location")
         alias = body.get("alias", {}).get("aliasname", "")
-        self.queries.names.require_schema_of(body)
+        if schema:
+            self.queries.names.require_schema_of(body)
         timestamp = bind_as_of(self.queries, position)
         if not schema and (common := self.queries.common_table(name)) is not None:
             item = self._common(common, name)
@@ -282,20 +283,16 @@ class FromBinder:
 
     def stored(self, table: Table, alias: str, as_of: plan.Expression | None = None) -> FromItem:
         """Binds all columns of a table; the optimizer drops unused ones."""
-        columns = [self.builder.column(column.type, column.name) for column in table.columns]
-        scanned = tuple(
-            plan.ScanColumn(column, stored.id) for column, stored in zip(columns, table.columns, strict=True)
-        )
-        relation = Relation(
-            alias,
-            [(column.name, column) for column in columns],
-            self._schema(table, alias),
-            table.id,
-            {item.column.id: item.stored for item in scanned},
-        )
+        relation = Relation(alias, [], self._schema(table, alias), table.id)
+        columns, scanned = [], []
+        for stored in table.columns:
+            columns.append(column := self.builder.column(stored.type, stored.name))
+            scanned.append(plan.ScanColumn(column, stored.id))
+            relation.columns.append((stored.name, column))
+            relation.sources[column.id] = stored.id
         if self.queries.asks_system_columns:
             key = self.builder.column(BYTES, "ctid")
-            scanned = (*scanned, plan.ScanColumn(key, plan.ROW_KEY))
+            scanned.append(plan.ScanColumn(key, plan.ROW_KEY))
             relation.system = [("ctid", key), ("xmax", plan.Literal(BIGINT, 0)), self._table_oid(table, columns)]
         if table.is_flexible:
             fields, (key, document) = self.queries.names.fields, columns
@@ -304,7 +301,7 @@ class FromBinder:
                 document,
                 partial(collections.field, fields, self.builder, table, document),
             )
-        return FromItem(plan.Scan(table.id, scanned, as_of), Scope([relation], self.outer))
+        return FromItem(plan.Scan(table.id, tuple(scanned), as_of), Scope([relation], self.outer))
 
     def _table_oid(self, relation: Table | View, columns: Sequence[plan.Expression]) -> tuple[str, plan.Expression]:
         from phantomdb.frontends.sql.partitions.rows import table_oid

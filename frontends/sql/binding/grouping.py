@@ -21,8 +21,8 @@ from msgspec.structs import replace
 
 from phantomdb.core.errors.statements import GroupingError, StatementTooComplex, WindowingError
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import SUBQUERY, facts
-from phantomdb.core.plans.rewrite import substitute, transform, walk
+from phantomdb.core.plans.facts import AGGREGATE, SET_CALL, SUBQUERY, WINDOW, facts, traits_of
+from phantomdb.core.plans.rewrite import references, substitute, transform, walk
 from phantomdb.core.values import INT
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
@@ -90,15 +90,18 @@ class Grouping:
         self._require_grouped((*parts, having))
         computed = ComputedColumns(self.builder)
         calls = [plan.Item(column, _with_one_value(call, computed)) for call, column in self.aggregates.items()]
-        set_calls = SetCalls(self.builder)
-        keys = set_calls.replaced(tuple(self.keys))
-        self.builder.require_comparable(key.expression for key in keys)
+        keys = tuple(self.keys)
+        if traits_of(keys) & SET_CALL:
+            set_calls = SetCalls(self.builder)
+            keys = set_calls.replaced(keys)
+            tree = set_calls.above(tree)
+        self.builder.require_comparable([key.expression for key in keys])
         tree = plan.Aggregate(
-            computed.below(set_calls.above(tree)),
+            computed.below(tree),
             keys,
             tuple(calls),
             None if self.sets is None else tuple(self.sets),
-            tuple((column, positions) for positions, column in self.grouping_calls.items()),
+            tuple(zip(self.grouping_calls.values(), self.grouping_calls, strict=True)),
         )
         return (plan.Filter(tree, having) if having is not None else tree), parts
 
@@ -233,10 +236,14 @@ class Grouping:
 
     def _has_aggregate(self, parts: tuple[object, ...], is_in_subquery: bool = False) -> bool:
         """Returns whether an aggregate of this level is called; a call with OVER does not count."""
+        if not traits_of(parts) & AGGREGATE:
+            return False
         is_there = False
 
         def look(part: plan.Expression, inside: bool) -> plan.Expression | None:
             nonlocal is_there
+            if not facts(part).traits & AGGREGATE:
+                return part
             inside = inside or is_in_subquery
             if isinstance(part, plan.WindowCall):
                 inner = (part.call.arguments, part.call.order_by, part.call.condition, part.partition_by, part.order_by)
@@ -251,12 +258,14 @@ class Grouping:
     def _add_dependent_columns(self, parts: Outputs) -> None:
         """Adds as keys the used columns of tables that are grouped by their primary key. With grouping sets, the
         primary key must be in all of them."""
-        always = [item for at, item in enumerate(self.keys) if all(at in keys for keys in self.sets or ())]
+        always = self.keys
+        if self.sets is not None:
+            always = [item for at, item in enumerate(self.keys) if all(at in keys for keys in self.sets)]
         grouped = {part.id for item in always if isinstance(part := _key_itself(item.expression), plan.Column)}
         if not grouped:
             return
         for relation in self.source.scope.relations:
-            if relation.table is None:
+            if relation.table is None or grouped.isdisjoint(relation.sources):
                 continue
             table = self.queries.names.catalog.table(relation.table)
             by_source = {source: number for number, source in relation.sources.items()}
@@ -287,6 +296,8 @@ class Grouping:
                 self.keys.append(plan.Item(self.builder.column(number.type), number))
 
     def _require_grouped(self, parts: tuple[object, ...]) -> None:
+        if references(parts) <= {item.column.id for item in self.keys} | {one.id for one in self.aggregates.values()}:
+            return
         own = self._own
         for inner in walk(parts):
             if isinstance(inner, plan.Field) and isinstance(inner.document, plan.Column) and inner.document.id in own:
@@ -355,9 +366,7 @@ def _is_of_groups(part: object) -> TypeGuard[plan.AggregateCall | plan.Call]:
 
 
 def _has_window(expression: plan.Expression) -> bool:
-    return not facts(expression).traits & SUBQUERY and any(
-        isinstance(part, plan.WindowCall) for part in walk(expression)
-    )
+    return facts(expression).traits & (SUBQUERY | WINDOW) == WINDOW
 
 
 def _is_same(key: plan.Expression, other: plan.Expression) -> bool:

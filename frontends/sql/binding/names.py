@@ -323,8 +323,8 @@ class Names:
 
 def require_populated(catalog: Catalog, relations: Iterable[int]) -> None:
     """Raises NotInThatState if a relation is a materialized view WITH NO DATA, or a view over one."""
-    for table in (catalog.table(number) for relation in relations for number in catalog.tables_below(relation)):
-        if not table.is_populated:
+    for number in catalog.with_tables_below(relations):
+        if isinstance(table := catalog.get(number), Table) and not table.is_populated:
             raise NotInThatState(
                 f'materialized view "{table.name}" has not been populated; use REFRESH MATERIALIZED VIEW',
                 table=table.name,

@@ -24,7 +24,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import is_untyped, type_of_all
-from phantomdb.core.plans.facts import facts
+from phantomdb.core.plans.facts import SET_CALL, facts, traits_of
 from phantomdb.core.plans.locks import locked
 from phantomdb.core.plans.rewrite import outputs, walk
 from phantomdb.core.values import BIGINT, NUMERIC, Kind, Type
@@ -37,7 +37,7 @@ from phantomdb.frontends.sql.binding.locks import bind_locks
 from phantomdb.frontends.sql.binding.recursion import in_order, relation_names, require_ending
 from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation, Scope
 from phantomdb.frontends.sql.binding.select_list import Outputs, output_type, referenced_item, select_item
-from phantomdb.frontends.sql.binding.set_returning import has_set_call, with_set_calls
+from phantomdb.frontends.sql.binding.set_returning import with_set_calls
 from phantomdb.frontends.sql.binding.windows import extract_windows, named_windows
 from phantomdb.frontends.sql.syntax.parse import location_of, names_of
 
@@ -319,7 +319,7 @@ class QueryBinder(BaseQueryBinder):
         )
         tree, parts = extract_windows(self.builder, tree, parts)
         values, order, distinct_on = list(parts.values), list(parts.order), list(parts.distinct_on)
-        if any(map(has_set_call, (*values, *(key.expression for key in order), *distinct_on))):
+        if traits_of(tuple(parts)) & SET_CALL:
             _require_leading(order, distinct_on)
             needs_order_above = (distinct is not None and not distinct_on) or "TIES" in body["limitOption"]
             tree, values, order, distinct_on = with_set_calls(
@@ -331,7 +331,7 @@ class QueryBinder(BaseQueryBinder):
                 "FOR UPDATE beside DISTINCT, GROUP BY, HAVING, aggregates, windows or set-returning functions",
                 position=location_of(body),
             )
-        names = tuple(name for name, _ in items)
+        names = tuple([name for name, _ in items])
         tree, columns = self._finish(
             tree,
             names,
@@ -369,12 +369,13 @@ class QueryBinder(BaseQueryBinder):
         columns: list[plan.Column] = []
         by_expression: dict[plan.Expression, plan.Column] = {}
         for name, type_, value in zip(names, types, values, strict=True):
-            column = self.builder.column(type_ or self.builder.resolve_type(value).type, name)
-            if is_untyped(value) and isinstance(value, (plan.Literal, plan.Parameter)):
+            typed = self.builder.resolve_type(value)
+            column = self.builder.column(type_ or typed.type, name)
+            if typed is not value and isinstance(value, (plan.Literal, plan.Parameter)):
                 self.untyped[column.id] = value
-            items.append(plan.Item(column, self.builder.resolve_type(value)))
+            items.append(plan.Item(column, typed))
             columns.append(column)
-            by_expression.setdefault(self.builder.resolve_type(value), column)
+            by_expression.setdefault(typed, column)
         hidden = [plan.Item(column, column) for column in kept]
 
         def column_of(expression: plan.Expression, clause: str) -> plan.Expression:
@@ -418,6 +419,8 @@ class QueryBinder(BaseQueryBinder):
         return self._limited(query, body, Scope(outer=outer))
 
     def _limited(self, query: plan.Query, body: pg.SelectStmt, scope: Scope) -> plan.Query:
+        if "limitCount" not in body and "limitOffset" not in body:
+            return query
         count, skipped = self._row_count(body.get("limitCount"), scope), self._row_count(body.get("limitOffset"), scope)
         for word, bound in (("LIMIT", count), ("OFFSET", skipped)):
             if bound is not None and facts(bound).columns and facts(bound).columns & facts(query.plan).created:

@@ -80,22 +80,25 @@ class Scope:
         """Returns the relation of that name, in this scope or an outer one."""
         scope: Scope | None = self
         while scope is not None:
-            named = [
-                relation for relation in scope.relations if relation.alias == alias and schema in ("", relation.schema)
-            ]
-            if len(named) > 1:
-                raise AmbiguousAlias(f'table reference "{alias}" is ambiguous', position=position, table=alias)
-            if named:
-                return named[0]
+            named = None
+            for relation in scope.relations:
+                if relation.alias == alias and (not schema or schema == relation.schema):
+                    if named is not None:
+                        raise AmbiguousAlias(f'table reference "{alias}" is ambiguous', position=position, table=alias)
+                    named = relation
+            if named is not None:
+                return named
             scope = scope.outer
         return None
 
     def resolve(self, parts: list[str], position: int | None = None) -> plan.Expression | Relation:
         """Returns what `name`, `table.name`, `schema.table.name` or, in a collection, a path of fields means."""
-        *before, name = parts
+        name = parts[-1]
         try:
+            if len(parts) == 1:
+                return self.find(name, position)
             if len(parts) <= 3:
-                return self.find(name, before[-1] if before else "", before[0] if len(before) == 2 else "", position)
+                return self.qualified(name, parts[-2], parts[0] if len(parts) == 3 else "", position)
             raise UndefinedColumn(f"there is no column {'.'.join(parts)}", position=position, column=name)
         except (UndefinedColumn, UndefinedTable):
             if (value := self._field(parts)) is None:
@@ -134,12 +137,8 @@ class Scope:
         relation = self.relation(name)
         return None if relation is None or relation.is_value else relation
 
-    def find(
-        self, name: str, qualifier: str = "", schema: str = "", position: int | None = None
-    ) -> plan.Expression | Relation:
+    def find(self, name: str, position: int | None = None) -> plan.Expression | Relation:
         """Returns the column `name`; or the relation, if a relation has that name (a whole row)."""
-        if qualifier:
-            return self._qualified(name, qualifier, schema, position)
         scope: Scope | None = self
         while scope is not None:
             columns = scope.named(name)
@@ -170,7 +169,8 @@ class Scope:
                 self._by_name.setdefault(own_name, []).append(column)
         return self._by_name.get(name, [])
 
-    def _qualified(self, name: str, qualifier: str, schema: str, position: int | None) -> plan.Expression:
+    def qualified(self, name: str, qualifier: str, schema: str = "", position: int | None = None) -> plan.Expression:
+        """Returns the column `qualifier.name`."""
         relation = self.relation(qualifier, schema, position)
         if relation is None:
             raise UndefinedTable(

@@ -32,9 +32,7 @@ class Outputs(NamedTuple):
 
     def substituted(self, change: Callable[[plan.Expression, bool], plan.Expression | None]) -> Outputs:
         """Returns the result of substitute() for each list."""
-        return Outputs(
-            substitute(self.values, change), substitute(self.order, change), substitute(self.distinct_on, change)
-        )
+        return Outputs(*substitute((self.values, self.order, self.distinct_on), change))
 
 
 def select_item(target: pg.Node, binder: BaseExpressionBinder) -> NamedColumns:

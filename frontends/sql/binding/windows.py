@@ -16,6 +16,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder, is_untyped
+from phantomdb.core.plans.facts import WINDOW, traits_of
 from phantomdb.core.values import BIGINT, DOUBLE, INTERVAL, Kind
 from phantomdb.core.values.coercion import without_parameters
 from phantomdb.frontends.sql.binding import clauses as c
@@ -145,6 +146,8 @@ def _frame(binder: BaseExpressionBinder, window: pg.WindowDef, keys: Sequence[pl
 
 def extract_windows(builder: Builder, tree: plan.Node, parts: Outputs) -> tuple[plan.Node, Outputs]:
     """Replaces the window calls by columns of one Window node."""
+    if not traits_of(tuple(parts)) & WINDOW:
+        return tree, parts
     calls: dict[plan.WindowCall, plan.Column] = {}
 
     def extract(part: plan.Expression, inside: bool) -> plan.Column | None:

@@ -59,7 +59,7 @@ class Candidate(NamedTuple):
 def functions_named(names: Names, path: Sequence[str]) -> list[Function]:
     """Returns all functions of that name, in the order of the schemas that are searched. May raise UndefinedSchema."""
     schema, name = names.schema_in(path), path[-1]
-    if schema in ("pg_catalog", "information_schema"):
+    if schema in ("pg_catalog", "information_schema") or not (schema or names.catalog.has_functions):
         return []
     functions = _in_schemas(names, names.path(schema), schema, name)
     if schema or all(map(names.is_trusted, functions)):

@@ -85,8 +85,11 @@ class Template:
         self._first, self._liftable, self.free = first, liftable, tuple(sorted(free))
         self.parameter_count = 0 if liftable is None else liftable.parameter_count
         self.arrays = frozenset[int]() if liftable is None else liftable.arrays.intersection(free)
-        self._fixed = tuple(index for index in range(len(first)) if index not in free)
-        self._watched = tuple(index for index in self._fixed if liftable is None or index in liftable.constants)
+        self._fixed: Sequence[int] = range(len(first))
+        self._watched: Sequence[int] = self._fixed
+        if liftable is not None:
+            self._fixed = tuple([index for index in self._fixed if index not in free])
+            self._watched = tuple([index for index in self._fixed if index in liftable.constants])
         self._texts: Bounded[tuple[str, ...], str] = Bounded(TEXTS_MAX)
 
     def may_free(self, constants: Sequence[Constant]) -> bool:
