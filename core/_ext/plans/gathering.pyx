@@ -158,15 +158,13 @@ cdef object facts_of(part):
     return gather_and_keep(chain.pop())
 
 
-@cython.binding(False)
-def facts(part, /):
+def facts(part):
     if not is_a(part, _Part):
         raise TypeError(f"only expressions and nodes have facts, not {type(part).__name__}")
     return facts_of(part)
 
 
-@cython.binding(False)
-def traits_of(tree, /):
+def traits_of(tree):
     cdef _Gathered fields = _Gathered.__new__(_Gathered)
     fields.below = _NONE
     fields.read(tree)
