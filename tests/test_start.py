@@ -41,7 +41,7 @@ STATEMENT = {
     "": "frontends",
     "core": "activity context frontends functions plans query tables types values version",
     "core._ext": "plans rows sessions text values",
-    "core._ext.plans": "walks",
+    "core._ext.plans": "gathering walks",
     "core._ext.rows": """
         call_checks common_rows plan_runs result_fields row_collectors row_expressions row_operators
         row_reader statement_runs undecoded work_limit writes""",
