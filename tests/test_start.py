@@ -42,7 +42,7 @@ STATEMENT = {
     "": "frontends",
     "core": "activity context frontends functions plans query tables types values version",
     "core._ext": "plans rows sessions text values",
-    "core._ext.plans": "walks",
+    "core._ext.plans": "gathering walks",
     "core._ext.rows": """
         call_checks common_rows counters result_fields row_collectors row_expressions row_operators row_reader runs
         undecoded work_limit writes""",

@@ -9,8 +9,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from functools import cache
 from inspect import get_annotations
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -43,9 +44,6 @@ class _PartNames(dict[type, tuple[str, ...]]):
 
 
 _PART_NAMES = _PartNames()
-walks.set_classes(_PART_NAMES, plan)
-walk, transform, substitute = walks.walk, walks.transform, walks.substitute
-with_parts, with_operands = walks.with_parts, walks.with_operands
 
 
 def along(
@@ -86,42 +84,31 @@ def columns_of(tree: object) -> set[int]:
 
 
 # Fields that hold the columns that a part creates, not those that it reads.
-_CREATED: dict[type, set[str]] = {
-    plan.ScanColumn: {"column"},
-    plan.Item: {"column"},
-    plan.Values: {"columns"},
-    plan.CommonScan: {"columns"},
-    plan.TableFunction: {"columns", "ordinality"},
-    plan.SetOperation: {"columns"},
-    plan.Aggregate: {"grouping"},
+_CREATED: dict[type, tuple[str, ...]] = {
+    plan.ScanColumn: ("column",),
+    plan.Item: ("column",),
+    plan.Values: ("columns",),
+    plan.CommonScan: ("columns",),
+    plan.TableFunction: ("columns", "ordinality"),
+    plan.SetOperation: ("columns",),
+    plan.Aggregate: ("grouping",),
 }
-_reading: dict[type, tuple[str, ...]] = {}
 
 
-def reading_names(cls: type) -> tuple[str, ...]:
+def creating_names(cls: type) -> tuple[str, ...]:
+    """The fields that hold the columns that a part creates."""
+    return _CREATED.get(cls, ())
+
+
+def _reading_names(cls: type) -> tuple[str, ...]:
     """The fields of _PART_NAMES that hold what a part reads."""
-    names = _reading.get(cls)
-    if names is None:
-        created = _CREATED.get(cls, ())
-        names = _reading[cls] = tuple(name for name in _PART_NAMES[cls] if name not in created)
-    return names
+    return tuple(name for name in _PART_NAMES[cls] if name not in creating_names(cls))
 
 
-def references(tree: Any) -> set[int]:
-    """The ids of the columns that parts of `tree` read."""
-    columns: set[int] = set()
-    waiting = [tree]
-    while waiting:
-        part = waiting.pop()
-        cls = part.__class__
-        if cls is tuple:
-            waiting += part
-        elif cls is plan.Column:
-            columns.add(part.id)
-        else:
-            is_skipped = cls is plan.Distinct and part.on is not None
-            waiting += [getattr(part, name) for name in reading_names(cls) if not (is_skipped and name == "columns")]
-    return columns
+reading_names: Callable[[type], tuple[str, ...]] = cache(_reading_names)
+walks.set_classes(_PART_NAMES, reading_names, plan)
+walk, parts_among, outermost, references = walks.walk, walks.parts_among, walks.outermost, walks.references
+transform, substitute, with_parts = walks.transform, walks.substitute, walks.with_parts
 
 
 def outputs(node: plan.Node) -> tuple[plan.Column, ...]:
@@ -153,17 +140,6 @@ def outputs(node: plan.Node) -> tuple[plan.Column, ...]:
             returning = None if isinstance(node.change, plan.Merge) else node.change.returning
             return () if returning is None else tuple(item.column for item in returning.items)
     raise AssertionError(type(node).__name__)
-
-
-def created_columns(node: plan.Node) -> tuple[plan.Column, ...]:
-    """The output columns that do not come from the node's inputs."""
-    if isinstance(node, plan.Window):
-        return tuple(item.column for item in node.items)
-    if isinstance(
-        node, (plan.Filter, plan.Sort, plan.Limit, plan.With, plan.Join, plan.ProjectSet, plan.Distinct, plan.Lock)
-    ):
-        return ()
-    return outputs(node)
 
 
 def apart_from_changes(
