@@ -1,8 +1,9 @@
 """A round of a server's loop (phantomdb/server/node/loop.py): it waits for events, and passes each to its peer.
 
-To sleep and be woken costs more than a read by key, several times more in a virtual machine. So while requests follow
-each other closely, the loop asks again for a moment before it sleeps. Each time that this is in vain, it sleeps at once
-for twice as many rounds.
+To sleep and be woken costs more than a read by key, several times more in a virtual machine. So while the requests of a
+single client follow each other closely, the loop asks again for a moment before it sleeps. Each time that this is in
+vain, it sleeps at once for twice as many rounds. Among several clients it never does: requests that arrive while it
+wakes share the next round, and asking would fill all its pauses with work.
 """
 cimport cython
 
@@ -32,10 +33,10 @@ cdef class EagerPoll:
         if self.to_pass:
             self.to_pass -= 1
             return self.ask(timeout_s)
-        if events := self.ask(0):    # which tells nothing of whether asking again pays
-            return events
         if not self.is_idle():
             return self.ask(timeout_s)
+        if events := self.ask(0):    # which tells nothing of whether asking again pays
+            return events
         until_s = perf_counter() + EAGER_S
         while perf_counter() < until_s:
             if events := self.ask(0):
@@ -61,7 +62,7 @@ cdef class Rounds:
         tasks, changes = self._tasks, self.changes
         if self._rests_until_s or self.brief_waits.queues:
             timeout_s = self._expire(timeout_s)
-        if tasks or self._eager_poll is None:
+        if tasks or self._eager_poll is None or self.alone_count < ALONE_ROUNDS:
             events = self._poller.poll(0 if tasks else timeout_s)
         else:
             events = self._eager_poll.poll(timeout_s)

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import itertools
+from collections import deque
+from types import SimpleNamespace
 
 import pytest
 
 from phantomdb.protocol._ext import rounds
+from phantomdb.protocol._ext.turn_taking import SwitchInterval
 
 
 class Epoll:
@@ -33,3 +36,26 @@ def test_polling_follows_the_pace_of_requests(monkeypatch: pytest.MonkeyPatch) -
     epoll.gap = 3
     assert all(poll(None) for _ in range(5000))
     assert epoll.slept <= 5000 + 2 * (rounds.PASSED_MAX + 1)
+
+
+class Clients(rounds.Rounds):
+    """A loop whose clients send a request in turns, each as soon as the loop asks."""
+
+    def __init__(self, count: int) -> None:
+        self.turns, self.asked = itertools.cycle(range(1, count + 1)), 0
+        self._poller, self._eager_poll = self, rounds.EagerPoll(self, lambda: True)
+        self._peers, self._tasks, self._switch_interval = {}, deque(), SwitchInterval()
+        self.changes, self.brief_waits = SimpleNamespace(begun=False), SimpleNamespace(queues={})
+        self._keys_may_differ, self._take_event = lambda: False, lambda number: None
+
+    def poll(self, timeout_s: float | None) -> list[tuple[int, int]]:
+        self.asked += timeout_s == 0
+        return [(next(self.turns), 1)]
+
+
+@pytest.mark.parametrize(("count", "polls"), [(1, True), (2, False)])
+def test_only_a_lone_client_is_polled_for(count: int, polls: bool) -> None:
+    loop = Clients(count)
+    for _ in range(100):
+        loop._round(None)
+    assert bool(loop.asked) is polls
