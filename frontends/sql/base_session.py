@@ -33,13 +33,20 @@ from phantomdb.core.query.sessions.session import StalePlan
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql import fast_paths
+from phantomdb.frontends.sql._ext.passed_values import TypedValues, are_in_order, parameter_values, passed_types
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, Running
 from phantomdb.frontends.sql.binding.collections import CollectionFields
 from phantomdb.frontends.sql.binding.names import Names, require_populated
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.binding.scope import Variables
-from phantomdb.frontends.sql.parameters import FastKey, Parameters, PassedTypes, equal_parameters, given_values, parameter_types
-from phantomdb.frontends.sql._ext.passed_values import TypedValues, parameter_values, passed_types, are_in_order
+from phantomdb.frontends.sql.parameters import (
+    FastKey,
+    Parameters,
+    PassedTypes,
+    equal_parameters,
+    given_values,
+    parameter_types,
+)
 from phantomdb.frontends.sql.plan_cache import BoundStatement, FastStatements, PlanCache
 from phantomdb.frontends.sql.session_statements import SessionStatement
 from phantomdb.frontends.sql.settings import PreparedStatement, SessionConfiguration

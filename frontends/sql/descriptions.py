@@ -28,11 +28,11 @@ from phantomdb.core.plans.builder import parameter_type
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.values import JSON, NULL, TEXT, Kind, Type
 from phantomdb.frontends.sql import settings
+from phantomdb.frontends.sql._ext.passed_values import TypedValues
 from phantomdb.frontends.sql.binding import clauses
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Scope
 from phantomdb.frontends.sql.parameters import parameter_types, used_values
-from phantomdb.frontends.sql._ext.passed_values import TypedValues
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, query_of, with_condition
 from phantomdb.frontends.sql.utility import cursors
 

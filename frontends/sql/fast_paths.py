@@ -10,8 +10,8 @@ from phantomdb.core.plans.facts import CONTEXT, ELSEWHERE, LOCKS, MODIFIES, ROUT
 from phantomdb.core.query.fast.queries import FastQuery
 from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
 from phantomdb.core.values.parameters import is_wide
-from phantomdb.frontends.sql.parameters import PLAIN, FastKey, Parameters, are_among, given_values
 from phantomdb.frontends.sql._ext.passed_values import fast_key
+from phantomdb.frontends.sql.parameters import PLAIN, FastKey, Parameters, are_among, given_values
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session

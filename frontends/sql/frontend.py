@@ -36,9 +36,9 @@ from phantomdb.core.query.fast.control import Control
 from phantomdb.core.query.fast.statements import FastChange, FastStatement
 from phantomdb.core.query.result import Result, Row, RowStream
 from phantomdb.core.values.parameters import own_values
+from phantomdb.frontends.sql._ext.passed_values import TypedValues, are_simple, fast_key, parameter_values, passed_types
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import PLAIN, FastKey, Parameters, parameter_types, representative
-from phantomdb.frontends.sql._ext.passed_values import TypedValues, fast_key, parameter_values, passed_types, are_simple
 from phantomdb.frontends.sql.plan_cache import BoundStatement
 from phantomdb.frontends.sql.syntax import parse
 from phantomdb.frontends.sql.syntax.lifting import (

@@ -26,11 +26,11 @@ from phantomdb.core.query.planning.routes import FunctionBodies, HashedColumn, R
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import Type
 from phantomdb.core.values.casts import caster
+from phantomdb.frontends.sql._ext.passed_values import passed_types
 from phantomdb.frontends.sql.binding import clauses
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Scope
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types
-from phantomdb.frontends.sql._ext.passed_values import passed_types
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, split
 
 if TYPE_CHECKING:

@@ -1,8 +1,8 @@
 """DB-API 2.0: each rule of PEP 249 once, and what goes beyond it."""
 
 from __future__ import annotations
-import copy
 
+import copy
 import datetime
 import io
 import threading

@@ -12,9 +12,9 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.rows.runs.changes import KeyChange, KeyQuery, ScanChange, ValuesChange
 from phantomdb.core._ext.rows.row_changes import RowChange
 from phantomdb.core._ext.rows.row_expressions import ColumnValue, FunctionValue, ParameterTypes, RowExpression
+from phantomdb.core._ext.rows.runs.changes import KeyChange, KeyQuery, ScanChange, ValuesChange
 from phantomdb.core._ext.rows.work_limit import limited
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.errors.statements import CharacterNotInRepertoire, StatementTooComplex

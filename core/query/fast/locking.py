@@ -17,8 +17,8 @@ from functools import partial
 from typing import TYPE_CHECKING, TypeVar, cast
 
 from phantomdb.core import context
-from phantomdb.core._ext.rows.runs.plans import BriefRun
 from phantomdb.core._ext.rows.row_changes import RowChange
+from phantomdb.core._ext.rows.runs.plans import BriefRun
 from phantomdb.core._ext.rows.writes import begin
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.row_locks import could_lock, has_written

@@ -10,8 +10,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, cast
 
 from phantomdb.core import context
-from phantomdb.core._ext.rows.runs.plans import BriefRun
 from phantomdb.core._ext.rows.row_expressions import ParameterTypes
+from phantomdb.core._ext.rows.runs.plans import BriefRun
 from phantomdb.core._ext.rows.runs.statements import QueryRun
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import CONTEXT, ROUTINE, VOLATILE, facts

@@ -25,10 +25,10 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import replace
 
 from phantomdb.core._ext.rows.common_rows import WithRows
-from phantomdb.core._ext.rows.runs.plans import PlanRun
 from phantomdb.core._ext.rows.row_collectors import SortRows
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
 from phantomdb.core._ext.rows.row_operators import ComputeRows, FilterRows, Operator, RowProgram, ValuesRows
+from phantomdb.core._ext.rows.runs.plans import PlanRun
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors.statements import FeatureNotSupported, StatementTooComplex

@@ -45,6 +45,7 @@ from phantomdb.core.roles import Role
 from phantomdb.core.tables.row_triggers import fire_for_truncate
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.values import BIGINT
+from phantomdb.frontends.sql._ext.passed_values import TypedValues, parameter_values, passed_types
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding.binders import Running
 from phantomdb.frontends.sql.binding.collections import CollectionFields
@@ -67,7 +68,6 @@ from phantomdb.frontends.sql.definitions.steps import (
 )
 from phantomdb.frontends.sql.definitions.tables import bind_create_as, bind_create_table, bind_select_into, free_name
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types
-from phantomdb.frontends.sql._ext.passed_values import TypedValues, parameter_values, passed_types
 from phantomdb.frontends.sql.partitions import statements as partitions
 from phantomdb.frontends.sql.syntax.parse import Statement, kind_of, part
 

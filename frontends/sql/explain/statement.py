@@ -36,9 +36,9 @@ from phantomdb.core.query.result import Result, result_of
 from phantomdb.core.support import traffic
 from phantomdb.core.values import JSON, TEXT
 from phantomdb.frontends.sql import fast_paths
+from phantomdb.frontends.sql._ext.passed_values import parameter_values
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters
-from phantomdb.frontends.sql._ext.passed_values import parameter_values
 from phantomdb.frontends.sql.plan_cache import BoundStatement
 from phantomdb.frontends.sql.settings import options_of
 from phantomdb.frontends.sql.settings.checks import is_true

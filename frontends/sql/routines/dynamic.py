@@ -17,8 +17,8 @@ from phantomdb.core.query.result import Result
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import BOOL, TEXT, VOID, Type, record
 from phantomdb.frontends.sql._ext.frames import RowDestination
-from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql._ext.passed_values import parameter_values
+from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.routines import cursors
 from phantomdb.frontends.sql.routines.checks import row_count_error
 from phantomdb.frontends.sql.routines.embedded import EmbeddedExpression, EmbeddedStatement, embedded, paused

@@ -22,8 +22,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.support.bounded import Bounded
-from phantomdb.frontends.sql.parameters import PLAIN, Parameters, are_among, parameter_types
 from phantomdb.frontends.sql._ext.passed_values import parameter_values, passed_types
+from phantomdb.frontends.sql.parameters import PLAIN, Parameters, are_among, parameter_types
 from phantomdb.frontends.sql.syntax.parse import Statement, change_in, names_of, nodes_in
 
 if TYPE_CHECKING:

@@ -31,9 +31,9 @@ from phantomdb.core.query.result.stored import StoredRows
 from phantomdb.core.query.rows.paused import LazyRows
 from phantomdb.core.query.workspace import Workspace
 from phantomdb.core.values import Type, record
+from phantomdb.frontends.sql._ext.passed_values import parameter_values
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters
-from phantomdb.frontends.sql._ext.passed_values import parameter_values
 from phantomdb.frontends.sql.syntax.parse import Statement, location_of, with_condition
 
 if TYPE_CHECKING:

@@ -1,10 +1,8 @@
 """Known statements are answered without a thread, and all that holds for other statements holds for them."""
 
 from __future__ import annotations
-import threading
-from phantomdb.server.node.mongo.peer import WirePeer
-import gc
 
+import gc
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, suppress
@@ -82,24 +80,6 @@ def client(wire: Wire, way: str) -> Wire:
         for text, values in (("BEGIN", ()), (READ, (1,)), (ADD, (0, 1)), ("COMMIT", ())):
             ask(wire, way, text, *values)
     return wire
-
-
-def test_a_client_that_has_left_is_not_waited_for(
-    wire: Wire, admission: Admission, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """As long as the loop waits for any, each of its rounds looks at the clock."""
-    (server,), finish, finished = admission.ports, WirePeer._finish, threading.Event()
-
-    def finish_late(peer: WirePeer, answer: bytes) -> None:
-        wire.close()
-        until(lambda: peer._is_gone)
-        finish(peer, answer)
-        finished.set()
-
-    monkeypatch.setattr(WirePeer, "_finish", finish_late)
-    wire.socket.sendall(message(b"X"))
-    assert finished.wait(PATIENCE_S)
-    assert not server._strangers
 
 
 @each_way

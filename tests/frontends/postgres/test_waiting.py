@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable
+from contextlib import closing
 from typing import Any
 
 import psycopg
 import pytest
 
-from tests.support.postgresql.wire import SYNC, Wire, bind, execute, letters, parse, query
+import phantomdb
+from phantomdb.server.admission.admission import Admission
+from phantomdb.server.node.mongo.peer import WirePeer
+from tests.support.postgresql.wire import SYNC, Wire, bind, execute, letters, message, parse, query, served
+from tests.support.waiting import PATIENCE_S, until
 
 Connect = Callable[..., psycopg.Connection[Any]]
 
@@ -57,3 +63,23 @@ def test_a_portal_ends_with_its_savepoint(wire: Wire) -> None:
     wire.ask(query("ROLLBACK TO s"))
     assert "D" in letters(wire.ask(execute("before"), SYNC))
     assert wire.ask(execute("after"), SYNC)[0].essence() == ("E", "ERROR", "34000")
+
+
+def test_a_client_that_has_left_is_not_waited_for(
+    db: phantomdb.Database, admission: Admission, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """As long as the loop waits for any, each of its rounds looks at the clock."""
+    finish, finished = WirePeer._finish, threading.Event()
+
+    def finish_late(peer: WirePeer, answer: bytes) -> None:
+        wire.close()
+        until(lambda: peer._is_gone)
+        finish(peer, answer)
+        finished.set()
+
+    with served(db, admission=admission) as port, closing(Wire(port)) as wire:
+        wire.start()
+        monkeypatch.setattr(WirePeer, "_finish", finish_late)
+        wire.socket.sendall(message(b"X"))
+        assert finished.wait(PATIENCE_S)
+        assert [server._strangers for server in admission.ports] == [{}]

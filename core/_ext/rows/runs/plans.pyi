@@ -3,9 +3,9 @@
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, TypeAlias
 
-from phantomdb.core._ext.rows.runs.change_counts import ChangeCounts
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.rows.row_operators import RowProgram
+from phantomdb.core._ext.rows.runs.change_counts import ChangeCounts
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.query.planning.variants import Deciding
 from phantomdb.core.query.rows.executor import RowPlan

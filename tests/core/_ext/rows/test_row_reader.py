@@ -1,8 +1,6 @@
 """The row reader reads the rows that RowTransaction reads, and has them validated as that does."""
 
 from __future__ import annotations
-from phantomdb.core._ext.rows.row_expressions import ColumnValue
-from phantomdb.core._ext.rows.runs.statements import KeyRead
 
 from collections.abc import Iterator
 from decimal import Decimal
@@ -14,7 +12,9 @@ from hypothesis import strategies as st
 
 import phantomdb
 from phantomdb.core._ext.rows import row_reader
+from phantomdb.core._ext.rows.row_expressions import ColumnValue
 from phantomdb.core._ext.rows.row_reader import STALE, RowReader
+from phantomdb.core._ext.rows.runs.statements import KeyRead
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY
 from phantomdb.core.catalog.objects import IndexColumn
 from phantomdb.core.catalog.storage import VERSION_BYTES
