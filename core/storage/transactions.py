@@ -257,6 +257,13 @@ class KeyTransaction(Resource, KeyTransactionFields):
             self.commit()
 
 
+class Reader(KeyTransaction):
+    """Reads through a core that its maker has begun, and that ends without it. It takes no locks and never commits."""
+
+    def __init__(self, core: TransactionCore) -> None:
+        self.core = core
+
+
 def _unknown_isolation(isolation: object) -> InvalidArgument:
     return InvalidArgument(f"isolation must be one of {ISOLATIONS}, not {isolation!r}")
 

@@ -16,6 +16,7 @@ from msgspec.structs import replace as _replace
 
 from ..values.giving_up import GiveUp
 from ..storage.hashing cimport key_hash
+from ..storage.transactions.lock_owners cimport HolderFields
 from ..storage.transactions.read_set cimport read_set_begin_range
 from ..storage.status cimport raise_status
 from ..storage.transactions.transaction cimport (TRANSACTION_OPEN, TransactionCore, TransactionKeySpace, is_holding,
@@ -34,6 +35,13 @@ cdef inline bint has_all(set known, frozenset relations) except -1:
         if relation not in known:
             return False
     return True
+
+
+cdef inline HolderFields holder_of(RowsFields rows):
+    """The fields of a subclass that stands for other rows are empty, and a Reader has no holder."""
+    if rows.transaction is None or rows.transaction.holder is None:
+        raise TypeError("these rows take no locks of their own")
+    return rows.transaction.holder
 
 
 cdef class RowsFields:
@@ -82,18 +90,18 @@ cdef class RowsFields:
         self.lock_tables()
 
     cdef int lock_tables(self) except -1:
-        holder = self.transaction.holder
+        holder = holder_of(self)
         holder.entered()
         holder.locks_tables = True
         self.read_tables, self.written_tables, self.strong_tables = holder.reads, holder.writes, holder.table.strong
         return 0
 
     def use_tables(self, relations):
-        if self.transaction.holder.locks_tables:
+        if holder_of(self).locks_tables:
             self._lock_for_reading(relations)
 
     def use_for_writing(self, relation):
-        if self.transaction.holder.locks_tables or self.transaction.is_pessimistic:
+        if holder_of(self).locks_tables or self.transaction.is_pessimistic:
             self._lock_for_writing(relation)
 
     def write_to(self, table, relations):
@@ -101,8 +109,10 @@ cdef class RowsFields:
         self.fence_all(relations, writes=True)
 
     def fence_all(self, relations, *, bint writes):
+        holder = holder_of(self)
         if not writes and self.transaction.is_pessimistic and not self.transaction.is_holding:
-            self.use_tables(relations)
+            if holder.locks_tables:
+                self._lock_for_reading(relations)
             return
         for relation in relations:
             if relation not in self.fenced:

@@ -44,6 +44,7 @@ from phantomdb.core.query.vector.results import VectorResult
 from phantomdb.core.storage.sharding.changes import Page
 from phantomdb.core.storage.sharding.messages import Read, encode_request
 from phantomdb.core.storage.sharding.router import NotNow
+from phantomdb.core.storage.transactions import Reader
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.budgets import Budget, run_within
 from phantomdb.core.support.cancellation import Cancellation
@@ -55,7 +56,6 @@ if TYPE_CHECKING:
     from phantomdb.core.query.vector.executor import VectorExecutor
     from phantomdb.core.storage.sharding.participant import Participant
     from phantomdb.core.storage.store import LocalStore
-    from phantomdb.core.storage.transactions import KeyTransaction
 
 DEFINITIONS = 200  # of fragments, that a group keeps decoded
 PIECE_BYTES = 1 << 20
@@ -139,8 +139,9 @@ class GroupQueries(QueryEngine):
             for table, row_count in zip(definition.tables, request.row_counts, strict=True):
                 self.statistics.assume(catalog.table(table.id), row_count)
                 self._changes.note_snapshot(table.id, core.snapshot_timestamp)
-            reader = cast("KeyTransaction", SimpleNamespace(core=core, snapshot_timestamp=core.snapshot_timestamp))
-            rows = RowTransaction(reader, catalog, self.tables.layouts, self.tables.sequences, lambda: session.now)
+            rows = RowTransaction(
+                Reader(core), catalog, self.tables.layouts, self.tables.sequences, lambda: session.now
+            )
             statement = context.StatementContext(
                 session.now,
                 timezone=session.timezone,

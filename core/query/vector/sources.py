@@ -31,6 +31,7 @@ from phantomdb.core.query.copies.reading import CopyReading
 from phantomdb.core.query.planning.access import choose
 from phantomdb.core.query.vector.connections import DuckConnection, StoredTable, Stream
 from phantomdb.core.query.vector.table_reading import TableReading, projection_of
+from phantomdb.core.storage.transactions import Reader
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction
@@ -39,7 +40,6 @@ from phantomdb.core.values import BYTES
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.query.fast.prepared import PreparedQueries
     from phantomdb.core.query.fragments.row_sets import RowSet
     from phantomdb.core.query.vector.lowering.plans import InputTable
@@ -186,7 +186,7 @@ class TransactionSource:
         from phantomdb.core.storage.timestamps import moment_of as datetime_of
 
         timestamp = past_timestamp(self._value(as_of), self.rows.now, self.engine.store)
-        reader: Any = _Past(begin_at(self.engine.store, timestamp))
+        reader = Reader(begin_at(self.engine.store, timestamp))
         then = min(datetime_of(timestamp), self.rows.now)  # decides which rows had expired
         return RowTransaction(
             reader, self.engine.tables.catalogs.as_of(timestamp), self.rows.layouts, self.rows.sequences, lambda: then
@@ -259,11 +259,3 @@ def _of_frame(node: plan.FrameScan) -> pa.Table | Stream:
         return Stream(schema, max(1, frame.estimated_rows), partial(frame.batches, positions))
     names = [str(number) for number in range(len(positions))]
     return table_of(names, [item.column.type for item in node.columns], list(frame.rows(positions)))
-
-
-class _Past:
-    """The part of a transaction's interface that reading needs."""
-
-    def __init__(self, core: TransactionCore) -> None:
-        self.core = core
-        self.snapshot_timestamp = core.snapshot_timestamp

@@ -29,6 +29,19 @@ def test_guarded_rows_override_every_field_of_their_base() -> None:
     assert {name for name in vars(RowsFields) if not name.startswith("__")} <= set(vars(GuardedRows))
 
 
+def test_rows_whose_fields_are_empty_refuse_to_lock() -> None:
+    empty = RowsFields.__new__(RowsFields)
+    for lock in (
+        empty.begin_locking_tables,
+        lambda: empty.use_tables([1]),
+        lambda: empty.use_for_writing(1),
+        lambda: empty.write_to(1, [1]),
+        lambda: empty.fence_all([1], writes=False),
+    ):
+        with pytest.raises(TypeError, match="take no locks"):
+            lock()
+
+
 def test_a_result_can_be_copied(db: phantomdb.Database) -> None:
     for _ in range(2):  # the second one comes from the fast statement
         result = db.sql("SELECT id, n FROM t WHERE id = ?", [1])
