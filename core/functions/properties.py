@@ -95,6 +95,7 @@ class Operation(StrEnum):
     WITHIN_DOMAINS = auto()  # likewise
     BY_OPERATOR = auto()  # likewise
     DYNAMIC_QUERY = auto()  # it runs a query that it gets as a text, and so may read any table
+    TRANSITION_ROWS = auto()  # of the running trigger
     NEXT_VALUE = auto()
     DISTANCE = auto()  # of two vectors
     TEXT_RANK = auto()  # ts_rank() and ts_rank_cd()

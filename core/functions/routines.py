@@ -160,6 +160,7 @@ register(
         volatility=Volatility.STABLE,
         columns_of=lambda types: _columns(types[1]),
         summary="the rows of a transition table of the running trigger",
+        operation=Operation.TRANSITION_ROWS,
         is_internal=True,
     )
 )

@@ -131,9 +131,10 @@ def _of_call(call: plan.Call, found: Facts) -> None:
 
 
 def _of_other_call(call: plan.AggregateCall | plan.SetCall | plan.TableFunction, found: Facts) -> None:
-    if call.name in ("routine rows", "call aggregate"):
+    operation = call.operation
+    if operation is Operation.ROUTINE:
         found.traits |= _of_routine(call)
-    elif call.name in ("transition rows", "ts_stat"):  # only the session's thread can read their rows
+    elif operation in (Operation.TRANSITION_ROWS, Operation.DYNAMIC_QUERY):  # only the session's thread can read them
         found.traits |= CONTEXT | RECORD | ROUTINE
     if call.name.startswith(PYTHON_PREFIX):
         found.traits |= _of_python(call)

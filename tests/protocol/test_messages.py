@@ -19,6 +19,7 @@ from phantomdb.core.query.vector.arrow.results import ReceivedRows
 from phantomdb.protocol import frames
 from phantomdb.protocol._ext.fast_answers import FastAnswers
 from phantomdb.protocol._ext.messagepack import Codec, Extension
+from phantomdb.protocol._ext.mutex import Mutex
 from phantomdb.protocol._ext.zmtp import Frames
 from phantomdb.protocol.values import codec, packed, unpacked
 
@@ -227,7 +228,7 @@ class Server:
             self.frames,
             codec,
             self.connection.fileno(),
-            threading.Lock(),
+            Mutex(),
             self.unsent,
             (),
             self.unsent.extend,

@@ -62,9 +62,9 @@ MUTATIONS = {
         "tests/cluster/locks/test_across_nodes.py::test_each_node_shows_all_locks_and_who_waits_for_whom[followers]",
     ),
     "a transaction that has only locked does not ask whether its locks have lasted": Mutation(
-        "core/storage/locks/holder.py",
-        "must_have_lasted=True",
-        "must_have_lasted=False",
+        "core/storage/sharding/remote_intents.py",
+        "if must_have_lasted and not have_lasted:",
+        "if False:",
         "tests/cluster/locks/test_across_nodes.py::test_a_transaction_fails_if_a_new_leader_has_forgotten_its_lock",
     ),
     # formats and pages

@@ -4,7 +4,7 @@ cimport cython
 from cpython.object cimport PyObject, PyObject_GenericSetAttr, PyObject_TypeCheck, PyTypeObject
 
 cdef extern from "Python.h":
-    int Py_EnterRecursiveCall(const char *where) except -1
+    int Py_EnterRecursiveCall(const char *where) except *        # which number says that it has raised is not defined
     void Py_LeaveRecursiveCall()
 
 cdef extern from "structmember.h":

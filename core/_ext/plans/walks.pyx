@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from .gathering import facts
 
 cdef extern from "Python.h":
-    int Py_EnterRecursiveCall(const char *where) except -1
+    int Py_EnterRecursiveCall(const char *where) except *        # which number says that it has raised is not defined
     void Py_LeaveRecursiveCall()
 
 cdef object _part_names, _reading_names, _Part, _Expression, _Node, _Call, _Column, _Literal, _Parameter, _Distinct

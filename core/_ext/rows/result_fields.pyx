@@ -13,7 +13,7 @@ cdef ResultFields _spare = None      # to make and free one would be a twentieth
 cdef class ResultFields:
     """Its subclass has `_all()`."""
 
-    def __init__(self, names=(), types=(), _rows=None, _source=None, tag="", row_count=-1, Py_ssize_t _at=0):
+    def __init__(self, names=(), types=(), _rows=None, _source=None, tag="", row_count=-1, _at=0):
         self.names, self.types, self._rows, self._source = names, types, _rows, _source
         self.tag, self.row_count, self._at, self._part = tag, row_count, _at, ()
 

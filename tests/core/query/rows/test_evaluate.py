@@ -23,6 +23,7 @@ from phantomdb.core.functions import registry
 from phantomdb.core.functions.registry import FunctionKind, Overload, Volatility
 from phantomdb.core.plans import evaluate
 from phantomdb.core.plans.evaluate import compile_expression
+from phantomdb.core.plans.facts import facts
 from phantomdb.core.plans.plan import (
     FALSE,
     TRUE,
@@ -336,6 +337,21 @@ def test_no_recursion_error_for_a_caller_deep_down() -> None:
     used = len(__import__("inspect").stack())
     with pytest.raises(StatementTooComplex):
         deeper(sys.getrecursionlimit() - used - 60)
+
+
+def test_facts_that_go_too_deep_leave_the_recursion_limit_as_it_was() -> None:
+    def room() -> int:
+        try:
+            return 1 + room()
+        except RecursionError:
+            return 0
+
+    tree, before = col(1, BOOL), room()
+    for _ in range(before + 100):
+        tree = Cast(BOOL, tree)
+    with pytest.raises(RecursionError):
+        facts(tree)
+    assert room() == before
 
 
 def test_an_aggregate_is_refused_as_a_scalar_expression() -> None:

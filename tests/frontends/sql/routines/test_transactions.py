@@ -140,6 +140,10 @@ def test_only_a_serialization_failure_keeps_its_state_after_a_commit(
         if next(fails, False):
             raise copy(fault)
 
+    db.sql(  # a commit that has nothing deferred checks nothing
+        "CREATE FUNCTION nothing() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';"
+        "CREATE CONSTRAINT TRIGGER late AFTER INSERT ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION nothing()"
+    )
     fails, text = iter([False, True]), text.format(f"ISOLATION LEVEL {level}")
     monkeypatch.setattr(Session, "_check_deferred", fail_second)
     if is_over_wire:
