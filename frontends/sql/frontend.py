@@ -30,7 +30,6 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import only_reads
-from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.fast.control import TAGS as CONTROL_TAGS
 from phantomdb.core.query.fast.control import Control
 from phantomdb.core.query.fast.statements import FastChange, FastStatement
@@ -48,7 +47,6 @@ from phantomdb.frontends.sql.syntax.lifting import (
     Liftable,
     LongLists,
     Template,
-    liftable,
     long_lists,
     unified,
     with_parameter_lists,
@@ -257,9 +255,8 @@ class SqlSession(KnownTexts, BaseSqlSession):
         templates = self._plans.templates
         if (template := templates.get(shape)) is None:
             return templates.put(shape, Template(list(map(hash, constants))))
-        if template.may_free(constants):
-            return templates.put(shape, template.freed(constants, lambda: self._liftable(text, constants)))
-        return template
+        after = template.after(constants, lambda: self._liftable(text, constants))
+        return template if after is template else templates.put(shape, after)
 
     def _liftable(self, text: str, constants: Sequence[Constant]) -> Liftable:
         """A collection converts 1.5 and '2024-03-01' for their fields if they are written so, but stores parameters as
@@ -267,16 +264,10 @@ class SqlSession(KnownTexts, BaseSqlSession):
         statements = self._plans.statements(text)
         if len(statements) != 1 or "current_query" in text:
             return Liftable()
+        from phantomdb.frontends.sql.liftable import liftable
+
         names = self.names()
-        predicates = [
-            index.predicate.bound
-            for schema in names.path()
-            for table in names.catalog.tables(schema)
-            for index in table.indexes
-            if index.predicate is not None
-        ]
-        fixed = {part.name for part in walk(tuple(predicates)) if isinstance(part, plan.Column)}
-        found = liftable(statements[0], fixed)
+        found = liftable(statements[0], names.catalog, names.path())
         loose = {number for number in found.constants if type(constants[number]) in _LOOSE}
         if loose and _may_change_collection(statements[0], names.catalog):
             return found._replace(constants=found.constants - loose)

@@ -4,53 +4,40 @@ constants share one plan.
     SELECT word FROM t WHERE id = 4711 LIMIT 5        ->  SELECT word FROM t WHERE id = $1 LIMIT 5         [4711]
     INSERT INTO t VALUES (1, 'a'), (2, 'b')           ->  INSERT INTO t VALUES ($1, $2)        [(1, 'a'), (2, 'b')]
 
-A constant is lifted once it has had a second value, if it is compared, inserted or assigned, or is in the rows that
-VALUES, unnest() or a SELECT list give to the rest of the statement. Elsewhere it stays in the text, since its value may
-decide about the plan or the type of a result. It also stays if it is compared with a column in the condition of a
-partial index. _ext/text/sql_text.pyx finds the constants; this module decides once for each shape of statement which
-may be lifted.
+_ext/text/sql_text.pyx finds the constants, and ../liftable.py decides once for each shape which may be lifted.
+A plain one is lifted once it has had a second value. A nested one is often an option with few values, such as a unit or
+a period, each of which is worth its own plan; so those are lifted only when they keep changing.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 from decimal import Decimal
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.sql._ext.passed_values import parameter_values, passed_types
 from phantomdb.frontends.sql.parameters import PLAIN, Parameters, are_among, parameter_types
-from phantomdb.frontends.sql.syntax.parse import Statement, change_in, names_of, nodes_in
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.sql.syntax import pg_nodes as pg
+from phantomdb.frontends.sql.syntax.parse import Statement
 
 Constant = int | Decimal | str | bool | None  # as sql_text reads it from a text
 TEXTS_MAX = 100  # of one template, by its fixed values
 LONG_LIST = 1000  # constants in a list that goes as one parameter
-_COMPARISONS = {"=", "<>", "<", "<=", ">", ">="}
-_COMPARED = {"AEXPR_OP", "AEXPR_IN", "AEXPR_BETWEEN", "AEXPR_NOT_BETWEEN", "AEXPR_LIKE", "AEXPR_ILIKE"}
-_CONSTANTS = ("ival", "fval", "sval")
-# Types whose casts give the same type for a parameter as for a constant, and need neither the catalog nor the value.
-_CAST_TYPES = frozenset(
-    "bool bytea date float4 float8 inet int2 int4 int8 interval json jsonb numeric text time timestamp timestamptz "
-    "uuid varchar".split()
-)
-_SIZED_TYPES = frozenset({"numeric", "varchar"})  # those that may have modifiers
-_BIGINT = re.compile(r"-?\d{1,18}")
+DIFFERENT_TEXTS = 8  # of one shape, from which on its nested constants are lifted
 _ARRAY_OF_ARRAYS = re.compile(r"\s*\{\s*\{")
 
 
 class Liftable(NamedTuple):
-    """What the analysis of a shape finds."""
+    """What the analysis of a shape finds. Constants are given by their numbers."""
 
-    constants: frozenset[int] = frozenset()  # the numbers of those that may be parameters
+    constants: frozenset[int] = frozenset()  # those that may be parameters
     parameter_count: int = 0  # that the text has already
-    arrays: frozenset[int] = frozenset()  # the numbers of the constants that are cast to arrays
+    arrays: frozenset[int] = frozenset()  # those that are read as arrays
+    nested: frozenset[int] = frozenset()
 
 
 class GeneralText(NamedTuple):
@@ -73,10 +60,11 @@ class Template:
     the planner can use their values. `first`: the hashes of the first statement's constants. `liftable` None: it has
     not been analysed, since all statements have had those."""
 
-    __slots__ = ("_first", "_fixed", "_liftable", "_texts", "_watched", "arrays", "free", "parameter_count")
+    __slots__ = ("_first", "_fixed", "_liftable", "_seen", "_texts", "_watched", "arrays", "free", "parameter_count")
 
     def __init__(self, first: Sequence[int], liftable: Liftable | None = None, free: Collection[int] = ()) -> None:
         self._first, self._liftable, self.free = first, liftable, tuple(sorted(free))
+        self._seen: set[frozenset[tuple[int, int]]] = set()  # of each text, the nested constants that have changed
         self.parameter_count = 0 if liftable is None else liftable.parameter_count
         self.arrays = frozenset[int]() if liftable is None else liftable.arrays.intersection(free)
         self._fixed: Sequence[int] = range(len(first))
@@ -86,20 +74,29 @@ class Template:
             self._watched = tuple([index for index in self._fixed if index in liftable.constants])
         self._texts: Bounded[tuple[str, ...], str] = Bounded(TEXTS_MAX)
 
-    def may_free(self, constants: Sequence[Constant]) -> bool:
-        """Returns whether a constant that is not lifted, but might be, has a second value now."""
-        return any(hash(constants[index]) != self._first[index] for index in self._watched)
-
     def takes(self, constants: Sequence[Constant]) -> bool:
         """Returns whether there are parameters, and these constants can be their values. '{{1}}'::integer[] has as many
         dimensions as its text, which a parameter cannot have."""
         return bool(self.free) and not any(_ARRAY_OF_ARRAYS.match(str(constants[index])) for index in self.arrays)
 
-    def freed(self, constants: Sequence[Constant], analyse: Callable[[], Liftable]) -> Template:
-        """Returns the template in which such constants are parameters, too."""
+    def after(self, constants: Sequence[Constant], analyse: Callable[[], Liftable]) -> Template:
+        """Returns the template once it has seen these constants: this one, or one with more parameters."""
+        changed = {index for index in self._watched if hash(constants[index]) != self._first[index]}
+        if not changed:
+            return self
         liftable = self._liftable or analyse()
-        changed = {index for index in liftable.constants if hash(constants[index]) != self._first[index]}
-        return Template(self._first, liftable, changed.union(self.free))
+        changed &= liftable.constants
+        if nested := changed & liftable.nested:
+            self._seen.add(frozenset([(index, hash(constants[index])) for index in nested]))
+            if len(self._seen) + 1 >= DIFFERENT_TEXTS:
+                changed.update([index for seen in list(self._seen) for index, _ in seen])
+            else:
+                changed -= nested
+        if not changed and self._liftable is not None:
+            return self
+        template = Template(self._first, liftable, changed.union(self.free))
+        template._seen = self._seen
+        return template
 
     def text(self, original: str, constants: Sequence[Constant]) -> str:
         """Returns the text with parameters, which follow its own. It is the same for the same fixed constants."""
@@ -164,28 +161,6 @@ def _has_one_class(items: Sequence[object]) -> bool:
     return len(classes) == 1 or classes == {int, Decimal}
 
 
-def liftable(statement: Statement, fixed_columns: Collection[str]) -> Liftable:
-    """Finds the constants that may become parameters. `fixed_columns`: names of columns in conditions of partial
-    indexes."""
-    if not statement.is_plain or set(statement.parameters) != set(range(len(statement.parameters))):
-        return Liftable()
-    change = change_in(statement.node)
-    finder = _Finder(fixed_columns, shows_types=change is None or "returningList" in change)
-    numbers = {start: number for number, (start, _) in enumerate(sql_text.constants(statement.text))}
-
-    def numbered(constants: Iterable[pg.A_Const]) -> frozenset[int]:
-        return frozenset([numbers[at] for constant in constants if (at := constant.get("location", 0)) in numbers])
-
-    arrays = [
-        node
-        for node in nodes_in(statement.node)
-        if "TypeCast" in node and "arrayBounds" in node["TypeCast"]["typeName"]
-    ]
-    return Liftable(
-        numbered(finder.of_statement(statement.node)), len(statement.parameters), numbered(_constants(arrays))
-    )
-
-
 def unified(rows: Sequence[tuple[Constant, ...]]) -> Sequence[tuple[Constant, ...]]:
     """Returns the rows, with Decimal for whole numbers in columns that have decimals, too: one class for each
     column."""
@@ -218,166 +193,3 @@ def _original_position(original: str, spans: Sequence[tuple[int, int]], text: st
             break
         longer = stop - end
     return len(original.encode()[: offset + longer].decode(errors="ignore")) + 1
-
-
-# -------------------------------------------------------------------- which constants are free
-
-
-class _Finder:
-    """Yields the free constants of the parts of a statement. `fixed`: as for liftable(). `shows_types`: the statement
-    has a result. A fraction is of a type with just its digits, so it stays where it may become a column of that."""
-
-    def __init__(self, fixed: Collection[str], shows_types: bool) -> None:
-        self._fixed, self._shows_types = fixed, shows_types
-
-    def of_statement(self, node: pg.Node) -> Iterator[pg.A_Const]:
-        if "SelectStmt" in node:
-            yield from self._of_query(node["SelectStmt"])
-        elif (body := change_in(node)) is not None:
-            if (source := body.get("selectStmt")) is not None:
-                for row in source["SelectStmt"].get("valuesLists", ()):
-                    yield from _constants(row["List"]["items"])
-                yield from self._of_inner(source)
-            if (merged := body.get("sourceRelation")) is not None:
-                yield from self._of_source(merged)
-            conflict = body.get("onConflictClause")
-            for target in (*body.get("targetList", ()), *(conflict.get("targetList", ()) if conflict else ())):
-                yield from _of_assigned(target["ResTarget"]["val"])
-            yield from self._of_rows(body)
-
-    def _of_inner(self, node: pg.Node) -> Iterator[pg.A_Const]:
-        """Of a statement that gives its rows to another one."""
-        yield from self.of_statement(node)
-        if "SelectStmt" in node:
-            yield from self._of_values(_cells(node["SelectStmt"]))
-
-    def _of_values(self, nodes: Iterable[pg.Node]) -> Iterator[pg.A_Const]:
-        return (item for item in _constants(nodes) if not (self._shows_types and _is_fraction(item)))
-
-    def _of_query(self, body: pg.SelectStmt) -> Iterator[pg.A_Const]:
-        if "larg" in body:
-            yield from self._of_query(body["larg"])
-            yield from self._of_query(body["rarg"])
-        elif "limitOffset" in body:
-            yield from _constants([body["limitOffset"]])
-        for item in _unmatched_items(body):
-            if "SubLink" in item:
-                yield from self._of_condition(item)
-        yield from self._of_rows(body)
-
-    def _of_rows(self, body: pg.SelectStmt | pg.ChangeStmt) -> Iterator[pg.A_Const]:
-        """Of the clauses that say which rows a statement is about: WITH, FROM and WHERE."""
-        for common in body.get("withClause", {}).get("ctes", ()):
-            yield from self._of_inner(common["CommonTableExpr"]["ctequery"])
-        for source in (*body.get("fromClause", ()), *body.get("usingClause", ())):
-            yield from self._of_source(source)
-        if (condition := body.get("whereClause")) is not None:
-            yield from self._of_condition(condition)
-
-    def _of_source(self, node: pg.Node) -> Iterator[pg.A_Const]:
-        if "RangeSubselect" in node:
-            yield from self._of_inner(node["RangeSubselect"]["subquery"])
-        elif "RangeFunction" in node:
-            for function in node["RangeFunction"]["functions"]:
-                yield from self._of_values(_unnested(function["List"]["items"][0]))
-        elif (body := node.get("JoinExpr")) is not None:
-            yield from self._of_source(body["larg"])
-            yield from self._of_source(body["rarg"])
-            if "quals" in body:
-                yield from self._of_condition(body["quals"])
-
-    def _of_condition(self, node: pg.Node) -> Iterator[pg.A_Const]:
-        if "BoolExpr" in node:
-            for item in node["BoolExpr"]["args"]:
-                yield from self._of_condition(item)
-        elif "SubLink" in node:
-            yield from self._of_inner(node["SubLink"]["subselect"])
-        elif (
-            (body := node.get("A_Expr")) is not None
-            and body["kind"] in _COMPARED
-            and "lexpr" in body
-            and (body["kind"] != "AEXPR_OP" or names_of(body["name"])[-1] in _COMPARISONS)
-        ):
-            left, right = body["lexpr"], body["rexpr"]
-            others = right["List"]["items"] if "List" in right else [right]
-            sides = [(side, [*_constants([side]), *_arguments(side)]) for side in (left, *others)]
-            compared = [side for side, constants in sides if not constants]
-            if compared and not any(
-                "ColumnRef" in side and names_of(side["ColumnRef"]["fields"])[-1] in self._fixed for side in compared
-            ):
-                yield from (constant for _, constants in sides for constant in constants)
-
-
-def _unmatched_items(body: pg.SelectStmt) -> list[pg.Node]:
-    """Returns the SELECT list, unless an item may have to equal an expression in another clause."""
-    is_matched = "groupClause" in body or "distinctClause" in body
-    return [] if is_matched else [target["ResTarget"]["val"] for target in body.get("targetList", ())]
-
-
-def _cells(body: pg.SelectStmt) -> Iterator[pg.Node]:
-    """Yields the expressions whose values a query gives."""
-    if "larg" in body:
-        yield from _cells(body["larg"])
-        yield from _cells(body["rarg"])
-    for row in body.get("valuesLists", ()):
-        yield from row["List"]["items"]
-    for item in _unmatched_items(body):
-        yield from _unnested(item) or [item]
-
-
-def _unnested(node: pg.Node) -> list[pg.Node]:
-    """Returns the arguments of unnest(); for ARRAY[...] its elements. Empty for anything else."""
-    if "FuncCall" not in node or names_of(node["FuncCall"]["funcname"])[-1] != "unnest":
-        return []
-    arguments = [(item, _without_casts(item)) for item in node["FuncCall"].get("args", ())]
-    return [
-        part
-        for argument, bare in arguments
-        for part in (bare["A_ArrayExpr"].get("elements", ()) if "A_ArrayExpr" in bare else [argument])
-    ]
-
-
-def _arguments(node: pg.Node) -> list[pg.A_Const]:
-    """Returns those of a call that has only constants, as in lower(name) = lower('Ann'). No parameter could stand in
-    some of SQL's special forms, and a fraction's digits may decide about those of the result."""
-    if (call := node.get("FuncCall")) is None or call.get("funcformat") != "COERCE_EXPLICIT_CALL":
-        return []
-    if names_of(call["funcname"])[-1] == "pg_typeof":  # it tells a quoted constant from a parameter
-        return []
-    constants = list(_constants(call.get("args", ())))
-    return constants if len(constants) == len(call.get("args", ())) and not any(map(_is_fraction, constants)) else []
-
-
-def _of_assigned(node: pg.Node) -> Iterator[pg.A_Const]:
-    """Yields the constant of SET a = 5; also that of a = a + 5 if it is a whole number, whose type does not depend on
-    its value."""
-    yield from _constants([node])
-    if "A_Expr" in node and node["A_Expr"]["kind"] == "AEXPR_OP" and "lexpr" in node["A_Expr"]:
-        sides = node["A_Expr"]["lexpr"], node["A_Expr"]["rexpr"]
-        if any("ColumnRef" in side for side in sides):
-            yield from (item for item in _constants(sides) if "ival" in item)
-
-
-def _constants(nodes: Iterable[pg.Node]) -> Iterator[pg.A_Const]:
-    for node in nodes:
-        constant = _without_casts(node).get("A_Const")
-        if constant is not None and any(name in constant for name in _CONSTANTS):
-            yield constant
-
-
-def _without_casts(node: pg.Node) -> pg.Node:
-    """Returns the operand in '2024-03-01'::date or ('{1}'::int2[])::integer[], as drivers write values. In
-    DATE '2024-03-01' no parameter could stand."""
-    while (cast := node.get("TypeCast")) is not None:
-        type_name = cast["typeName"]
-        name = names_of(type_name["names"])[-1]
-        is_before = type_name.get("location", 0) < cast["arg"].get("A_Const", {}).get("location", 0)
-        if is_before or name not in (_SIZED_TYPES if "typmods" in type_name else _CAST_TYPES):
-            break
-        node = cast["arg"]
-    return node
-
-
-def _is_fraction(constant: pg.A_Const) -> bool:
-    """Whole numbers of more than 32 bits are `fval`, too."""
-    return "fval" in constant and _BIGINT.fullmatch(constant["fval"]["fval"]) is None

@@ -1,0 +1,368 @@
+"""Finds the constants of a statement that parameters can replace without a change of its meaning (syntax/lifting.py).
+
+    plain    WHERE id = 5                    compared, inserted or assigned as it stands, or in the rows of a source
+    nested   WHERE id = ANY (ARRAY[5, 6])    part of such a value, or of a SELECT list
+
+Beside a column, as in `doc ->> 'name'`, a constant stays unless the value is assigned: an index may have that
+expression. It also stays where its value decides the type of a result, or two clauses must have the same expression.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from phantomdb.core._ext.text import sql_text
+from phantomdb.core.catalog.objects import Index, Table
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.values import Kind
+from phantomdb.frontends.sql.binding.datatypes import type_named
+from phantomdb.frontends.sql.syntax.lifting import Liftable
+from phantomdb.frontends.sql.syntax.parse import Statement, change_in, names_of, nodes_in
+
+if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
+
+_COMPARISONS = {"=", "<>", "<", "<=", ">", ">="}
+_COMPARED = {"AEXPR_IN", "AEXPR_BETWEEN", "AEXPR_NOT_BETWEEN", "AEXPR_LIKE", "AEXPR_ILIKE"}
+_QUANTIFIED = {"AEXPR_OP_ANY", "AEXPR_OP_ALL"}
+_SEARCHING = {*_QUANTIFIED, "AEXPR_DISTINCT", "AEXPR_NOT_DISTINCT"}
+_SEARCHES = {"@@", "&&", "?", "?|", "?&", "<->", "<=>", "<#>", "<+>", "<@>"}
+_CONTAINMENTS = {"@>", "<@"}
+_CONSTANTS = ("ival", "fval", "sval")
+# Types whose casts give the same type for a parameter as for a constant, and need neither the catalog nor the value.
+_CAST_TYPES = frozenset(
+    "bool bytea cidr citext date daterange float4 float8 halfvec hstore inet int2 int4 int4range int8 int8range "
+    "interval json jsonb ltree numeric numrange text time timestamp timestamptz tsquery tsrange tstzrange tsvector "
+    "uuid varchar vector".split()
+)
+_SIZED_TYPES = frozenset({"numeric", "varchar", "vector", "halfvec"})  # those that may have modifiers
+# The type, the value or the estimated rows of these depend on how an argument is written.
+_OF_CONSTANTS = frozenset(
+    "array_fill generate_series json_object jsonb_object pg_collation_for pg_typeof round trunc".split()
+)
+_BIGINT = re.compile(r"-?\d{1,18}")
+
+
+def liftable(statement: Statement, catalog: Catalog, path: Sequence[int]) -> Liftable:
+    """Finds the constants that may become parameters. `path`: the ids of the schemas in the search path."""
+    if not statement.is_plain or set(statement.parameters) != set(range(len(statement.parameters))):
+        return Liftable()
+    change = change_in(statement.node)
+    finder = _Finder(catalog, path, shows_types=change is None or "returningList" in change)
+    try:
+        finder.statement(statement.node)
+    except RecursionError:
+        return Liftable()
+    numbers = {start: number for number, (start, _) in enumerate(sql_text.constants(statement.text))}
+
+    def numbered(constants: Iterable[pg.A_Const]) -> frozenset[int]:
+        return frozenset([numbers[at] for constant in constants if (at := constant.get("location", 0)) in numbers])
+
+    plain = numbered(finder.plain)
+    nested = frozenset[int]() if statement.is_select_into else numbered(finder.nested) - plain
+    return Liftable(plain | nested, len(statement.parameters), numbered(_constants(_arrays(statement.node))), nested)
+
+
+class _Finder:
+    """Gathers the liftable constants of a statement. `shows_types`: the statement has a result. A fraction is of a type
+    with just its digits, so it stays where it may become a column of that."""
+
+    def __init__(self, catalog: Catalog, path: Sequence[int], shows_types: bool) -> None:
+        self.plain: list[pg.A_Const] = []
+        self.nested: list[pg.A_Const] = []
+        self._catalog, self._path, self._shows_types = catalog, path, shows_types
+        indexes = [index for schema in path for table in catalog.tables(schema) for index in table.indexes]
+        predicates = tuple([index.predicate.bound for index in indexes if index.predicate is not None])
+        # what these columns are compared with decides whether a partial index serves
+        self._fixed = {part.name for part in walk(predicates) if isinstance(part, plan.Column)}
+
+    # ---------------------------------------------------------------- statements and clauses
+
+    def statement(self, node: pg.Node) -> None:
+        if "SelectStmt" in node:
+            self._query(node["SelectStmt"])
+        elif (body := change_in(node)) is not None:
+            if (source := body.get("selectStmt")) is not None:
+                for row in source["SelectStmt"].get("valuesLists", ()):
+                    self.plain += _constants(row["List"]["items"])
+                self._inner(source)
+            if (merged := body.get("sourceRelation")) is not None:
+                self._source(merged)
+            self._assignments(body.get("targetList", ()))
+            if (conflict := body.get("onConflictClause")) is not None:
+                self._assignments(conflict.get("targetList", ()))
+                self._tests(conflict.get("whereClause"))
+            self._rows(body)
+
+    def _inner(self, node: pg.Node) -> None:
+        """Of a statement that gives its rows to another one."""
+        self.statement(node)
+        if "SelectStmt" in node:
+            self.plain += self._shown(_cells(node["SelectStmt"]))
+
+    def _shown(self, nodes: Iterable[pg.Node]) -> Iterator[pg.A_Const]:
+        return (item for item in _constants(nodes) if not (self._shows_types and _is_fraction(item)))
+
+    def _query(self, body: pg.SelectStmt) -> None:
+        if "larg" in body:
+            self._query(body["larg"])
+            self._query(body["rarg"])
+        elif "limitOffset" in body:
+            self.plain += _constants([body["limitOffset"]])
+        items = [target["ResTarget"]["val"] for target in body.get("targetList", ())]
+        if not _is_matched(body):
+            for item in (*items, *[cell for row in body.get("valuesLists", ()) for cell in row["List"]["items"]]):
+                self._operand(item, is_shown=self._shows_types)
+            for key in body.get("sortClause", ()):
+                self._tests(key["SortBy"]["node"])
+        elif "distinctClause" not in body:
+            for item in items:
+                self._tests(item.get("FuncCall", {}).get("agg_filter"))
+        self._rows(body)
+
+    def _rows(self, body: pg.SelectStmt | pg.ChangeStmt) -> None:
+        """Of the clauses that say which rows a statement is about: WITH, FROM and WHERE."""
+        for common in body.get("withClause", {}).get("ctes", ()):
+            self._inner(common["CommonTableExpr"]["ctequery"])
+        for source in (*body.get("fromClause", ()), *body.get("usingClause", ())):
+            self._source(source)
+        self._tests(body.get("whereClause"), is_condition=True)
+
+    def _source(self, node: pg.Node) -> None:
+        if "RangeSubselect" in node:
+            self._inner(node["RangeSubselect"]["subquery"])
+        elif "RangeFunction" in node:
+            for function in node["RangeFunction"]["functions"]:
+                call = function["List"]["items"][0]
+                self.plain += self._shown(_unnested(call))
+                # the arguments of some others, such as read_csv(), decide their columns
+                if _name_called(call).startswith("json") or self._is_routine(call):
+                    self._value(call, is_shown=self._shows_types)
+        elif (body := node.get("JoinExpr")) is not None:
+            self._source(body["larg"])
+            self._source(body["rarg"])
+            self._tests(body.get("quals"), is_condition=True)
+
+    def _assignments(self, targets: Iterable[pg.Node]) -> None:
+        for target in targets:
+            self.plain += _assigned(target["ResTarget"]["val"])
+            self._value(target["ResTarget"]["val"], is_shown=False)
+
+    # ---------------------------------------------------------------- expressions
+
+    def _operand(self, node: pg.Node, *, is_shown: bool) -> None:
+        if _names_column(node):
+            self._tests(node)
+        else:
+            self._value(node, is_shown=is_shown)
+
+    def _tests(self, node: pg.Node | None, *, is_condition: bool = False) -> None:
+        """Takes what the comparisons and searches in an expression look for. `is_condition`: it selects rows."""
+        if node is None:
+            return
+        if "SubLink" in node:
+            self._inner(node["SubLink"]["subselect"])
+        elif (body := node.get("A_Expr")) is not None and (_is_comparison(body) or self._is_search(body)):
+            sides = _operands(node)
+            if not self._fixed.isdisjoint(map(_column_name, sides)):
+                return
+            plain = [[*_constants([side]), *_arguments(side)] for side in sides]
+            if is_condition and _is_comparison(body) and not all(plain):
+                self.plain += [constant for constants in plain for constant in constants]
+            for side in sides:
+                for field in side["RowExpr"].get("args", ()) if "RowExpr" in side else [side]:
+                    self._operand(field, is_shown=False)
+        else:
+            for operand in _operands(node):
+                self._tests(operand, is_condition=is_condition and "BoolExpr" in node)
+
+    def _value(self, node: pg.Node, *, is_shown: bool) -> None:
+        """Takes all constants of an expression. `is_shown`: its type may become that of a result."""
+        if "SubLink" in node:
+            self._inner(node["SubLink"]["subselect"])
+        elif "A_Const" in node:
+            self.nested += self._shown([node]) if is_shown else _constants([node])
+        elif not _needs_constants(node):
+            is_shown = is_shown and not self._is_routine(node)
+            for operand in _operands(node):
+                self._value(operand, is_shown=is_shown)
+
+    def _is_search(self, body: pg.A_Expr) -> bool:
+        operator = names_of(body["name"])[-1]
+        return (
+            body["kind"] in _SEARCHING or operator in _SEARCHES or (operator in _CONTAINMENTS and not self._has_parts)
+        )
+
+    @cached_property
+    def _has_parts(self) -> bool:
+        """Whether any table has an index that serves `@>` only by a part of a constant."""
+        tables = [item for item in self._catalog.objects.values() if isinstance(item, Table)]
+        return any(_is_of_parts(index) for table in tables for index in table.indexes)
+
+    def _is_routine(self, node: pg.Node) -> bool:
+        """Whether it calls a user's function."""
+        if "FuncCall" not in node or not self._catalog.has_functions:
+            return False
+        *schemas, name = names_of(node["FuncCall"]["funcname"])
+        if schemas:
+            return schemas[-1] != "pg_catalog"
+        return any(self._catalog.functions(schema, name) for schema in self._path)
+
+
+def _is_of_parts(index: Index) -> bool:
+    """Whether its entries are the elements of arrays or members of documents, in their order."""
+    expressions = tuple([column.expression.bound for column in index.columns if column.expression is not None])
+    return index.is_ordered and (
+        index.is_multi_key
+        or any(column.path for column in index.columns)
+        or any(isinstance(part, plan.Column) and part.type.kind is Kind.JSON for part in walk(expressions))
+    )
+
+
+# -------------------------------------------------------------------- parts of syntax trees
+
+
+def _operands(node: pg.Node) -> list[pg.Node]:
+    """Returns the expressions directly inside one, without those whose constants all stay."""
+    inner: Iterable[pg.Node | None] = ()
+    if (operation := node.get("A_Expr")) is not None:
+        left, right = operation.get("lexpr"), operation["rexpr"]
+        if "List" in right:
+            inner = None if _is_quoted(left) else left, *right["List"]["items"]  # it takes the type of each item
+        elif names_of(operation["name"])[-1] == "||":
+            inner = [side for side in (left, right) if not _is_quoted(side)]  # beside json its text decides its type
+        else:
+            inner = left, right
+    elif (call := node.get("FuncCall")) is not None:
+        # no parameter could stand in some of SQL's special forms, and ORDER BY must repeat an argument of DISTINCT
+        if call.get("funcformat") == "COERCE_EXPLICIT_CALL" and "agg_order" not in call and "over" not in call:
+            inner = *call.get("args", ()), call.get("agg_filter")
+    elif (case := node.get("CaseExpr")) is not None:
+        inner = *case["args"], case.get("defresult")
+    elif (branch := node.get("CaseWhen")) is not None:
+        inner = branch["expr"], branch["result"]
+    elif (several := node.get("BoolExpr") or node.get("CoalesceExpr") or node.get("MinMaxExpr")) is not None:
+        inner = several["args"]
+    elif (single := node.get("TypeCast") or node.get("NamedArgExpr") or node.get("BooleanTest")) is not None:
+        inner = [single["arg"]]
+    elif "A_ArrayExpr" in node:
+        inner = node["A_ArrayExpr"].get("elements", ())
+    return [operand for operand in inner if operand is not None]
+
+
+def _needs_constants(node: pg.Node) -> bool:
+    """Whether the expression would be bound otherwise with parameters as its operands."""
+    if "TypeCast" in node:
+        return _without_casts(node) is node and not _names_column(node)
+    if "A_ArrayExpr" in node:  # quoted constants beside others, as in ARRAY[1, 'NaN']::float8[]
+        return len({_is_quoted(item) for item in _elements(node) if "isnull" not in item.get("A_Const", ())}) > 1
+    name = _name_called(node)
+    return name in _OF_CONSTANTS or (bool(name) and len(_operands(node)) == 1 and type_named(name) is not None)
+
+
+def _elements(node: pg.Node) -> list[pg.Node]:
+    """Returns the innermost items of ARRAY[...]."""
+    return [item for inner in _operands(node) for item in _elements(inner)] if "A_ArrayExpr" in node else [node]
+
+
+def _is_quoted(node: pg.Node | None) -> bool:
+    return node is not None and "sval" in node.get("A_Const", ())
+
+
+def _is_comparison(body: pg.A_Expr) -> bool:
+    return body["kind"] in _COMPARED or (body["kind"] == "AEXPR_OP" and names_of(body["name"])[-1] in _COMPARISONS)
+
+
+def _names_column(node: pg.Node) -> bool:
+    return any("ColumnRef" in inner for inner in nodes_in(node))
+
+
+def _column_name(node: pg.Node) -> str:
+    return names_of(node["ColumnRef"]["fields"])[-1] if "ColumnRef" in node else ""
+
+
+def _name_called(node: pg.Node) -> str:
+    return names_of(node["FuncCall"]["funcname"])[-1] if "FuncCall" in node else ""
+
+
+def _is_matched(body: pg.SelectStmt) -> bool:
+    """Whether an item of the SELECT list may have to equal an expression in another clause."""
+    return "groupClause" in body or "distinctClause" in body
+
+
+def _arrays(tree: pg.Node) -> Iterator[pg.Node]:
+    """Yields the expressions that are cast to arrays, or follow ANY or ALL."""
+    for node in nodes_in(tree):
+        if "TypeCast" in node and "arrayBounds" in node["TypeCast"]["typeName"]:
+            yield node
+        elif "A_Expr" in node and node["A_Expr"]["kind"] in _QUANTIFIED:
+            yield node["A_Expr"]["rexpr"]
+
+
+def _cells(body: pg.SelectStmt) -> Iterator[pg.Node]:
+    """Yields the expressions whose values a query gives."""
+    if "larg" in body:
+        yield from _cells(body["larg"])
+        yield from _cells(body["rarg"])
+    for row in body.get("valuesLists", ()):
+        yield from row["List"]["items"]
+    for target in () if _is_matched(body) else body.get("targetList", ()):
+        yield from _unnested(target["ResTarget"]["val"]) or [target["ResTarget"]["val"]]
+
+
+def _unnested(node: pg.Node) -> list[pg.Node]:
+    """Returns the arguments of unnest(); for ARRAY[...] its elements. Empty for anything else."""
+    parts: list[pg.Node] = []
+    for argument in _operands(node) if _name_called(node) == "unnest" else ():
+        bare = _without_casts(argument)
+        parts += _operands(bare) if "A_ArrayExpr" in bare and not _needs_constants(bare) else [argument]
+    return parts
+
+
+def _arguments(node: pg.Node) -> list[pg.A_Const]:
+    """Returns those of a call that has only constants, as in lower(name) = lower('Ann'). A fraction's digits may decide
+    about those of the result."""
+    if "FuncCall" not in node or _needs_constants(node):
+        return []
+    constants = list(_constants(arguments := _operands(node)))
+    return constants if len(constants) == len(arguments) and not any(map(_is_fraction, constants)) else []
+
+
+def _assigned(node: pg.Node) -> Iterator[pg.A_Const]:
+    """Yields the constant of SET a = 5; also that of a = a + 5 if it is a whole number, whose type does not depend on
+    its value."""
+    yield from _constants([node])
+    if "A_Expr" in node and node["A_Expr"]["kind"] == "AEXPR_OP" and "lexpr" in node["A_Expr"]:
+        sides = node["A_Expr"]["lexpr"], node["A_Expr"]["rexpr"]
+        if any("ColumnRef" in side for side in sides):
+            yield from (item for item in _constants(sides) if "ival" in item)
+
+
+def _constants(nodes: Iterable[pg.Node]) -> Iterator[pg.A_Const]:
+    for node in nodes:
+        constant = _without_casts(node).get("A_Const")
+        if constant is not None and any(name in constant for name in _CONSTANTS):
+            yield constant
+
+
+def _without_casts(node: pg.Node) -> pg.Node:
+    """Returns the operand in '2024-03-01'::date or ('{1}'::int2[])::integer[], as drivers write values. In
+    DATE '2024-03-01' no parameter could stand."""
+    while (cast := node.get("TypeCast")) is not None:
+        type_name = cast["typeName"]
+        name = names_of(type_name["names"])[-1]
+        is_before = type_name.get("location", 0) < cast["arg"].get("A_Const", {}).get("location", 0)
+        if is_before or name not in (_SIZED_TYPES if "typmods" in type_name else _CAST_TYPES):
+            break
+        node = cast["arg"]
+    return node
+
+
+def _is_fraction(constant: pg.A_Const) -> bool:
+    """Whole numbers of more than 32 bits are `fval`, too."""
+    return "fval" in constant and _BIGINT.fullmatch(constant["fval"]["fval"]) is None

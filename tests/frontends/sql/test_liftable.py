@@ -1,0 +1,125 @@
+"""Constants inside expressions: texts that keep changing them share a plan, and answer as each would by its own."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+
+import pytest
+
+from phantomdb.core.query.result import Result
+from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.frontends.sql.syntax.lifting import DIFFERENT_TEXTS
+from phantomdb.frontends.sql.syntax.parse import Statement
+from tests.support.sql.database import sql_database
+
+SETUP = """
+CREATE EXTENSION vector;
+CREATE TABLE item (id integer PRIMARY KEY, name text, price numeric(8, 2), day date, tags integer[], doc jsonb,
+    place vector(2), code char(4));
+INSERT INTO item SELECT n, 'w' || n, n, date '2024-01-01' + n, ARRAY[n, 0], jsonb_build_object('a', n, 'k' || n, 1),
+    ARRAY[n, 0]::vector, 'w' || n FROM generate_series(1, 50) n;
+CREATE INDEX ON item USING gin (doc);
+CREATE INDEX ON item USING bm25 (name) WITH (text_config = 'english');
+CREATE FUNCTION added(a integer, b numeric) RETURNS numeric LANGUAGE plpgsql AS 'BEGIN RETURN a + b; END';
+CREATE FUNCTION items(below integer) RETURNS SETOF item STABLE LANGUAGE sql AS 'SELECT * FROM item WHERE id < below';
+"""
+
+
+@pytest.fixture
+def sql() -> Iterator[SqlSession]:
+    with sql_database(SETUP) as session:
+        yield session
+
+
+def texts(pattern: str, count: int = 2 * DIFFERENT_TEXTS) -> list[str]:
+    return [pattern.replace("§", str(number)) for number in range(1, count + 1)]
+
+
+def answers(sql: SqlSession, run: Callable[[str], Result], some: list[str]) -> list[object]:
+    sql.execute("BEGIN")
+    shown: list[object] = [(result.names, list(result.types), repr(result.fetchall())) for result in map(run, some)]
+    sql.execute("ROLLBACK")
+    return shown
+
+
+def own_answers(sql: SqlSession, some: list[str]) -> list[object]:
+    return answers(sql, lambda text: sql.run(Statement(text)), some)  # run() lifts nothing
+
+
+@pytest.mark.parametrize(
+    "pattern",
+    [
+        "SELECT id FROM item WHERE name = ANY (ARRAY['w§', 'w1§']) ORDER BY id",
+        "SELECT id FROM item WHERE id = ANY ('{§,NULL}')",
+        "SELECT count(*) FROM item WHERE id <> ALL (ARRAY[§, 3]::bigint[])",
+        "SELECT id FROM item WHERE § = ANY (tags)",
+        "SELECT id FROM item WHERE (name, id) > ('w§', §) ORDER BY name, id LIMIT 3",
+        "SELECT id FROM item WHERE (name, id) IN (('w§', §), ('x', 1))",
+        "SELECT id FROM item WHERE name IS NOT DISTINCT FROM 'w§'",
+        "SELECT id FROM item WHERE day = '2024-01-01'::date + '§ days'::interval",
+        """SELECT id FROM item WHERE doc @> '{"a": §}' AND doc ? 'k§' AND tags && ARRAY[§]""",
+        "SELECT id FROM item WHERE to_tsvector('english', name) @@ plainto_tsquery('english', 'w§')",
+        "SELECT id, name <@> 'w§' FROM item ORDER BY name <@> 'w§' LIMIT 1",
+        "SELECT id, place <-> '[§,1]' FROM item ORDER BY place <-> '[§,1]'::vector LIMIT 1",
+        "SELECT id FROM item ORDER BY CASE WHEN id = § THEN 0 ELSE 1 END LIMIT 1",
+        "SELECT id % 2, count(*) FILTER (WHERE id < §) FROM item GROUP BY 1 ORDER BY 1",
+        "SELECT added(§, b => 0.§), set_config('app.user', '§', true), §, 'x§'",
+        "SELECT max(id) FROM items(§)",
+        """SELECT * FROM json_to_recordset('[{"a": §}]') AS r (a integer)""",
+        "UPDATE item SET price = price - 0.§, doc = jsonb_set(doc, '{b}', '§') WHERE id = 1 RETURNING price, doc",
+        "UPDATE item SET price = CASE WHEN id = § THEN 1.§ END::numeric(8, 2) WHERE id IN (§, 50) RETURNING price",
+        "INSERT INTO item (id, name, tags) VALUES (10§, (SELECT name FROM item WHERE id = §), ARRAY[§]) RETURNING *",
+        "INSERT INTO item VALUES (1) ON CONFLICT (id) DO UPDATE SET price = 9 WHERE item.price < § RETURNING price",
+    ],
+)
+def test_texts_that_keep_changing_a_nested_constant_share_a_plan(sql: SqlSession, pattern: str) -> None:
+    some = texts(pattern)
+    first = answers(sql, sql.execute_stored, some[:DIFFERENT_TEXTS])
+    before = len(sql._plans.bound)
+    later = answers(sql, sql.execute_stored, some[DIFFERENT_TEXTS:])
+    assert len(sql._plans.bound) == before
+    assert (first, later) == (own_answers(sql, some[:DIFFERENT_TEXTS]), own_answers(sql, some[DIFFERENT_TEXTS:]))
+
+
+@pytest.mark.parametrize(
+    "pattern",
+    [
+        "SELECT 1.§, abs(1.§), round(1.5, §), pg_typeof('§'), date('2024-01-§')",
+        "SELECT '{}'::json || 'x§'",
+        "SELECT json_object('{{a,§}}')",
+        "SELECT § = ANY ('{{§},{2}}')",
+        "SELECT ARRAY[[§], ['x§']]::text[]",
+        "SELECT * FROM unnest(ARRAY[§, '§.5']::float8[])",
+        "SELECT DISTINCT id < § FROM item ORDER BY id < §",
+        "SELECT id < §, count(*) FROM item GROUP BY id < § ORDER BY id < §",
+        "SELECT array_agg(DISTINCT id < § ORDER BY id < §) FROM item",
+        "SELECT interval '§' day, substring('abc' FROM §), 'abc'::varchar(§)",
+    ],
+)
+def test_a_constant_that_no_parameter_can_replace_stays(sql: SqlSession, pattern: str) -> None:
+    assert answers(sql, sql.execute_stored, texts(pattern)) == own_answers(sql, texts(pattern))
+
+
+@pytest.mark.parametrize(
+    ("setup", "pattern"),
+    [
+        ("", "SELECT id FROM item ORDER BY doc ->> 'k§' LIMIT 1"),
+        ("", "SELECT id FROM item WHERE 'w§ ' IN (code, name)"),
+        ("CREATE INDEX ON item ((doc -> 'a'))", """SELECT id FROM item WHERE doc @> '{"a": §}'"""),
+        ("CREATE INDEX ON item (day) WHERE price < 9", "SELECT id FROM item WHERE price = ANY (ARRAY[§])"),
+    ],
+)
+def test_a_constant_that_may_choose_an_index_or_a_type_stays(sql: SqlSession, setup: str, pattern: str) -> None:
+    sql.execute(setup)
+    assert not any(map(sql.generalized, texts(pattern)))
+
+
+def test_a_nested_constant_with_few_values_has_a_plan_for_each(sql: SqlSession) -> None:
+    *few, last = texts("SELECT id FROM item WHERE day > now() - '§ days'::interval", DIFFERENT_TEXTS)
+    assert not any(map(sql.generalized, few * 3))
+    assert sql.generalized(last)
+
+
+def test_many_constants_with_few_values_each_are_lifted(sql: SqlSession) -> None:
+    lists = [f"SELECT id FROM item WHERE tags = ARRAY[{', '.join(f'{bits:04b}')}]" for bits in range(16)]
+    assert [sql.generalized(text) for text in lists][-1].values == [1, 1, 1, 1]
