@@ -65,6 +65,7 @@ from phantomdb.core.values.ordering import float_key, is_plain, sort_key
 
 MAX_NESTING = 200  # levels of an expression; a level takes three Python frames while it is compiled
 MAX_CHAIN = 10_000  # operators in a chain; each uses some of the C stack while it runs
+FEW_ITEMS = 4  # parameters after IN are compared one by one; for more, each run makes a set
 
 _PARTS = (Operation.FIELD, Operation.FIELD_AS_TEXT, Operation.PATH)
 
@@ -113,6 +114,10 @@ def _folded(expression: RowExpression) -> RowExpression:
         return Constant(expression(()))
     except (QueryError, MemoryError):
         return expression
+
+
+def _set_of(*items: object) -> frozenset[object]:
+    return frozenset(items)
 
 
 def _is_constant(expression: RowExpression) -> bool:
@@ -353,60 +358,53 @@ class _Compiler:
     def membership(self, call: Call, depth: int) -> RowExpression:
         first, *others = call.arguments
         argument, *items = self.all(call.arguments, depth)
-        constants = [item.constant for item in items if isinstance(item, Constant)]
         kinds = {
             other.type.kind
             for other, item in zip(others, items, strict=True)
             if not isinstance(item, Constant) or item.constant is not None
         }
-        if len(constants) == len(items) and kinds <= {first.type.kind} and is_plain(first.type.for_equality):
-            return SetMembership(argument, constants) if items else Constant(False)
-        if first.type.for_equality.has_key and all(coercion.same_shape(first.type, other.type) for other in others):
-            keys = [self.keyed(first.type, item) for item in items]
-            constants = [key.constant for key in keys if isinstance(key, Constant)]
-            argument = self.keyed(first.type, argument)
-            if keys and len(constants) == len(keys):
-                return SetMembership(argument, constants)
-            return Membership(argument, [(operator.eq, key) for key in keys])
-        return Membership(
-            argument,
-            [(comparison("=", first.type, other.type), item) for other, item in zip(others, items, strict=True)],
-        )
+        is_set = all(map(_is_fixed if len(items) > FEW_ITEMS else _is_constant, items))
+        are_many_numbers = is_set and len(items) > FEW_ITEMS and sort_key(first.type) is float_key
+        if (are_many_numbers and kinds <= {first.type.kind}) or (
+            first.type.for_equality.has_key and all(coercion.same_shape(first.type, other.type) for other in others)
+        ):
+            argument, *items = [self.keyed(first.type, item) for item in (argument, *items)]
+        elif not (kinds <= {first.type.kind} and is_plain(first.type.for_equality)):
+            equals = [comparison("=", first.type, other.type) for other in others]
+            return Membership(argument, list(zip(equals, items, strict=True)))
+        if not is_set:
+            return Membership(argument, [(operator.eq, item) for item in items])
+        return SetMembership(argument, self.computed_once(FunctionValue(_set_of, items, False), items))
 
     def array_membership(self, call: Call, depth: int) -> RowExpression:
-        """= ANY and <> ALL with an array that is the same for all rows, whose elements are put into a set once."""
+        """= ANY and <> ALL. The elements of an array that is the same for all rows are put into a set once."""
         value, items = call.arguments
+        argument, array = self.all(call.arguments, depth)
         element, inner = items.type.element, items
         while isinstance(inner, Cast):
             inner = inner.argument
         if (
-            not isinstance(inner, Parameter | Literal)
+            not (_is_fixed(array) or isinstance(inner, Parameter | Literal))
             or element is None
             or value.type.kind is not element.kind
             or (element.kind is Kind.ARRAY)
         ):
-            return self.call(call, self.all(call.arguments, depth))
-        argument, array = self.compile(value, depth), self.compile(items, depth)
+            return self.call(call, [argument, array])
         from phantomdb.core.values.order_bytes import order_bytes
 
         element = element.for_equality
         key = (None if element.has_key else order_bytes(element)) or sort_key(element)
-        context, cache_key = self.context, object()
         if not is_plain(element):
             argument = FunctionValue(key, [argument], True)
 
-        def members(elements: list[Any] | None) -> RowExpression:
-            if not elements:
-                return Constant(None if elements is None else False)
-            return SetMembership(argument, [None if item is None else key(item) for item in elements])
+        def keys(row: Row) -> frozenset[object] | None:
+            elements = array(row)
+            return None if elements is None else frozenset([None if item is None else key(item) for item in elements])
 
-        def test(row: Row) -> Any:
-            membership = context.kept.get(cache_key)
-            if membership is None:
-                membership = context.kept[cache_key] = members(array(row))
-            return membership(row)
-
-        compiled = members(array.constant) if isinstance(array, Constant) else RowFunction(test)
+        members = (
+            _folded(RowFunction(keys)) if _is_constant(array) else ParameterResult(self.context, RowFunction(keys))
+        )
+        compiled = SetMembership(argument, members)
         return compiled if call.operation is Operation.EQUAL_ANY else Negation(compiled)
 
     def between(self, call: Call, depth: int) -> RowExpression:

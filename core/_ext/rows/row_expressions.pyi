@@ -131,9 +131,10 @@ class DistinctTest(RowExpression):
     def __init__(self, equal: _Operator, left: _Evaluator, right: _Evaluator, is_distinct: bool) -> None: ...
 
 class SetMembership(RowExpression):
-    """IN of constants that Python compares as SQL does."""
+    """IN of values that Python compares as SQL does. `members` gives them as a frozenset, or None for an array that is
+    NULL."""
 
-    def __init__(self, argument: _Evaluator, items: Sequence[object]) -> None: ...
+    def __init__(self, argument: _Evaluator, members: _Evaluator) -> None: ...
 
 class Membership(RowExpression):
     """IN. `tests`: (equal, item) of each item; `equal` compares two values that are not NULL."""

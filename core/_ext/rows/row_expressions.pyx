@@ -508,22 +508,23 @@ cdef class DistinctTest(RowExpression):
 
 @cython.final
 cdef class SetMembership(RowExpression):
-    """IN of constants that Python compares as SQL does."""
+    """IN of values that Python compares as SQL does. `members` gives them as a frozenset, or None for an array that is
+    NULL."""
 
     cdef RowExpression argument
-    cdef frozenset members
-    cdef object otherwise            # False, or NULL if the items include NULL
+    cdef RowExpression members
 
-    def __init__(self, argument, items):
-        self.argument = expression_of(argument)
-        self.members = frozenset([item for item in items if item is not None])
-        self.otherwise = None if None in items else False
+    def __init__(self, argument, members):
+        self.argument, self.members = expression_of(argument), expression_of(members)
 
     cdef object value(self, object row):
+        cdef frozenset members = self.members.value(row)
+        if not members:
+            return None if members is None else False
         cdef object value = self.argument.value(row)
         if value is None:
             return None
-        return True if value in self.members else self.otherwise
+        return True if value in members else None if None in members else False
 
 
 @cython.final

@@ -39,7 +39,7 @@ from phantomdb.core.plans.plan import (
     SubqueryKind,
     Values,
 )
-from phantomdb.core.values import BOOL, DOUBLE, INT, NUMERIC, TEXT, Kind, Type, char
+from phantomdb.core.values import BOOL, DOUBLE, INT, NUMERIC, TEXT, Kind, Type, array, char
 
 UNKNOWN = Literal(BOOL, None)
 TRUTHS = [True, False, None]
@@ -398,3 +398,38 @@ def test_compiled_arithmetic_equals_the_python_function(name: str, type_: Type, 
     for left, right in itertools.product(values, repeat=2):
         wanted = "None" if left is None or right is None else outcome(function, left, right)
         assert outcome(made, (left, right)) == wanted, (left, right)
+
+
+def among_parameters(form: str, type_: Type, count: int) -> Expression:
+    items = tuple(Parameter(type_, index) for index in range(count))
+    return Call(BOOL, form, (col(1, type_), *(items if form == "in" else [Call(array(type_), "array", items)])))
+
+
+@pytest.mark.parametrize("form", ["in", "= any"])
+@pytest.mark.parametrize("count", [2, 20])
+@pytest.mark.parametrize(
+    ("type_", "one", "same", "other"),
+    [(INT, 1, 1, 2), (DOUBLE, math.nan, -math.nan, 0.0), (NUMERIC, Decimal("1.0"), Decimal("1.00"), Decimal("NaN"))],
+)
+def test_a_list_of_parameters_has_the_values_of_each_run(form, count, type_, one, same, other) -> None:
+    context = EvaluationContext()
+    test = compile_expression(among_parameters(form, type_, count), {1: 0}, context)
+    for first, rest, expected in [(one, one, [True, False]), (other, other, [False, True]), (None, one, [True, None])]:
+        context.parameters = [first, *[rest] * (count - 1)]
+        assert [test([item]) for item in (same, other, None)] == [*expected, None]
+        context.end_run()
+
+
+@pytest.mark.parametrize("form", ["in", "= any"])
+def test_a_row_is_not_compared_with_each_of_many_parameters(form: str) -> None:
+    compared = []
+
+    class Counted(int):
+        __hash__ = int.__hash__
+
+        def __eq__(self, other: object) -> bool:
+            compared.append(other)
+            return int(self) == other
+
+    assert value(among_parameters(form, INT, 100), [Counted(99)], parameters=list(range(100))) is True
+    assert compared == [99]
