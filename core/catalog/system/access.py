@@ -26,7 +26,7 @@ from phantomdb.core.catalog.objects import (
 from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.information.tables import named, yes
 from phantomdb.core.catalog.system.oids import OWNER, OWNER_NAME, SYSTEM_TABLES, hashed_oid, oid
-from phantomdb.core.catalog.system.ownership import acl_items, current_rights, owner_name, role_oid, role_oids
+from phantomdb.core.catalog.system.ownership import acl_items, current_rights, is_role, owner_name, role_oid, role_oids
 from phantomdb.core.catalog.system.table import Row, VirtualContext, own, table
 from phantomdb.core.context import current
 from phantomdb.core.roles import PREDEFINED, PUBLIC, Role
@@ -50,7 +50,7 @@ _PRIVILEGE = "privilege_type text, is_grantable text"
 def _roles(context: VirtualContext) -> Iterator[Row]:
     """Yields a row for each role, and one for the session's user if that is only the name of a key."""
     for name, number in ({context.user: hashed_oid("user", context.user)} | role_oids(context.catalog)).items():
-        role = name if name in role_oids(context.catalog) else str(current().role)
+        role = name if is_role(context.catalog, name) else str(current().role)
         definition = context.catalog.role(role) or RoleDefinition(0, role, can_log_in=role not in PREDEFINED)
         is_admin = role in ADMINS
         yield {

@@ -7,11 +7,24 @@ from collections.abc import Iterable
 from phantomdb.core.access.privileges import PRIVILEGES, class_of
 from phantomdb.core.access.rights import Rights, grants_of, rights_of
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, CatalogObject, Grant, Owned, Schema, Securable, Table, View
-from phantomdb.core.catalog.system.oids import OWNER, OWNER_NAME, hashed_oid, oid
+from phantomdb.core.catalog.objects import (
+    DEFAULT_SCHEMA,
+    CatalogObject,
+    Grant,
+    Owned,
+    RoleDefinition,
+    Schema,
+    Securable,
+    Table,
+    View,
+)
+from phantomdb.core.catalog.system.oids import OWNER, OWNER_NAME, hashed_oid, id_of, oid
 from phantomdb.core.catalog.system.table import VirtualContext
 from phantomdb.core.context import current
 from phantomdb.core.roles import BUILT_IN, PREDEFINED, PUBLIC, Role
+
+_BUILT_IN_OIDS = {name: hashed_oid("role", name) for name in (*BUILT_IN, *PREDEFINED)}
+_BUILT_IN_NAMES = {OWNER: OWNER_NAME} | {number: name for name, number in _BUILT_IN_OIDS.items()}
 
 
 def owned(catalog: Catalog, item: CatalogObject, prefix: str) -> dict[str, object]:
@@ -48,11 +61,18 @@ def current_rights(catalog: Catalog) -> Rights:
 
 def role_oids(catalog: Catalog) -> dict[str, int]:
     """All roles by their names."""
-    return (
-        {OWNER_NAME: OWNER}
-        | {role.name: oid(role.id) for role in catalog.roles()}
-        | {name: hashed_oid("role", name) for name in (*BUILT_IN, *PREDEFINED)}
-    )
+    return {OWNER_NAME: OWNER} | {role.name: oid(role.id) for role in catalog.roles()} | _BUILT_IN_OIDS
+
+
+def is_role(catalog: Catalog, name: str) -> bool:
+    """Whether role_oids() has the name."""
+    return name == OWNER_NAME or name in _BUILT_IN_OIDS or catalog.role(name) is not None
+
+
+def role_with_oid(catalog: Catalog, number: int) -> str | None:
+    """The inverse of role_oids()."""
+    role = catalog.get(id_of(number))
+    return role.name if isinstance(role, RoleDefinition) else _BUILT_IN_NAMES.get(number)
 
 
 def acl_of(catalog: Catalog, item: CatalogObject, column: int = 0) -> list[str] | None:

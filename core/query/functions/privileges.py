@@ -17,7 +17,7 @@ from phantomdb.core.access.rights import Rights, column_ids, memberships, rights
 from phantomdb.core.access.roles import require_grantable, require_role
 from phantomdb.core.catalog.objects import Securable, Table, View
 from phantomdb.core.catalog.system import lookup, oids
-from phantomdb.core.catalog.system.ownership import current_rights, quoted, role_oids
+from phantomdb.core.catalog.system.ownership import current_rights, is_role, quoted, role_oids, role_with_oid
 from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedColumn, UndefinedObject
 from phantomdb.core.functions.registry import FunctionKind, Overload, Volatility, register
 from phantomdb.core.functions.text.quoting import parse_ident
@@ -45,9 +45,10 @@ _DEFAULT_RIGHTS = {
 
 
 def _role_name(number: int) -> str:
+    if (name := role_with_oid(lookup.catalog(), number)) is not None:
+        return name
     user = context.current().user
-    names = {oids.hashed_oid("user", user): user} | {other: name for name, other in role_oids(lookup.catalog()).items()}
-    return names.get(number, f"unknown (OID={number})")
+    return user if number == oids.hashed_oid("user", user) else f"unknown (OID={number})"
 
 
 def _rights(user: int | str | None) -> Rights:
@@ -55,7 +56,7 @@ def _rights(user: int | str | None) -> Rights:
     no such role."""
     catalog = lookup.catalog()
     name = _role_name(user) if isinstance(user, int) else user
-    if name is None or (name == context.current().user and name not in role_oids(catalog)):
+    if name is None or (name == context.current().user and not is_role(catalog, name)):
         return current_rights(catalog)
     if name in PREDEFINED:
         return Rights(catalog, name)
@@ -83,7 +84,7 @@ def _asked(rights: Rights, text: str, recognized: Collection[str]) -> list[str]:
 
 def _has_role(rights: Rights, role: int | str, text: str) -> bool:
     name = _role_name(role) if isinstance(role, int) else role
-    if name == context.current().user and name not in role_oids(lookup.catalog()):
+    if name == context.current().user and not is_role(lookup.catalog(), name):
         name = str(context.current().role)
     require_grantable(lookup.catalog(), name)
     privileges = _asked(rights, text, ("member", "usage"))
