@@ -12,7 +12,9 @@ from contextlib import suppress
 from importlib import import_module
 
 _PACKAGES = ("phantomdb.core", "phantomdb.frontends", "phantomdb.server.node", "pgparse")
-_MODULES = ("duckdb",)  # of which the parts that it loads itself will do
+# Of these, the parts that they load themselves will do. Arrow and DuckDB load pandas, if it is installed, with the first
+# value that they get from Python.
+_MODULES = ("duckdb", "pandas", "regex", "Stemmer")
 
 
 def warm_up() -> None:
@@ -21,7 +23,8 @@ def warm_up() -> None:
     for name in _PACKAGES:
         _import_all(name)
     for name in _MODULES:
-        import_module(name)
+        with suppress(ImportError):
+            import_module(name)
     from phantomdb.core.catalog import codec, system
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import DEFAULT_DATABASE

@@ -8,6 +8,7 @@ import sys
 import pytest
 
 PROGRAM = """
+import io
 import sys
 import phantomdb
 from phantomdb.core.catalog import codec
@@ -20,8 +21,11 @@ with phantomdb.open(":memory:") as db:
     db.sql("INSERT INTO item (price) VALUES (1) ON CONFLICT DO NOTHING")
     db.sql("SELECT to_char(at, 'YYYY'), sum(price) FROM item GROUP BY 1").fetchall()
     db.sql("SELECT typname, proname FROM pg_type JOIN pg_proc p ON p.oid = typreceive").fetchall()
+    db.sql("SELECT regexp_split_to_array('a b', ' +'), to_tsvector('english', 'apples')").fetchall()
+    db.sql("COPY item (price) FROM ? (FORMAT csv, FORCE_NULL (price))", [io.BytesIO(b"2")])
     assert codec._shape.cache_info().misses == shapes
-    print([name for name in set(sys.modules) - before if name.startswith(("phantomdb.core", "phantomdb.frontends"))])
+    small = {*sys.stdlib_module_names, "pyarrow"}
+    print([name for name in set(sys.modules) - before if name.partition(".")[0] not in small])
 """
 SEARCHES = """
 import phantomdb
@@ -40,7 +44,7 @@ with phantomdb.open(":memory:") as db:
 
 
 @pytest.mark.slow
-def test_statements_after_the_warm_up_load_no_module_of_the_engine() -> None:
+def test_statements_after_the_warm_up_load_no_package() -> None:
     done = subprocess.run([sys.executable, "-W", "error", "-c", PROGRAM], capture_output=True, text=True, check=True)
     assert (done.stdout.strip(), done.stderr) == ("[]", "")
 
