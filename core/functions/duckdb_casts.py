@@ -109,7 +109,8 @@ def native_cast(sql: str, source: Type, target: Type, is_explicit: bool) -> str 
     if source.kind is Kind.TEXT and target.kind is Kind.TEXT:
         return _text_cast(sql, source, target, is_explicit)
     if target.kind is Kind.TEXT and (target.length is not None or target.is_padded):
-        return None
+        is_alike = is_explicit and source.kind in _TEXT_ALIKE
+        return _text_cast(f"CAST({sql} AS VARCHAR)", TEXT, target, is_explicit) if is_alike else None
     if (source.kind, target.kind) in _NATIVE:
         return f"CAST({sql} AS {duckdb_type(target)})"
     if source.kind is Kind.TEXT and not source.is_padded and (plain := _plain_text(target)) is not None:

@@ -22,6 +22,7 @@ from phantomdb.core.query.explain.expressions import function_name, printed, sub
 from phantomdb.core.query.planning.access import choose
 from phantomdb.core.query.planning.statistics import StatisticsCache
 from phantomdb.core.query.rows import parts as row_plan
+from phantomdb.core.query.rows.executor import most_cost
 from phantomdb.core.support.old_members import old_members
 
 if TYPE_CHECKING:
@@ -273,11 +274,14 @@ class Tree:
             shown.details["Groups"] = groups
         if conditions:
             shown.details["Filter"] = " AND ".join(map(printed, conditions))
-        if node.as_of is not None:
-            access = choose(table, node, conditions, self.statistics.of(table)) if conditions else None
-            if access is not None and not access.is_everything:
+            statistics = self.statistics.of(table)
+            access = choose(table, node, conditions, statistics)
+            # A run fetches few rows by the row executor: vector/sources.py.
+            if not access.is_everything and (node.as_of is not None or access.cost <= most_cost([statistics])):
                 way = "the primary key" if access.index is None else f"index {access.index.name}"
                 shown.details["Access"] = f"rows by {way}"
+                shown.estimated_rows = access.read_rows if node.as_of is None else None
+        if node.as_of is not None:
             shown.details["As Of"] = printed(node.as_of)
         return shown
 

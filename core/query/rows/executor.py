@@ -179,7 +179,7 @@ def prepare(
             return RowPlan(preparer, root, None)
         if asks & BATCHES and not is_forced and root.cost > UNBATCHED_COST:
             return None
-        most = _most_cost(preparer)
+        most = most_cost(preparer.table_statistics.values())
         if root.cost + root.once > most:
             most += _cost_of_slow_parts(preparer)
         if root.pair_cost > most and not is_forced and (row_plan := _without_pairs(preparer, root)) is not None:
@@ -223,8 +223,9 @@ def _cost_of_slow_parts(preparer: _Preparer) -> float:
     return SET_COST * sum(isinstance(part, plan.SetOperation) for part in parts) ** 2 + MEMBER_SHARE * rows
 
 
-def _most_cost(preparer: _Preparer) -> float:
-    row_counts = [statistics.row_count for statistics in preparer.table_statistics.values()]
+def most_cost(tables: Iterable[PlannerStatistics]) -> float:
+    """The estimated cost above which a query of these tables is left to the vector executor."""
+    row_counts = [statistics.row_count for statistics in tables]
     return MOST_COST * max(1, len(row_counts)) + TABLE_SHARE * sum(row_counts)
 
 
@@ -233,7 +234,7 @@ def prepare_first_rows(query: plan.Query, catalog: Catalog, engine: QueryEngine,
     preparer = _Preparer(catalog, engine, query, is_forced=True)
     try:
         root = preparer.root(Preference((), row_count))
-        most = _most_cost(preparer)
+        most = most_cost(preparer.table_statistics.values())
         if root.cost_of(row_count) + root.once > most or root.cost > most + MOST_COST_OF_ROW * root.rows:
             return None
         row_plan = RowPlan(preparer, root, int(READ_FACTOR * most))

@@ -193,3 +193,11 @@ def test_json_has_the_type_of_a_join(database, executor, kind):
     database.sql(f"SET phantomdb.executor = '{executor}'")
     [([found],)] = database.sql(f"EXPLAIN (FORMAT JSON) SELECT * FROM t x {kind} JOIN t y ON x.b = y.b")
     assert "Join Type" not in found["Plan"] and found["Plan"]["Plans"][0]["Join Type"] == kind
+
+
+def test_a_scan_for_the_vector_executor_names_the_index_that_fetches_its_few_rows(database: phantomdb.Database) -> None:
+    database.sql("INSERT INTO t SELECT i, 'n' || i FROM generate_series(11, 20000) AS g(i); CREATE INDEX ON t (b)")
+    database.sql("SET phantomdb.executor = 'vector'")
+    for explain in ("EXPLAIN", "EXPLAIN ANALYZE"):
+        assert "rows by index t_b_idx" in str(lines(database, f"{explain} SELECT a FROM t WHERE b = 'n5'"))
+        assert "rows by" not in str(lines(database, f"{explain} SELECT max(b) FROM t WHERE a > 5"))

@@ -65,6 +65,7 @@ def test_native_operators_and_casts_print_as_plain_duckdb_sql(statement: Stateme
     assert call(statement, "~", (TEXT, TEXT), ["c1", "'^abc'"]) == "(regexp_matches(c1, '^abc', 's'))"
     assert call(statement, "*", (decimal(5, 2), decimal(5, 2)), ["c1", "c2"]) == "(c1 * c2)"
     assert statement.cast("c1", INT, decimal(10), False) == "CAST(c1 AS DECIMAL(10,0))"
+    assert statement.cast("c1", INT, varchar(2), True) == "left(CAST(c1 AS VARCHAR), 2)"
 
 
 def test_python_functions_and_casts_are_named_by_their_signature(statement: StatementFunctions) -> None:
