@@ -18,7 +18,7 @@ from phantomdb.core._ext.text import sql_text
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.core.query.result import Result
 from phantomdb.core.support.bounded import Bounded
-from phantomdb.frontends.postgres._ext.fast_queries import FastQueries, Known
+from phantomdb.frontends.postgres._ext.fast_queries import FastQueries, Known, lift_savepoint
 from phantomdb.frontends.postgres.bookkeeping import Bookkeeping
 from phantomdb.frontends.postgres.messages import EMPTY_QUERY, INT32, UINT16, UINT32
 from phantomdb.frontends.postgres.portals import FORMATS_MAX, Definition, FinishedCursor, Moved, Portal, Prepared
@@ -171,8 +171,11 @@ class FastCalls(FastQueries):
         """Called when a Query of one statement has run, with follow_scope() before that run."""
         if len(text) > TEXT_CHARACTERS_MAX or self._sql.encoding != "utf-8":
             return
-        lifted = sql_text.lift(text)
-        shortcut = self._control(statement, tag) or self._setting(statement, None, lifted[1] if lifted else ())
+        lifted = (savepoint := lift_savepoint(text)) or sql_text.lift(text)
+        if savepoint:
+            shortcut = self._sql.savepoint_shortcut(None, tag)
+        else:
+            shortcut = self._control(statement, tag) or self._setting(statement, None, lifted[1] if lifted else ())
         if shortcut is None and self._scope == self._sql.scope:
             shortcut = self._sql.text_shortcut(text)
         if shortcut is None:

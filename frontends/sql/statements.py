@@ -500,7 +500,7 @@ class Statements:
         """Returns the shortcut of BEGIN, COMMIT, ROLLBACK, SAVEPOINT or RELEASE, however it is spelled, which has run
         with this tag. A BEGIN with modes always gives up: it needs beginning()."""
         if tag in ("SAVEPOINT", "RELEASE"):
-            return self._savepoint_shortcut(statement, tag)
+            return self.savepoint_shortcut(statement, tag)
         if tag not in _PLAIN_CONTROLS.values():
             return None
         node = statement.node["TransactionStmt"]
@@ -559,21 +559,23 @@ class Statements:
 
         return Shortcut(run, run, False, way.places)
 
-    def _savepoint_shortcut(self, statement: Statement, tag: str) -> Shortcut | None:
+    def savepoint_shortcut(self, statement: Statement | None, tag: str) -> Shortcut | None:
+        """Returns the shortcut of SAVEPOINT or RELEASE. Without a statement, it takes the name as its value."""
         if not self.session.engine.shortcuts.are_on:
             return None
-        name, result = statement.node["TransactionStmt"]["savepoint_name"], Result(tag=tag)
-        counter = RunCounter("sql", statement.text, is_sampled=False)
+        name = None if statement is None else statement.node["TransactionStmt"]["savepoint_name"]
+        counter = RunCounter("sql", f"{tag} $1" if statement is None else statement.text, is_sampled=False)
+        result = Result(tag=tag)
 
-        def run(session: Session, _values: Sequence[object]) -> Result | None:
+        def run(session: Session, values: Sequence[object]) -> Result | None:
             if not session.in_transaction or session.transaction_state.is_failed:
                 return None
             began_s = counter.start_clock()
-            (session.savepoint if tag == "SAVEPOINT" else session.release)(name)
+            (session.savepoint if tag == "SAVEPOINT" else session.release)(name or str(values[0]))
             counter.note(session, began_s, 0)
             return result
 
-        return Shortcut(run, run, False, ())
+        return Shortcut(run, run, False, () if name else (0,))
 
     def _shortcut(self, fast: FastStatement | None, places: Sequence[int | str]) -> Shortcut | None:
         session = self.session

@@ -11,6 +11,10 @@ from phantomdb.frontends.sql.statements import Statements
 
 _Run: TypeAlias = Callable[[Session, Sequence[object]], Result | None]
 
+def lift_savepoint(text: str) -> tuple[str, list[str], None] | None:
+    """Like sql_text.lift(), with the name of a savepoint as the constant: Django and SQLAlchemy give each a new number.
+    None: the text is no such SAVEPOINT or RELEASE."""
+
 class Known:
     """A Shortcut (its first four arguments) with what its answer needs. `writer` None: it gives no rows. An empty
     `tag`: its answer is always `head`."""

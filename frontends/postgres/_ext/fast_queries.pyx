@@ -14,6 +14,7 @@ from cpython.object cimport PyObject
 from cpython.unicode cimport PyUnicode_DecodeUTF8
 from libc.string cimport memchr, memcmp, memcpy
 
+import re
 from functools import partial
 
 from phantomdb.core._ext.rows.result_fields cimport recycle
@@ -32,6 +33,14 @@ cdef bytes BOUND = b"2\0\0\0\4", PARSED_AND_BOUND = b"1\0\0\0\4" + BOUND, SUSPEN
 cdef bytes IDLE = b"Z\0\0\0\5I", IN_TRANSACTION = b"Z\0\0\0\5T"
 cdef bytes SYNC = b"S\0\0\0\4", FLUSH = b"H\0\0\0\4"
 cdef bytes CLOSE_PORTAL = b"C\0\0\0\6P\0", CLOSE_COMPLETE = b"3\0\0\0\4"
+# A name with a digit is no keyword.
+cdef object NUMBERED_SAVEPOINT = re.compile(r'((?:RELEASE )?SAVEPOINT )("?)(?=[a-z_]+[0-9])([a-z_0-9]{1,63})\2')
+
+
+cpdef tuple lift_savepoint(str text):
+    if not text.startswith(("SAVEPOINT ", "RELEASE ")) or (match := NUMBERED_SAVEPOINT.fullmatch(text)) is None:
+        return None
+    return match[1], [match[3]], None
 
 
 @cython.final
@@ -265,7 +274,7 @@ cdef class FastQueries:
         text = PyUnicode_DecodeUTF8(at + <int> HEAD_BYTES, end - at - HEAD_BYTES - 1, NULL)
         known = self.texts.get(text)
         if known is None:
-            if not self.shapes or (lifted := self.lift(text)) is None:
+            if not self.shapes or (lifted := lift_savepoint(text) or self.lift(text)) is None:
                 return None
             shape, constants, rows = lifted
             known = self.shapes.get(shape)
