@@ -34,6 +34,7 @@ CREATE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.changed =
 CREATE TRIGGER touch BEFORE UPDATE ON note FOR EACH ROW EXECUTE FUNCTION touch();
 CREATE FUNCTION mail_of(int) RETURNS text LANGUAGE plpgsql STABLE
     AS 'BEGIN RETURN (SELECT mail FROM member WHERE id = $1); END';
+CREATE PROCEDURE visit(int) LANGUAGE plpgsql AS 'BEGIN UPDATE member SET visits = visits + 1 WHERE id = $1; END';
 CREATE ROLE tenant; GRANT ALL ON member TO tenant; ALTER TABLE member ENABLE ROW LEVEL SECURITY;
 CREATE POLICY own ON member USING (team = current_setting('app.team')::int);
 ANALYZE"""
@@ -60,6 +61,11 @@ def prepared(*texts: str, settings: str = "") -> Use:
     return Use(
         lambda key: [run(name, *[key] * ("$1" in text)) + SYNC for name, text in named.items()], b"".join(first) + SYNC
     )
+
+
+def written(*texts: str) -> Use:
+    """Statements with the key in their text, as psycopg2 and Django send them."""
+    return Use(lambda key: [query(text.replace("$1", key.decode())) for text in texts])
 
 
 NAMED = parse(READ, "read") + parse(WRITE, "write") + parse("BEGIN", "begin") + parse("COMMIT", "commit") + SYNC
@@ -104,6 +110,13 @@ LINES = {
     ),
     "sqlx: Close, and a lone Sync": Use(lambda key: [run("read", key) + close("P") + SYNC, SYNC], NAMED),
     "a pipeline of three reads": Use(lambda key: [3 * run("read", key) + SYNC], NAMED),
+    "in the text: a list": written("SELECT mail FROM member WHERE id = ANY (ARRAY[$1, 1$1])"),
+    "in the text: the next page": written(
+        "SELECT id FROM note WHERE (member, id) > ($1, 1) ORDER BY member, id LIMIT 5"
+    ),
+    "in the text: CASE in SET": written("UPDATE member SET visits = CASE WHEN id = $1 THEN 1$1 END WHERE id IN ($1)"),
+    "in the text: CALL": written("CALL visit($1)"),
+    "Django: a numbered savepoint": written("BEGIN", 'SAVEPOINT "s$1"', READ, 'RELEASE SAVEPOINT "s$1"', "COMMIT"),
     "ten changes in one text": Use(
         lambda key: [query(";".join(WRITE.replace("$1", f"{int(key)}{digit}") for digit in range(10)))]
     ),

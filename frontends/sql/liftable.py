@@ -3,7 +3,7 @@
     plain    WHERE id = 5                    compared, inserted or assigned as it stands, or in the rows of a source
     nested   WHERE id = ANY (ARRAY[5, 6])    part of such a value, or of a SELECT list
 
-Beside a column, as in `doc ->> 'name'`, a constant stays unless the value is assigned: an index may have that
+Beside a column, as in `doc ->> 'name'`, a constant stays unless it is added or assigned: an index may have that
 expression. It also stays where its value decides the type of a result, or two clauses must have the same expression.
 """
 
@@ -45,6 +45,7 @@ _SIZED_TYPES = frozenset({"numeric", "varchar", "vector", "halfvec"})  # those t
 _OF_CONSTANTS = frozenset(
     "array_fill generate_series json_object jsonb_object pg_collation_for pg_typeof round trunc".split()
 )
+_OF_WORD = re.compile(rb"[\w$\x80-\xff]")  # in LIKE'a%', a parameter would become part of the word
 _BIGINT = re.compile(r"-?\d{1,18}")
 
 
@@ -58,7 +59,12 @@ def liftable(statement: Statement, catalog: Catalog, path: Sequence[int]) -> Lif
         finder.statement(statement.node)
     except RecursionError:
         return Liftable()
-    numbers = {start: number for number, (start, _) in enumerate(sql_text.constants(statement.text))}
+    data = statement.text.encode()
+    numbers = {
+        start: number
+        for number, (start, stop) in enumerate(sql_text.constants(statement.text))
+        if not (_OF_WORD.match(data, start - 1) or _OF_WORD.match(data, stop))
+    }
 
     def numbered(constants: Iterable[pg.A_Const]) -> frozenset[int]:
         return frozenset([numbers[at] for constant in constants if (at := constant.get("location", 0)) in numbers])
@@ -86,6 +92,11 @@ class _Finder:
     def statement(self, node: pg.Node) -> None:
         if "SelectStmt" in node:
             self._query(node["SelectStmt"])
+        elif "CallStmt" in node:
+            self._value({"FuncCall": node["CallStmt"]["funccall"]}, is_shown=False)
+        elif "ExecuteStmt" in node:
+            for argument in node["ExecuteStmt"].get("params", ()):
+                self._value(argument, is_shown=False)
         elif (body := change_in(node)) is not None:
             if (source := body.get("selectStmt")) is not None:
                 for row in source["SelectStmt"].get("valuesLists", ()):
@@ -98,6 +109,17 @@ class _Finder:
                 self._assignments(conflict.get("targetList", ()))
                 self._tests(conflict.get("whereClause"))
             self._rows(body)
+        if "MergeStmt" in node:
+            self._merge(node["MergeStmt"])
+
+    def _merge(self, body: pg.MergeStmt) -> None:
+        self._tests(body["joinCondition"])
+        for action in [clause["MergeWhenClause"] for clause in body["mergeWhenClauses"]]:
+            self._tests(action.get("condition"))
+            if action["commandType"] == "CMD_UPDATE":
+                self._assignments(action["targetList"])
+            for value in action.get("values", ()):
+                self._value(value, is_shown=False)
 
     def _inner(self, node: pg.Node) -> None:
         """Of a statement that gives its rows to another one."""
@@ -114,15 +136,13 @@ class _Finder:
             self._query(body["rarg"])
         elif "limitOffset" in body:
             self.plain += _constants([body["limitOffset"]])
-        items = [target["ResTarget"]["val"] for target in body.get("targetList", ())]
         if not _is_matched(body):
+            items = [target["ResTarget"]["val"] for target in body.get("targetList", ())]
             for item in (*items, *[cell for row in body.get("valuesLists", ()) for cell in row["List"]["items"]]):
                 self._operand(item, is_shown=self._shows_types)
             for key in body.get("sortClause", ()):
                 self._tests(key["SortBy"]["node"])
-        elif "distinctClause" not in body:
-            for item in items:
-                self._tests(item.get("FuncCall", {}).get("agg_filter"))
+            self._tests(body.get("havingClause"))
         self._rows(body)
 
     def _rows(self, body: pg.SelectStmt | pg.ChangeStmt) -> None:
@@ -150,8 +170,11 @@ class _Finder:
 
     def _assignments(self, targets: Iterable[pg.Node]) -> None:
         for target in targets:
-            self.plain += _assigned(target["ResTarget"]["val"])
-            self._value(target["ResTarget"]["val"], is_shown=False)
+            value = target["ResTarget"]["val"]
+            self.plain += _assigned(value)
+            self._value(value, is_shown=False)
+            if _operator(value) == "||" and _column_name(value["A_Expr"]["lexpr"]) == target["ResTarget"]["name"]:
+                self.nested += _constants([value["A_Expr"]["rexpr"]])
 
     # ---------------------------------------------------------------- expressions
 
@@ -175,8 +198,11 @@ class _Finder:
             if is_condition and _is_comparison(body) and not all(plain):
                 self.plain += [constant for constants in plain for constant in constants]
             for side in sides:
-                for field in side["RowExpr"].get("args", ()) if "RowExpr" in side else [side]:
-                    self._operand(field, is_shown=False)
+                terms = _operands(side) if _operator(side) in ("+", "-") else [side]
+                for term in side["RowExpr"].get("args", ()) if "RowExpr" in side else terms:
+                    self._operand(term, is_shown=False)
+        elif "NullTest" in node:
+            self._operand(node["NullTest"]["arg"], is_shown=False)
         else:
             for operand in _operands(node):
                 self._tests(operand, is_condition=is_condition and "BoolExpr" in node)
@@ -234,7 +260,7 @@ def _operands(node: pg.Node) -> list[pg.Node]:
         left, right = operation.get("lexpr"), operation["rexpr"]
         if "List" in right:
             inner = None if _is_quoted(left) else left, *right["List"]["items"]  # it takes the type of each item
-        elif names_of(operation["name"])[-1] == "||":
+        elif _operator(node) == "||" and not _joins_constants(node):
             inner = [side for side in (left, right) if not _is_quoted(side)]  # beside json its text decides its type
         else:
             inner = left, right
@@ -274,6 +300,19 @@ def _is_quoted(node: pg.Node | None) -> bool:
     return node is not None and "sval" in node.get("A_Const", ())
 
 
+def _joins_constants(node: pg.Node) -> bool:
+    """Whether it is like '%' || 'abc' || '%'."""
+    while _operator(node) == "||" and "A_Const" in node["A_Expr"]["rexpr"]:
+        node = node["A_Expr"]["lexpr"]
+    return "A_Const" in node
+
+
+def _operator(node: pg.Node) -> str:
+    """Returns the operator between two operands, or "" for any other expression."""
+    body = node.get("A_Expr")
+    return names_of(body["name"])[-1] if body is not None and body["kind"] == "AEXPR_OP" and "lexpr" in body else ""
+
+
 def _is_comparison(body: pg.A_Expr) -> bool:
     return body["kind"] in _COMPARED or (body["kind"] == "AEXPR_OP" and names_of(body["name"])[-1] in _COMPARISONS)
 
@@ -291,8 +330,21 @@ def _name_called(node: pg.Node) -> str:
 
 
 def _is_matched(body: pg.SelectStmt) -> bool:
-    """Whether an item of the SELECT list may have to equal an expression in another clause."""
-    return "groupClause" in body or "distinctClause" in body
+    """Whether a key of GROUP BY or DISTINCT has a constant. Other clauses may have to repeat such a key exactly."""
+    keys = list(body.get("groupClause", ()))
+    if "distinctClause" in body:
+        keys += [*body["distinctClause"], *[key["SortBy"]["node"] for key in body.get("sortClause", ())]]
+    items = [target["ResTarget"] for target in body.get("targetList", ())]
+    positions = {key["A_Const"].get("ival", {}).get("ival") for key in keys if "A_Const" in key}
+    if positions and any("A_Star" in item["val"].get("ColumnRef", {"fields": [{}]})["fields"][-1] for item in items):
+        return True
+    names = set(map(_column_name, nodes_in(keys))) - {""}
+    meant = [
+        item["val"]
+        for position, item in enumerate(items, 1)
+        if position in positions or (item.get("name") or _name_called(item["val"])) in names
+    ]
+    return any("A_Const" in node for node in nodes_in([*meant, *[key for key in keys if "A_Const" not in key]]))
 
 
 def _arrays(tree: pg.Node) -> Iterator[pg.Node]:
@@ -337,7 +389,7 @@ def _assigned(node: pg.Node) -> Iterator[pg.A_Const]:
     """Yields the constant of SET a = 5; also that of a = a + 5 if it is a whole number, whose type does not depend on
     its value."""
     yield from _constants([node])
-    if "A_Expr" in node and node["A_Expr"]["kind"] == "AEXPR_OP" and "lexpr" in node["A_Expr"]:
+    if _operator(node):
         sides = node["A_Expr"]["lexpr"], node["A_Expr"]["rexpr"]
         if any("ColumnRef" in side for side in sides):
             yield from (item for item in _constants(sides) if "ival" in item)

@@ -12,8 +12,8 @@ from contextlib import suppress
 from importlib import import_module
 
 _PACKAGES = ("phantomdb.core", "phantomdb.frontends", "phantomdb.server.node", "pgparse")
-# Of these, the parts that they load themselves will do. Arrow and DuckDB load pandas, if it is installed, with the first
-# value that they get from Python.
+# Of these, the parts that they load themselves will do. Arrow and DuckDB load pandas, if it is installed, with the
+# first value that they get from Python.
 _MODULES = ("duckdb", "pandas", "regex", "Stemmer")
 
 

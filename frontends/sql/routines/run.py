@@ -23,6 +23,7 @@ from phantomdb.core.errors.statements import (
     StatementTooComplex,
     UndefinedFunction,
 )
+from phantomdb.core.plans import plan
 from phantomdb.core.query.fast.attempts import Attempt
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.session import Session
@@ -44,6 +45,7 @@ from phantomdb.frontends.sql.routines.embedded import embedded, unplaced
 from phantomdb.frontends.sql.routines.frame import FOUND, Frame, Namespace, Variable, converted, held_value, sql_value
 from phantomdb.frontends.sql.routines.inlining import result_types
 from phantomdb.frontends.sql.routines.origins import calls_at
+from phantomdb.frontends.sql.routines.overloads import Invocation
 from phantomdb.frontends.sql.routines.parse import parse_body
 from phantomdb.frontends.sql.routines.statements import Compiler, Returns, Run, outputs_of
 from phantomdb.frontends.sql.settings import overridden
@@ -176,6 +178,13 @@ class Blocks(Bounded[tuple[int, str], Program]):
 
     def __init__(self) -> None:
         super().__init__(CACHED_BLOCKS)
+
+
+class Calls(Bounded[Hashable, tuple[Invocation, plan.Statement]]):
+    """The procedures of the last statements of CALL, each with the query for its arguments."""
+
+    def __init__(self) -> None:
+        super().__init__(CACHED_PROGRAMS)
 
 
 def compiled(function: Function, signature: Signature) -> Program:
@@ -346,13 +355,28 @@ def run_call(sql: BaseSqlSession, statement: Statement, node: pg.CallStmt, param
     """Runs CALL procedure(argument, ...). Raises UndefinedFunction, WrongObjectType, and errors of the statements in
     it."""
     values, types = sql.bindings(statement, parameters)
-    queries = sql.binder(statement, types)
-    with sql.session.failing(), sql.binding(queries.names):
-        invocation, query = bind_procedure(ExpressionBinder(queries, Scope(), c.SELECT), node["funccall"])
-        bound = sql.planned(queries, query, "SELECT")
-    (arguments,) = sql.session.execute(bound.statement, values).fetchall()
+    with sql.session.failing():
+        invocation, query = _bound_call(sql, statement, node, types)
+    (arguments,) = sql.session.execute(query, values).fetchall()
     outputs, row = call_procedure(sql, invocation.function, arguments), invocation.signature.result.composite
     return Result(tag="CALL") if row is None else Result(row.names, row.types, [tuple(outputs)], None, "CALL", 1)
+
+
+def _bound_call(
+    sql: BaseSqlSession, statement: Statement, node: pg.CallStmt, types: Sequence[Type]
+) -> tuple[Invocation, plan.Statement]:
+    session = sql.session
+    calls, catalog = session.engine.shared(Calls), session.catalog
+    key = statement.text, session.name, session.scope, catalog.version, *[(type_, type_.full_name) for type_ in types]
+    if (cached := calls.get(key)) is not None:
+        return cached
+    queries = sql.binder(statement, types, catalog=catalog)
+    with sql.binding(queries.names):
+        invocation, query = bind_procedure(ExpressionBinder(queries, Scope(), c.SELECT), node["funccall"])
+        bound = sql.planned(queries, query, "SELECT")
+    if len(statement.text) <= LONGEST_CACHED_BLOCK and not (bound.fields or bound.frames):
+        calls.put(key, (invocation, bound.statement))
+    return invocation, bound.statement
 
 
 def run_block(sql: BaseSqlSession, text: str) -> None:

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
+from phantomdb.core.errors.statements import InsufficientPrivilege
 from phantomdb.core.query.result import Result
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.syntax.lifting import DIFFERENT_TEXTS
@@ -22,6 +23,7 @@ CREATE INDEX ON item USING gin (doc);
 CREATE INDEX ON item USING bm25 (name) WITH (text_config = 'english');
 CREATE FUNCTION added(a integer, b numeric) RETURNS numeric LANGUAGE plpgsql AS 'BEGIN RETURN a + b; END';
 CREATE FUNCTION items(below integer) RETURNS SETOF item STABLE LANGUAGE sql AS 'SELECT * FROM item WHERE id < below';
+PREPARE scaled AS SELECT price * $2 FROM item WHERE id = $1;
 """
 
 
@@ -37,7 +39,8 @@ def texts(pattern: str, count: int = 2 * DIFFERENT_TEXTS) -> list[str]:
 
 def answers(sql: SqlSession, run: Callable[[str], Result], some: list[str]) -> list[object]:
     sql.execute("BEGIN")
-    shown: list[object] = [(result.names, list(result.types), repr(result.fetchall())) for result in map(run, some)]
+    results = [*map(run, some), sql.execute("SELECT sum(id), sum(price) FROM item")]
+    shown: list[object] = [(one.names, list(one.types), one.has_rows and repr(one.fetchall())) for one in results]
     sql.execute("ROLLBACK")
     return shown
 
@@ -62,8 +65,17 @@ def own_answers(sql: SqlSession, some: list[str]) -> list[object]:
         "SELECT id, name <@> 'w§' FROM item ORDER BY name <@> 'w§' LIMIT 1",
         "SELECT id, place <-> '[§,1]' FROM item ORDER BY place <-> '[§,1]'::vector LIMIT 1",
         "SELECT id FROM item ORDER BY CASE WHEN id = § THEN 0 ELSE 1 END LIMIT 1",
-        "SELECT id % 2, count(*) FILTER (WHERE id < §) FROM item GROUP BY 1 ORDER BY 1",
+        "SELECT code, count(*) FILTER (WHERE id < §) FROM item GROUP BY 1 ORDER BY 1",
         "SELECT added(§, b => 0.§), set_config('app.user', '§', true), §, 'x§'",
+        "SELECT id % 2, count(*) FROM item GROUP BY id HAVING max(price) - § < 2 ORDER BY id",
+        "SELECT DISTINCT code, id < § FROM item ORDER BY code",
+        "SELECT id FROM item WHERE 'w§' IS NULL OR name LIKE '%' || 'w§' || '%' ORDER BY id",
+        "UPDATE item SET name = name || '§' WHERE id = 1 RETURNING name",
+        "EXECUTE scaled(§, 1.§)",
+        (
+            "MERGE INTO item USING (SELECT) one ON id = §0 WHEN MATCHED AND price > § THEN UPDATE SET price = § "
+            "WHEN NOT MATCHED THEN INSERT (id) VALUES (§0)"
+        ),
         "SELECT max(id) FROM items(§)",
         """SELECT * FROM json_to_recordset('[{"a": §}]') AS r (a integer)""",
         "UPDATE item SET price = price - 0.§, doc = jsonb_set(doc, '{b}', '§') WHERE id = 1 RETURNING price, doc",
@@ -92,7 +104,11 @@ def test_texts_that_keep_changing_a_nested_constant_share_a_plan(sql: SqlSession
         "SELECT * FROM unnest(ARRAY[§, '§.5']::float8[])",
         "SELECT DISTINCT id < § FROM item ORDER BY id < §",
         "SELECT id < §, count(*) FROM item GROUP BY id < § ORDER BY id < §",
+        "SELECT id < §, NOT id < § FROM item GROUP BY 1 HAVING id < §",
+        "SELECT id < § AS low, NOT id < § FROM item GROUP BY low ORDER BY low",
         "SELECT array_agg(DISTINCT id < § ORDER BY id < §) FROM item",
+        "SELECT'§'",
+        "SELECT id FROM item WHERE name LIKE'w§'OR name='w1§'OR id BETWEEN-§ AND.§",
         "SELECT interval '§' day, substring('abc' FROM §), 'abc'::varchar(§)",
     ],
 )
@@ -123,3 +139,17 @@ def test_a_nested_constant_with_few_values_has_a_plan_for_each(sql: SqlSession) 
 def test_many_constants_with_few_values_each_are_lifted(sql: SqlSession) -> None:
     lists = [f"SELECT id FROM item WHERE tags = ARRAY[{', '.join(f'{bits:04b}')}]" for bits in range(16)]
     assert [sql.generalized(text) for text in lists][-1].values == [1, 1, 1, 1]
+
+
+def test_calls_of_a_procedure_share_a_plan_that_follows_definitions_and_rights(sql: SqlSession, monkeypatch) -> None:
+    define = "CREATE OR REPLACE PROCEDURE step(INOUT n integer) LANGUAGE plpgsql AS 'BEGIN n := n + {}; END'"
+    sql.execute(f"{define.format(1)}; CREATE ROLE clerk; REVOKE ALL ON PROCEDURE step FROM PUBLIC")
+    assert [sql.execute(text).scalar() for text in texts("CALL step(§)", 10)] == list(range(2, 12))
+    with monkeypatch.context() as patch:
+        patch.setattr(SqlSession, "binder", None)
+        assert sql.execute("CALL step(50)").scalar() == 51
+    sql.execute(define.format(2))
+    assert sql.execute("CALL step(1)").scalar() == 3
+    sql.execute("SET ROLE clerk")
+    with pytest.raises(InsufficientPrivilege):
+        sql.execute("CALL step(1)")
