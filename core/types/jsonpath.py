@@ -11,7 +11,7 @@ from phantomdb.core.errors.statements import (
     StatementTooComplex,
     SyntaxFailure,
 )
-from phantomdb.core.functions.json.path_parser import LAST_LEVEL, Node, parse
+from phantomdb.core.functions.json.path_parser import LAST_LEVEL, REGEX_FLAGS, Node, parse
 from phantomdb.core.types import Cast, Context, DataType, Type, unchanged
 from phantomdb.core.types.registry import register
 
@@ -19,7 +19,6 @@ _WORDS = {"or": "||", "and": "&&", "starts": "starts with", "=": "==", "<>": "!=
 _PRIORITIES = {"or": 0, "and": 1, "compare": 2, "starts": 2, "+": 3, "-": 3, "*": 4, "/": 4, "%": 4, "unary": 5}
 _TIGHTEST = 6
 _OPERATIONS = frozenset({"or", "and", "compare", "starts", "binary", "unary", "like"})
-_FLAGS = "ismxq"
 
 
 @register
@@ -138,6 +137,4 @@ class _Writer:
 
 
 def _flags(flags: str) -> str:
-    if unknown := set(flags) - set(_FLAGS):
-        raise SyntaxFailure(f'unrecognized flag character "{min(unknown)}" in LIKE_REGEX predicate')
-    return f' flag "{"".join([flag for flag in _FLAGS if flag in flags])}"' if flags else ""
+    return f' flag "{"".join([flag for flag in REGEX_FLAGS if flag in flags])}"' if flags else ""

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import re
 import sys
+from collections.abc import Callable
 from functools import lru_cache
 from typing import Any, NamedTuple
 
@@ -25,6 +26,7 @@ from phantomdb.core.errors.statements import (
     SyntaxFailure,
     UntranslatableCharacter,
 )
+from phantomdb.core.functions.text.pattern_syntax import regular_expression
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values.numbers import read_numeric
 
@@ -33,6 +35,7 @@ MAX_LENGTH, MAX_DEPTH = 10_000, 100
 _MOST_SIGNS = 16  # more signs in a row become one, so that they do not nest deeply
 LAST_LEVEL = 1 << 31  # of .**
 METHODS = {"type", "size", "double", "ceiling", "floor", "abs", "keyvalue"}
+REGEX_FLAGS = "ismxq"
 _TOKEN = pattern(
     r"""(?P<blank>(?:\s|/\*.*?\*/)+)|(?P<text>"(?:[^"\\]|\\.)*")
     |(?P<number>(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?)
@@ -58,6 +61,15 @@ def parse(text: str) -> Path:
     return _Parser(text).path()
 
 
+def like_regex(text: str, flags: str) -> Callable[[str], object]:
+    """Returns the search of like_regex, which gives None without a match. Raises SyntaxFailure for an unknown flag, and
+    the errors of regular expressions."""
+    if unknown := set(flags) - set(REGEX_FLAGS):
+        raise SyntaxFailure(f'unrecognized flag character "{min(unknown)}" in LIKE_REGEX predicate')
+    lines = {(False, False): "p", (True, False): "", (False, True): "n", (True, True): "w"}["s" in flags, "m" in flags]
+    return regular_expression(text, lines + "".join(flag for flag in flags if flag in "ixq"), is_test=True).search
+
+
 def _unescaped(escape: re.Match[str]) -> str:
     *numbers, letter = escape.groups("")
     code = int("".join(numbers) or "0", 16)
@@ -70,13 +82,16 @@ class _Parser:
     def __init__(self, text: str) -> None:
         self.text, self.at, self.depth = text, 0, 0
         self.tokens: list[tuple[str, str]] = []
+        self.after_blanks: set[int] = set()  # the numbers of the tokens that follow one
         position = 0
         while position < len(text):
             match = _TOKEN.match(text, position)
             if match is None:
                 raise SyntaxFailure(f'syntax error in the path "{text}" at "{text[position : position + 20]}"')
             position = match.end()
-            if match.lastgroup != "blank":
+            if match.lastgroup == "blank":
+                self.after_blanks.add(len(self.tokens))
+            else:
                 self.tokens.append((str(match.lastgroup), match[0]))
 
     def path(self) -> Path:
@@ -98,8 +113,8 @@ class _Parser:
         return SyntaxFailure(f'syntax error in the path "{self.text}" at {repr(self.next) if self.next else "its end"}')
 
     def accept(self, *words: str) -> bool:
-        """Steps over `words` if they are the next tokens, and says whether they were."""
-        if [word for _, word in self.tokens[self.at : self.at + len(words)]] != list(words):
+        """Steps over `words` if they are the next tokens, in any case, and says whether they were."""
+        if [word.lower() for _, word in self.tokens[self.at : self.at + len(words)]] != list(words):
             return False
         self.at += len(words)
         return True
@@ -151,8 +166,9 @@ class _Parser:
         if self.accept("starts", "with"):
             return "starts", node, self.primary()
         if self.accept("like_regex"):
-            regex = self.string()
-            return "like", node, regex, self.string() if self.accept("flag") else ""
+            regex, flags = self.string(), self.string() if self.accept("flag") else ""
+            like_regex(regex, flags)  # raises now, whatever the documents are
+            return "like", node, regex, flags
         return ("unknown", node) if self.accept("is", "unknown") else node
 
     def sum(self) -> Node:
@@ -191,8 +207,8 @@ class _Parser:
             kind = self.tokens[self.at][0] if self.at < len(self.tokens) else ""
             if kind == "text":
                 return "variable", self.string()
-            is_name = kind == "word" and self.next not in ("is", "starts", "like_regex", "to")
-            return ("variable", self.take("word")) if is_name else ("root",)
+            is_keyword = self.at in self.after_blanks and self.next.lower() in ("is", "starts", "like_regex", "to")
+            return ("variable", self.take("word")) if kind == "word" and not is_keyword else ("root",)
         if self.accept("@"):
             return ("item",)
         if self.accept("last"):
@@ -237,14 +253,17 @@ class _Parser:
         if self.at < len(self.tokens) and self.tokens[self.at][0] == "text":
             return "member", base, self.string()
         name = self.take("word")
-        if name == "datetime" and self.accept("("):
+        if name.lower() == "datetime" and self.accept("("):
             raise FeatureNotSupported("datetime() in a path is not supported; cast the text that the path finds")
-        if name in METHODS and self.accept("(", ")"):
-            return "method", base, name
+        if name.lower() in METHODS and self.accept("(", ")"):
+            return "method", base, name.lower()
         return "member", base, name
 
     def level(self) -> int:
-        return LAST_LEVEL if self.accept("last") else int(self.take("number"))
+        if self.next.isdecimal():
+            return int(self.take("number"))
+        self.require("last")
+        return LAST_LEVEL
 
     def subscript(self, base: Node) -> Node:
         if self.accept("*", "]"):

@@ -1,16 +1,20 @@
 """The path language of SQL/JSON: jsonb_path_query() and its relatives.
 
 In a lax path, which is the default, a step that does not fit the value finds nothing, and a step that needs an array's
-elements unwraps the array. In a strict path both are errors. A predicate is true, false or unknown, which is None.
+elements unwraps the array. In a strict path both are errors, except after `.**`, where both find nothing. A predicate
+is true, false or unknown, which is None.
+
+Each step takes all items of the step before it. PostgreSQL takes one item through all steps, which differs only if
+there is an error. So a search that fails is repeated in that order, for the items that come before the error.
 """
 
 from __future__ import annotations
 
 import math
 import operator
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from decimal import Decimal
-from functools import lru_cache
+from functools import cache, lru_cache
 from typing import Any, TypeGuard
 
 from msgspec import Struct
@@ -18,6 +22,7 @@ from msgspec import Struct
 from phantomdb.core import context
 from phantomdb.core._ext.text.json_text import keys_in_order
 from phantomdb.core.errors.statements import (
+    DivisionByZero,
     InvalidJsonSubscript,
     JsonArrayNotFound,
     JsonMemberNotFound,
@@ -29,16 +34,17 @@ from phantomdb.core.errors.statements import (
     UndefinedObject,
 )
 from phantomdb.core.functions.json.documents import kind_of, outer
-from phantomdb.core.functions.json.path_parser import Node, parse
+from phantomdb.core.functions.json.path_parser import LAST_LEVEL, Node, like_regex, parse
 from phantomdb.core.functions.numbers.arithmetic import numeric_quotient
 from phantomdb.core.functions.registry import FunctionKind, Overload, register, scalar
-from phantomdb.core.functions.text.pattern_syntax import regular_expression
 from phantomdb.core.values import BOOL, JSON, TEXT, JsonNull
 from phantomdb.core.values.numbers import EXACT
 
 MAX_WORK, _CHECKED_EACH = 20_000_000, 10_000  # counted in steps and the items they find
 _ROOT = ("root",)
 _PLAIN_STEPS = ("member", "elements")
+_STEPS = (*_PLAIN_STEPS, "members", "below", "element", "filter", "method")
+_OF_WHOLE_ARRAYS = ("type", "size")  # the methods for which a lax path unwraps no array
 _FATAL = (UndefinedObject, StatementTooComplex, StatementCancelled)
 _COMPARE: dict[str, Callable[[Any, Any], bool]] = {
     "=": operator.eq,
@@ -62,18 +68,28 @@ def _is_number(value: object) -> TypeGuard[_Number]:
     return isinstance(value, _Number) and not isinstance(value, bool)
 
 
-def find_items(document: object, path: str, variables: object = None, is_silent: bool = False) -> list[object] | None:
+def find_items(document: object, path: str, variables: object = None, is_silent: bool = False) -> list[object]:
     """The items that `path` finds, as parts of documents. Errors are JsonPathFailure and those of values; with
-    `is_silent` the result is None instead."""
-    find = _compiled(path)
+    `is_silent` the result has the items before the error instead."""
+    find, run = _compiled(path), _run_of(document, variables)
+    try:
+        return find(run, None)
+    except _FATAL:
+        raise
+    except QueryError:
+        items: list[object] = []
+    try:
+        items.extend(_compiled_in_turn(path)(run, None))  # keeps what it has got before an error
+    except QueryError as error:
+        if not is_silent or isinstance(error, _FATAL):
+            raise
+    return items
+
+
+def _run_of(document: object, variables: object) -> _Run:
     if not (variables is None or isinstance(variables, dict)):
         raise JsonPathFailure('"vars" argument is not an object')
-    try:
-        return find(_Run(None if document.__class__ is JsonNull else document, variables), None)
-    except QueryError as error:
-        if is_silent and not isinstance(error, _FATAL):
-            return None
-        raise
+    return _Run(None if document.__class__ is JsonNull else document, variables)
 
 
 class _Run(Struct, gc=False):
@@ -84,6 +100,7 @@ class _Run(Struct, gc=False):
     last: int | None = None  # the last subscript of the array that is being subscripted
     work: int = 0
     checked: int = 0
+    given: object = None  # the one item that a step takes: see _Compiler.in_turn()
 
     def counted(self, items: list[object], passed: int = 1) -> list[object]:
         """Returns the items that a step has found. `passed`: how many more it has met."""
@@ -99,6 +116,7 @@ class _Run(Struct, gc=False):
 
 # What nodes are compiled to. The second argument is the item that @ stands for.
 _Find = Callable[[_Run, object], list[object]]
+_FindInTurn = Callable[[_Run, object], Iterable[object]]
 _Test = Callable[[_Run, object], bool | None]
 _PairTest = Callable[[Any, Any], bool | None]
 
@@ -107,6 +125,18 @@ _PairTest = Callable[[Any, Any], bool | None]
 def _compiled(path: str) -> _Find:
     is_strict, node = parse(path)
     return _Compiler(is_strict).items(node)
+
+
+@lru_cache(maxsize=500)
+def _compiled_in_turn(path: str) -> _FindInTurn:
+    is_strict, node = parse(path)
+    return _Compiler(is_strict).in_turn(node)
+
+
+@lru_cache(maxsize=500)
+def _compiled_exists(path: str) -> _Test:
+    is_strict, node = parse(path)
+    return _Compiler(is_strict).exists(node)
 
 
 def _values(members: dict[str, object]) -> list[object]:
@@ -129,8 +159,15 @@ def _laxly(items: list[object], name: str | None) -> list[object]:
 class _Compiler:
     """Makes a function of each node, so that a search decides nothing that depends on the path alone."""
 
-    def __init__(self, is_strict: bool) -> None:
+    def __init__(self, is_strict: bool, *, is_below: bool = False) -> None:
         self.is_strict = is_strict
+        self.refuses_misfits = is_strict and not is_below  # a step that does not fit its value is an error
+
+    def after(self, base: Node) -> _Compiler:
+        """The compiler for a step that follows `base`."""
+        while base[0] != "below" and base[0] in (*_STEPS, "given"):
+            base = base[1]
+        return _Compiler(self.is_strict, is_below=True) if base[0] == "below" else self
 
     def items(self, node: Node) -> _Find:
         if node[0] in _PLAIN_STEPS:
@@ -143,7 +180,43 @@ class _Compiler:
 
     def opened(self, node: Node) -> _Find:
         """The items of `node`, with arrays replaced by their elements unless the path is strict."""
-        return self.items(node if self.is_strict or node[0] == "constant" else ("elements", node))
+        return self.items(node if self.is_strict or node[0] in ("constant", "given") else ("elements", node))
+
+    def in_turn(self, node: Node) -> _FindInTurn:
+        """The items of `node`, each of which passes all steps before the next one begins."""
+        kind = node[0]
+        bases: _FindInTurn
+        if kind == "unary":
+            bases, steps = self.opened(node[2]), [self.items((kind, node[1], ("given", _ROOT)))]
+        elif kind in _STEPS:
+            opens = kind in ("members", "filter") or (kind == "method" and node[2] not in _OF_WHOLE_ARRAYS)
+            bases = self.in_turn(("elements", node[1]) if opens and not self.is_strict else node[1])
+            arguments = [((bounds,),) for bounds in node[2]] if kind == "element" else [node[2:]]
+            steps = [self.items((kind, ("given", node[1]), *each)) for each in arguments]
+        else:
+            return self.items(node)
+
+        def find(run: _Run, item: object) -> Iterator[object]:
+            for each in bases(run, item):
+                for step in steps:
+                    run.given = each
+                    yield from step(run, item)
+
+        return find
+
+    def exists(self, node: Node) -> _Test:
+        """Whether `node` has an item. A lax path raises only the errors that come before its first one."""
+        items, in_turn = self.items(node), cache(lambda: self.in_turn(node))
+
+        def test(run: _Run, item: object) -> bool:
+            try:
+                return bool(items(run, item))
+            except QueryError as error:
+                if self.is_strict or isinstance(error, _FATAL):
+                    raise
+            return any(True for _ in in_turn()(run, item))
+
+        return test
 
     # ---------------------------------------------------------------- leaves
 
@@ -152,6 +225,9 @@ class _Compiler:
 
     def _item(self) -> _Find:
         return lambda _run, item: [item]
+
+    def _given(self, _base: Node) -> _Find:
+        return lambda run, _item: run.counted([run.given])
 
     def _constant(self, value: object) -> _Find:
         return lambda _run, _item: [value]
@@ -181,7 +257,7 @@ class _Compiler:
             steps.insert(0, node[2] if node[0] == "member" else None)
             node = node[1]
         base, is_strict, is_root = self.items(node), self.is_strict, node[0] == "root"
-        step = self._strictly if is_strict else _laxly
+        step = self.after(node)._strictly if is_strict else _laxly
 
         def find(run: _Run, item: object) -> list[object]:
             items, passed = base(run, item), 0
@@ -214,43 +290,46 @@ class _Compiler:
         result: list[object] = []
         for each in items:
             if name is None:
-                result += self._array(each)
-            elif not isinstance(each, dict):
-                raise JsonMemberNotFound("jsonpath member accessor can only be applied to an object")
-            elif name not in each:
-                raise JsonMemberNotFound(f'JSON object does not contain key "{name}"')
-            else:
+                result += self._array(each) or ()
+            elif isinstance(each, dict) and name in each:
                 result.append(each[name])
+            elif self.refuses_misfits and isinstance(each, dict):
+                raise JsonMemberNotFound(f'JSON object does not contain key "{name}"')
+            elif self.refuses_misfits:
+                raise JsonMemberNotFound("jsonpath member accessor can only be applied to an object")
         return result
 
-    def _array(self, value: object) -> list[object]:
-        if not isinstance(value, list) and self.is_strict:
-            raise JsonArrayNotFound("jsonpath array accessor can only be applied to an array")
-        return value if isinstance(value, list) else [value]
+    def _array(self, value: object, step: str = "array accessor") -> list[object] | None:
+        """The value as an array; None: the step finds nothing in it."""
+        if isinstance(value, list):
+            return value
+        if self.refuses_misfits:
+            raise JsonArrayNotFound(f"jsonpath {step} can only be applied to an array")
+        return None if self.is_strict else [value]
 
     def _members(self, base: Node) -> _Find:
-        opened = self.opened(base)
+        opened, refuses_misfits = self.opened(base), self.after(base).refuses_misfits
 
         def find(run: _Run, item: object) -> list[object]:
             result: list[object] = []
             for each in opened(run, item):
                 if isinstance(each, dict):
                     result += _values(each)
-                elif self.is_strict:
+                elif refuses_misfits:
                     raise JsonMemberNotFound("jsonpath wildcard member accessor can only be applied to an object")
             return run.counted(result)
 
         return find
 
     def _below(self, base: Node, least: int, most: int) -> _Find:
-        items = self.items(base)
+        items, wants_leaves = self.items(base), least == most == LAST_LEVEL
 
         def find(run: _Run, item: object) -> list[object]:
             result: list[object] = []
             waiting = [(each, 0) for each in reversed(items(run, item))]
             while waiting:
                 each, level = waiting.pop()
-                if level >= least:
+                if level >= least or (wants_leaves and level and not isinstance(each, dict | list)):
                     result.append(each)
                 if level < most and isinstance(each, dict | list):
                     parts = _values(each) if isinstance(each, dict) else each
@@ -260,20 +339,22 @@ class _Compiler:
         return find
 
     def _element(self, base: Node, ranges: tuple[tuple[Node, Node], ...]) -> _Find:
-        items, bounds = self.items(base), list[tuple[_Find, _Find]]()
+        items, step, bounds = self.items(base), self.after(base), list[tuple[_Find, _Find]]()
         for start, stop in ranges:  # a single subscript is both; compiling it twice would double at each nesting
-            bounds.append((lower := self.items(start), lower if stop is start else self.items(stop)))
+            bounds.append((lower := step.items(start), lower if stop is start else step.items(stop)))
 
         def find(run: _Run, item: object) -> list[object]:
             result: list[object] = []
-            arrays, outer_last = map(self._array, items(run, item)), run.last
+            arrays, outer_last = map(step._array, items(run, item)), run.last
             try:
                 for each in arrays:
+                    if each is None:
+                        continue
                     run.last = len(each) - 1
                     for start, stop in bounds:
                         first = _subscript(start(run, item))
                         last = first if stop is start else _subscript(stop(run, item))
-                        if self.is_strict and not 0 <= first <= last < len(each):
+                        if step.refuses_misfits and not 0 <= first <= last < len(each):
                             raise InvalidJsonSubscript("jsonpath array subscript is out of bounds")
                         result += each[max(first, 0) : max(last + 1, 0)]
             finally:
@@ -283,7 +364,7 @@ class _Compiler:
         return find
 
     def _filter(self, base: Node, predicate: Node) -> _Find:
-        opened, test = self.opened(base), self.test(predicate)
+        opened, test = self.opened(base), self.after(base).test(predicate)
 
         def find(run: _Run, item: object) -> list[object]:
             items = opened(run, item)
@@ -294,16 +375,14 @@ class _Compiler:
         return find
 
     def _method(self, base: Node, name: str) -> _Find:
-        items = self.items(base) if name in ("type", "size") else self.opened(base)
-        return lambda run, item: run.counted(self._applied(name, items(run, item)))
+        items, step = self.items(base) if name in _OF_WHOLE_ARRAYS else self.opened(base), self.after(base)
+        return lambda run, item: run.counted(step._applied(name, items(run, item)))
 
     def _applied(self, name: str, items: list[object]) -> list[object]:
         if name == "type":
             return list(map(kind_of, items))
         if name == "size":
-            if self.is_strict and not all(isinstance(each, list) for each in items):
-                raise JsonArrayNotFound("jsonpath item method .size() can only be applied to an array")
-            return [len(each) if isinstance(each, list) else 1 for each in items]
+            return [len(array) for each in items if (array := self._array(each, "item method .size()")) is not None]
         if name == "keyvalue":
             objects = [each for each in items if isinstance(each, dict)]
             if len(objects) != len(items):
@@ -356,18 +435,15 @@ class _Compiler:
             return self._pairs(operands[0], operands[1], _starts)
         if kind == "like":
             return self._pairs(operands[0], ("constant", ""), _like(operands[1], operands[2]))
-        items = self.items(operands[0] if kind == "exists" else node)
+        holds = self.exists(operands[0]) if kind == "exists" else _truth(self.items(node))
 
         def test(run: _Run, item: object) -> bool | None:
             try:
-                values = items(run, item)
+                return holds(run, item)
             except _FATAL:
                 raise
             except QueryError:
                 return None
-            if kind == "exists":
-                return bool(values)
-            return values[0] if len(values) == 1 and isinstance(values[0], bool) else None
 
         return test
 
@@ -408,10 +484,18 @@ def _number(value: object, name: str) -> _Number:
         except ValueError:
             number = math.nan
         if math.isfinite(number):
-            return Decimal(repr(number))
+            return Decimal(repr(number).removesuffix(".0"))
     if not _is_number(value):
         raise NonNumericJsonItem(f"jsonpath item method .{name}() can only be applied to a numeric value")
     return _OF_NUMBER[name](value)
+
+
+def _truth(items: _Find) -> _Test:
+    def test(run: _Run, item: object) -> bool | None:
+        values = items(run, item)
+        return values[0] if len(values) == 1 and isinstance(values[0], bool) else None
+
+    return test
 
 
 def _connected(left: _Test, right: _Test, *, decisive: bool) -> _Test:
@@ -440,18 +524,18 @@ def _comparison(sign: str) -> _PairTest:
 
 
 def _like(text: str, flags: str) -> _PairTest:
-    lines = {(False, False): "p", (True, False): "", (False, True): "n", (True, True): "w"}["s" in flags, "m" in flags]
-    try:
-        regex = regular_expression(text, lines + "".join(flag for flag in flags if flag in "ixq"), is_test=True)
-    except _FATAL:
-        raise
-    except QueryError:
-        return lambda _value, _: None
-    return lambda value, _: regex.search(value) is not None if isinstance(value, str) else None
+    search = like_regex(text, flags)
+    return lambda value, _: search(value) is not None if isinstance(value, str) else None
 
 
 def _starts(text: object, start: object) -> bool | None:
     return text.startswith(start) if isinstance(text, str) and isinstance(start, str) else None
+
+
+def _remainder(dividend: Decimal, divisor: Decimal) -> Decimal:
+    if not divisor:
+        raise DivisionByZero("division by zero")
+    return EXACT.remainder(dividend, divisor)
 
 
 _ARITHMETIC: dict[str, Callable[[Decimal, Decimal], Decimal]] = {
@@ -459,7 +543,7 @@ _ARITHMETIC: dict[str, Callable[[Decimal, Decimal], Decimal]] = {
     "-": EXACT.subtract,
     "*": EXACT.multiply,
     "/": numeric_quotient,
-    "%": EXACT.remainder,
+    "%": _remainder,
 }
 
 
@@ -467,12 +551,17 @@ _ARITHMETIC: dict[str, Callable[[Decimal, Decimal], Decimal]] = {
 
 
 def _exists(document: object, path: str, variables: object = None, is_silent: bool = False) -> bool | None:
-    items = find_items(document, path, variables, is_silent)
-    return None if items is None else bool(items)
+    exists, run = _compiled_exists(path), _run_of(document, variables)
+    try:
+        return exists(run, None)
+    except QueryError as error:
+        if is_silent and not isinstance(error, _FATAL):
+            return None
+        raise
 
 
 def _match(document: object, path: str, variables: object = None, is_silent: bool = False) -> bool | None:
-    items = find_items(document, path, variables, is_silent) or []
+    items = find_items(document, path, variables, is_silent)
     if len(items) == 1 and (items[0] is None or isinstance(items[0], bool)):
         return items[0]
     if is_silent:
@@ -486,11 +575,11 @@ def _first(document: object, path: str, variables: object = None, is_silent: boo
 
 
 def _query(document: object, path: str, variables: object = None, is_silent: bool = False) -> Iterable[object]:
-    return map(outer, find_items(document, path, variables, is_silent) or [])
+    return map(outer, find_items(document, path, variables, is_silent))
 
 
 def _query_array(document: object, path: str, variables: object = None, is_silent: bool = False) -> list[object]:
-    return find_items(document, path, variables, is_silent) or []
+    return find_items(document, path, variables, is_silent)
 
 
 def _members(path: str, *_others: object) -> tuple[str, ...] | None:
