@@ -181,8 +181,9 @@ class Names:
 
     def find(self, name: str, schema: str = "", position: int | None = None) -> Relation | None:
         relation = self._meant(self.catalog.find, name, schema, position)
-        if relation is not None:
-            self.used.add(relation.id)
+        if relation is None or (not schema and name.startswith("pg_") and self._is_behind_catalog(relation)):
+            return None
+        self.used.add(relation.id)
         return relation
 
     def relation(self, name: str, schema: str = "", position: int | None = None) -> Table | View:
@@ -303,16 +304,24 @@ class Names:
     def _hint(self, name: str) -> str:
         if name in hints.TABLES:
             return f"; PostgreSQL's SQL has {hints.TABLES[name]}"
+        if name.startswith("pg_") and self.virtual(name, "") is not None:
+            return "; the table of that name in pg_catalog can only be queried"
         return hints.meant(name, (item.name for schema in self.path() for item in self.catalog.relations(schema)))
 
     def means_catalog(self, name: str) -> bool:
-        """Returns whether a relation without a schema is looked for in pg_catalog. The admin's own may hide a table
-        there. A role's must not, or the admin's query of the catalog would run that role's view."""
+        """Returns whether a relation without a schema is looked for in pg_catalog."""
         if not name.startswith("pg_"):
             return False
         self.looked_up.add(name)
         found = self.catalog.find(self.path(), name)
-        return found is None or (bool(found.owned_by) and self.virtual(name, "") is not None)
+        return found is None or self._is_behind_catalog(found)
+
+    def _is_behind_catalog(self, relation: Relation) -> bool:
+        """Whether the name alone means a table of pg_catalog. The admin's relation hides that, unless the search path
+        names pg_catalog first. A role's never does, or the admin's statement would run that role's view or trigger."""
+        schemas = "pg_catalog", self.catalog.schema_by_id(relation.schema).name
+        first = next((schema for schema in self.search_path if schema in schemas), "")
+        return (bool(relation.owned_by) or first == "pg_catalog") and self.virtual(relation.name, "") is not None
 
     def virtual(self, name: str, schema: str) -> VirtualTable | None:
         """Returns a table of information_schema or pg_catalog; pg_catalog is searched without being named."""

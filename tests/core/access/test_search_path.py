@@ -47,3 +47,21 @@ def test_a_default_keeps_its_sequence_in_the_closed_schema(db, guest):
     db.sql("""SET search_path = closed; CREATE TABLE opened.counted (n int DEFAULT nextval('s'::regclass));
         GRANT ALL ON opened.counted TO guest""")
     assert guest.sql("INSERT INTO counted DEFAULT VALUES RETURNING n").scalar() == 1
+
+
+@pytest.mark.parametrize(
+    "text", ["UPDATE {} SET n = 2", "INSERT INTO {} VALUES (2)", "DELETE FROM {}", "TRUNCATE {}", "DROP TABLE {}"]
+)
+def test_a_change_of_the_catalog_does_not_reach_a_roles_table_of_that_name(db, guest, text):
+    guest.sql("CREATE TABLE pg_settings AS SELECT 1 AS n")
+    db.sql("SET search_path = opened")
+    with pytest.raises(UndefinedTable):
+        db.sql(text.format("pg_settings"))
+    db.sql(text.format("opened.pg_settings"))
+
+
+def test_the_admins_table_hides_the_catalogs_unless_the_path_names_that_first(db):
+    db.sql("CREATE TABLE pg_class (n int)")
+    for path, is_catalog in [("public", False), ("pg_catalog, public", True), ("public, pg_catalog", False)]:
+        db.sql(f"SET search_path = {path}")
+        assert db.sql("SELECT count(*) > 0 FROM pg_class").scalar() is is_catalog
