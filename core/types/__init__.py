@@ -537,7 +537,8 @@ class DataType:
         return encoded(self.format(value), encoding)
 
     def receive(self, data: bytes, encoding: str) -> Any:
-        """The inverse of `send`. For malformed data it may raise ValueError, IndexError or struct.error."""
+        """The inverse of `send`. For malformed data it may raise ValueError; IndexError or struct.error if that ends
+        too early."""
         return self.parse(decoded(data, encoding))
 
     # ---------------------------------------------------------------- order and equality

@@ -53,7 +53,7 @@ class _Bits(DataType):
     def receive(self, data: bytes, encoding: str) -> str:
         (count,), packed = _COUNT.unpack_from(data), data[_COUNT.size :]
         if count < 0 or len(packed) != (count + 7) // 8:
-            raise ValueError
+            raise IndexError if count > 8 * len(packed) else ValueError
         return f"{int.from_bytes(packed):0{8 * len(packed)}b}"[:count]
 
     def cast_from(self, source: Type) -> Cast | None:

@@ -34,6 +34,8 @@ class _MacAddress(DataType):
         return _bytes(value)
 
     def receive(self, data: bytes, encoding: str) -> str:
+        if len(data) not in (Macaddr.size, self.size):
+            raise ValueError
         address: str = self.parse(data.hex())
         return address
 

@@ -46,7 +46,7 @@ class _Address(DataType):
 
     def receive(self, data: bytes, encoding: str) -> object:
         if data[3] != len(data) - 4:
-            raise ValueError
+            raise IndexError if data[3] > len(data) - 4 else ValueError
         return self.parse(f"{ip_address(data[4:])}/{data[1]}")
 
 

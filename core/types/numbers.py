@@ -167,7 +167,9 @@ def _numeric_bytes(text: str) -> bytes:
 
 def _numeric_text(data: bytes) -> str:
     count, weight, sign, scale = _NUMERIC.unpack_from(data)
-    digits = struct.unpack(f">{count}H", data[_NUMERIC.size :])
+    digits = struct.unpack_from(f">{count}H", data, _NUMERIC.size)
+    if len(data) > _NUMERIC.size + 2 * count:
+        raise ValueError
     if sign in _SPECIAL:
         return _SPECIAL[sign]
     if sign not in (0, _NEGATIVE) or max(digits, default=0) > 9999 or scale > numbers.DIGITS_AFTER_POINT_MAX:

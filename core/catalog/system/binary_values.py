@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import Any
 
 from phantomdb.core.errors.statements import InvalidBinaryRepresentation
-from phantomdb.core.types import Type
+from phantomdb.core.types import DataType, Type
 from phantomdb.core.types.containers import as_named, shown_oid
 
 
@@ -32,8 +32,19 @@ def binary_reader(type_: Type, encoding: str = "utf-8", oid: int | None = None) 
     def read(data: bytes) -> object:
         try:
             value = data_type.receive(data, encoding)
-        except (struct.error, IndexError, ValueError):
-            raise InvalidBinaryRepresentation(f"incorrect binary data format for type {type_}") from None
+        except (struct.error, IndexError, ValueError) as cause:
+            error = InvalidBinaryRepresentation(f"incorrect binary data format for type {type_}")
+            if _is_too_short(data_type, data, cause):
+                error.sqlstate = "08P01"  # type: ignore[misc]  # as in PostgreSQL; its code is that of earlier releases
+            raise error from None
         return data_type.fit(value, False) if is_fitted else value
 
     return read
+
+
+def _is_too_short(data_type: DataType, data: bytes, cause: Exception) -> bool:
+    """Whether malformed data ends too early. The error of an array, row or range does not tell: it may be that of a
+    part which is too long."""
+    if data_type.size > 0:
+        return len(data) < data_type.size
+    return not isinstance(cause, ValueError) and data_type.category not in ("A", "C", "P", "R")
