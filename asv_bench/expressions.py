@@ -22,12 +22,17 @@ from phantomdb import dbapi
 
 ROWS, RUNS = 10_000, 5
 SETUP = f"""
+CREATE EXTENSION hstore;
+CREATE EXTENSION ltree;
 CREATE TYPE e AS ENUM ('a', 'b', 'c');
 CREATE TABLE x (n int PRIMARY KEY, s text, d numeric(10, 2), f float8, t timestamptz, day date, i interval, u uuid,
     j jsonb, a int[], e e);
 INSERT INTO x SELECT n, 'name ' || n, n / 7.0, n / 7.0, now() - n * interval '1 min', current_date - n,
     n * interval '1 s', gen_random_uuid(), jsonb_build_object('a', n, 'b', jsonb_build_object('c', 'x')), ARRAY[n, 2],
-    'b' FROM generate_series(1, {ROWS}) n"""
+    'b' FROM generate_series(1, {ROWS}) n;
+CREATE TABLE y AS SELECT n, f, t, day::text AS ymd, to_char(t, 'DD Mon YYYY HH24:MI:SS') AS clock, d::money AS m,
+    ('top.a' || n % 10 || '.b' || n || '.leaf')::ltree AS l, int4range(n, n + 9) AS r, numrange(d, d + 1) AS nr,
+    tstzrange(t, t + i) AS tr, hstore(ARRAY['a', n::text, 'name', s, 'colour', 'red']) AS h FROM x"""
 SCALARS = """
     lower(s); upper(s); s||'x'; s||n; concat(s,'-',n); concat_ws(',',s,n); format('%s-%s',s,n); substr(s,2,3);
     left(s,3); length(s); trim(s); replace(s,'a','b'); split_part(s,' ',2); lpad(n::text,8,'0'); md5(s);
@@ -46,9 +51,18 @@ SCALARS = """
 AGGREGATES = """
     sum(d); avg(n); max(t); array_agg(n); string_agg(s,','); json_agg(x); jsonb_agg(x); json_agg(s order by n);
     jsonb_object_agg(s,n); count(distinct u); bool_or(n>3)"""
+OF_OTHER_TYPES = """
+    to_date(ymd,'YYYY-MM-DD'); to_timestamp(clock,'DD Mon YYYY HH24:MI:SS'); l ~ '*.a5.*'; l ~ 'top.*{1}.b1*.!x';
+    l <@ 'top.a5'; m+m; m*3; m*1.19; m*f; m/3; m/1.19; r @> 5; r && '[5,50)'; r -|- '[5,50)'; r * '[5,5000)'; lower(r);
+    int4range(n,n+1); tr @> now(); tr && tr; tstzrange(t,null); nr @> 5.0; h->'name'; h ? 'a'; h @> 'a=>5';
+    h ?| '{a,b}'; h||'z=>1'; h-'a'::text; akeys(h)"""
 QUERIES = {
     expression.strip(): template.format(expression)
-    for expressions, template in ((SCALARS, "SELECT count({}) FROM x"), (AGGREGATES, "SELECT {} IS NULL FROM x"))
+    for expressions, template in (
+        (SCALARS, "SELECT count({}) FROM x"),
+        (AGGREGATES, "SELECT {} IS NULL FROM x"),
+        (OF_OTHER_TYPES, "SELECT count({}) FROM y"),
+    )
     for expression in expressions.split(";")
 }
 

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import operator
 import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from decimal import Decimal
-from functools import partial
 from typing import Any
 
 from phantomdb.core._ext.text.containers import write_record
+from phantomdb.core._ext.text.hstore_text import pairs_of, write_pairs
 from phantomdb.core.errors.statements import (
     ArraySubscriptError,
     DatatypeMismatch,
@@ -34,7 +34,6 @@ Pairs = dict[str, str | None]
 Texts = list[str | None]
 
 _QUOTED = r'"((?:[^"\\]++|\\.)*+)"'
-_STORED_PAIR = re.compile(rf"{_QUOTED}=>(?:{_QUOTED}|(NULL))", re.DOTALL)
 _PAIR = re.compile(
     rf"""\s*+(?:{_QUOTED}|(?!")((?:[^\s=\\]|\\.)++))\s*+=>\s*+
          (?:{_QUOTED}|(?!")((?:[^\s\\]|\\.)(?:[^\s,\\]|\\.)*+))\s*+(?:,\s*+|\Z)""",
@@ -106,20 +105,6 @@ def _unescaped(text: str) -> str:
     return _ESCAPE.sub(r"\1", text) if "\\" in text else text
 
 
-def _quoted(text: str | None) -> str:
-    return "NULL" if text is None else '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"'
-
-
-def pairs_of(stored: str) -> Pairs:
-    """Returns the keys and values of a stored hstore."""
-    return {_unescaped(key): None if null else _unescaped(value) for key, value, null in _STORED_PAIR.findall(stored)}
-
-
-def _stored(pairs: Mapping[str, str | None]) -> str:
-    keys = sorted(pairs, key=lambda key: (len(key.encode()), key))
-    return ", ".join([f"{_quoted(key)}=>{_quoted(pairs[key])}" for key in keys])
-
-
 def _flat(pairs: Pairs) -> Texts:
     return [text for pair in pairs.items() for text in pair]
 
@@ -134,11 +119,11 @@ def _of_pairs(pairs: Iterable[Sequence[str | None]]) -> str:
         if key is None:
             raise NullValueNotAllowed("null value not allowed for hstore key")
         first.setdefault(key, value)
-    return _stored(first)
+    return write_pairs(first)
 
 
 def _of_pair(key: str | None, value: str | None) -> str | None:
-    return None if key is None else _stored({key: value})
+    return None if key is None else write_pairs({key: value})
 
 
 def _of_array(items: list[Any]) -> str:
@@ -160,7 +145,7 @@ def _of_object(document: object) -> str:
         value is None or isinstance(value, str) for value in document.values()
     ):
         raise InvalidParameterValue("an hstore takes an object whose values are strings or null")
-    return _stored(document)
+    return write_pairs(document)
 
 
 def _of_arrays(keys: Texts | None, values: Texts | None) -> str | None:
@@ -218,31 +203,37 @@ def _values_at(stored: str, keys: Texts) -> Texts:
 
 def _slice(stored: str, keys: Texts) -> str:
     pairs = pairs_of(stored)
-    return _stored({key: pairs[key] for key in keys if key is not None and key in pairs})
+    return write_pairs({key: pairs[key] for key in keys if key is not None and key in pairs})
 
 
 def _without(stored: str, keys: Texts) -> str:
-    unwanted = set(keys)
-    return _stored({key: value for key, value in pairs_of(stored).items() if key not in unwanted})
+    pairs = pairs_of(stored)
+    for key in keys:
+        if key is not None:
+            pairs.pop(key, None)
+    return write_pairs(pairs)
 
 
 def _without_pairs(stored: str, other: str) -> str:
-    return _stored(dict(pairs_of(stored).items() - pairs_of(other).items()))
+    return write_pairs(dict(pairs_of(stored).items() - pairs_of(other).items()))
 
 
 def _with_value(stored: str | None, key: str | None, value: str | None) -> str:
     if key is None:
         raise NullValueNotAllowed("hstore subscript in assignment must not be null")
-    return _stored({**pairs_of(stored or ""), key: value})
+    return write_pairs({**pairs_of(stored or ""), key: value})
 
 
 def _contains(stored: str, other: str) -> bool:
     return pairs_of(stored).items() >= pairs_of(other).items()
 
 
-def _has(quantifier: Callable[[Iterable[bool]], bool], stored: str, keys: Texts) -> bool:
-    pairs = pairs_of(stored)
-    return quantifier(key in pairs for key in keys if key is not None)
+def _has_any(stored: str, keys: Texts) -> bool:
+    return not pairs_of(stored).keys().isdisjoint(keys)
+
+
+def _has_all(stored: str, keys: Texts) -> bool:
+    return {None, *pairs_of(stored)}.issuperset(keys)
 
 
 def _guessed(text: str | None) -> object:
@@ -295,8 +286,8 @@ _define(
     lambda stored, key: key in _pairs_for(stored, key),
     "whether it has the key",
 )
-_define("?| exists_any", (HSTORE, _TEXTS), BOOL, partial(_has, any), "whether it has one of the keys")
-_define("?& exists_all", (HSTORE, _TEXTS), BOOL, partial(_has, all), "whether it has all of the keys")
+_define("?| exists_any", (HSTORE, _TEXTS), BOOL, _has_any, "whether it has one of the keys")
+_define("?& exists_all", (HSTORE, _TEXTS), BOOL, _has_all, "whether it has all of the keys")
 _define(
     "defined isdefined",
     (HSTORE, TEXT),
@@ -311,7 +302,7 @@ _define(
     "|| hs_concat",
     (HSTORE, HSTORE),
     HSTORE,
-    lambda a, b: _stored(pairs_of(a) | pairs_of(b)),
+    lambda a, b: write_pairs(pairs_of(a) | pairs_of(b)),
     "the pairs of both; the second one's values win",
 )
 _define("@>", (HSTORE, HSTORE), BOOL, _contains, "whether it has all pairs of the second", commutator="<@")

@@ -9,8 +9,7 @@ from __future__ import annotations
 import re
 import struct
 from collections.abc import Sequence
-from decimal import ROUND_HALF_UP, Decimal
-from fractions import Fraction
+from decimal import ROUND_05UP, ROUND_DOWN, ROUND_HALF_EVEN, ROUND_HALF_UP, Decimal
 
 from phantomdb.core.errors.statements import DivisionByZero, InvalidTextRepresentation, NumericValueOutOfRange
 from phantomdb.core.functions.aggregates import Fold, aggregate
@@ -25,16 +24,21 @@ from phantomdb.core.values.numbers import EXACT
 MONEY = Type(Kind.DECIMAL, precision=19, scale=2, name="money")
 _DIGITS = decimal(19, 2)
 _CENT = Decimal("0.01")
-_LIMIT = Decimal(1 << 63).scaleb(-2)  # the cents have 64 bits
+_LEAST, _LIMIT = (Decimal(sign << 63).scaleb(-2, EXACT) for sign in (-1, 1))  # the cents have 64 bits
+_WHOLE_DIGITS = 17
+# It has more digits than any amount, and an inexact result never ends in 0 or 5. So rounding that to cents gives what
+# rounding the exact quotient would.
+_QUOTIENTS = EXACT.copy()
+_QUOTIENTS.prec, _QUOTIENTS.rounding = 38, ROUND_05UP
 _CENTS = struct.Struct(">q")
 _AMOUNT = pattern(r"\s*\$?\s*([-+(]?)\s*\$?\s*([\d,]*(?:\.\d*)?)([\s)$+-]*)", re.ASCII)
 
 
-def amount_of(number: Decimal) -> Decimal:
+def amount_of(number: Decimal, rounding: str = ROUND_HALF_UP) -> Decimal:
     """Returns the number rounded to cents. Raises NumericValueOutOfRange if it is too large."""
-    if number.is_finite() and number.copy_abs() <= _LIMIT + 1:
-        amount = number.quantize(_CENT, ROUND_HALF_UP, EXACT)
-        if -_LIMIT <= amount < _LIMIT:
+    if number.is_finite() and (number.adjusted() < _WHOLE_DIGITS or not number):
+        amount = number.quantize(_CENT, rounding, EXACT)
+        if _LEAST <= amount < _LIMIT:
             return amount if amount else amount.copy_abs()
     raise NumericValueOutOfRange("money out of range")
 
@@ -90,32 +94,26 @@ def _sum(a: Decimal, b: Decimal) -> Decimal:
     return amount_of(EXACT.add(a, b))
 
 
-def _of_cents(cents: int) -> Decimal:
-    return amount_of(Decimal(cents).scaleb(-2, EXACT))
+def _exact(number: int | float | Decimal) -> Decimal:
+    if not (exact := number if isinstance(number, Decimal) else Decimal.from_float(number)).is_finite():
+        raise NumericValueOutOfRange("money out of range")
+    return exact
 
 
-def _exact(number: float | Decimal) -> Fraction:
-    try:
-        return Fraction(number)
-    except (ValueError, OverflowError):  # NaN and infinity
-        raise NumericValueOutOfRange("money out of range") from None
-
-
-def _product(a: int | float | Decimal, b: int | float | Decimal) -> Decimal:
+def _product(amount: Decimal, factor: int | float | Decimal) -> Decimal:
     """Half a cent is rounded to the even one."""
-    return _of_cents(round(100 * _exact(a) * _exact(b)))
+    return amount_of(EXACT.multiply(amount, _exact(factor)), ROUND_HALF_EVEN)
 
 
-def _ratio(amount: Decimal, divisor: int | float | Decimal) -> Fraction:
+def _ratio(amount: Decimal, divisor: int | float | Decimal) -> Decimal:
     if not divisor:
         raise DivisionByZero("division by zero")
-    return Fraction(amount) / _exact(divisor)
+    return _QUOTIENTS.divide(amount, _exact(divisor))
 
 
 def _quotient(amount: Decimal, divisor: int | float | Decimal) -> Decimal:
     """A division by an integer cuts the rest off, and any other rounds."""
-    cents = 100 * _ratio(amount, divisor)
-    return _of_cents(int(cents) if isinstance(divisor, int) else round(cents))
+    return amount_of(_ratio(amount, divisor), ROUND_DOWN if isinstance(divisor, int) else ROUND_HALF_EVEN)
 
 
 _ONES = """zero one two three four five six seven eight nine ten eleven twelve thirteen fourteen fifteen sixteen
@@ -147,9 +145,9 @@ scalar("+", (MONEY, MONEY), MONEY, _sum, None, "sum")
 scalar("-", (MONEY, MONEY), MONEY, lambda a, b: amount_of(EXACT.subtract(a, b)), None, "difference")
 for _number in (SMALLINT, INT, BIGINT, NUMERIC, REAL, DOUBLE):
     scalar("*", (MONEY, _number), MONEY, _product, None, "product")
-    scalar("*", (_number, MONEY), MONEY, _product, None, "product")
+    scalar("*", (_number, MONEY), MONEY, lambda factor, amount: _product(amount, factor), None, "product")
     scalar("/", (MONEY, _number), MONEY, _quotient, None, "quotient")
-scalar("/", (MONEY, MONEY), DOUBLE, lambda a, b: float(_ratio(a, b)), None, "quotient")
+scalar("/", (MONEY, MONEY), DOUBLE, lambda a, b: float(_ratio(a, b) or 0), None, "quotient")
 scalar("cashlarger", (MONEY, MONEY), MONEY, max, None, "the larger amount")
 scalar("cashsmaller", (MONEY, MONEY), MONEY, min, None, "the smaller amount")
 scalar("cash_words", (MONEY,), TEXT, _words, None, "the amount in English words")

@@ -28,6 +28,9 @@ class UsualRanges:
     def parse(self, text: str) -> str:
         """The stored value for a text."""
 
+    def between(self, first: object, last: object, brackets: str) -> str | None:
+        """The stored value with these bounds, of which None is infinite; None unless it is usual and has values."""
+
     def spans(self, value: str) -> Spans:
         """The spans of a stored value."""
 

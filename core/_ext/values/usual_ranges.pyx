@@ -6,7 +6,7 @@ Such a text means the same in every session. All other texts, and all errors, ar
 know every spelling and take many times as long.
 """
 cimport cython
-from cpython.datetime cimport date_new, datetime_new, get_utc, import_datetime
+from cpython.datetime cimport date, date_new, datetime, datetime_new, get_utc, import_datetime
 from cpython.unicode cimport PyUnicode_AsUTF8AndSize, PyUnicode_DecodeASCII
 from libc.stdint cimport int64_t
 
@@ -60,14 +60,23 @@ cdef class UsualRanges:
 
     def parse(self, text):
         cdef Bound lower, upper
+        return self.write(&lower, &upper) if self.read(text, &lower, &upper) else self.parse_other(text)
+
+    def between(self, first, last, brackets):
+        cdef Bound lower, upper
+        if not (self.take_bound(first, &lower) and self.take_bound(last, &upper)):
+            return None
+        if not self.set_sides(&lower, &upper, brackets[0] == "[", brackets[1] == "]"):
+            return None
+        return self.write(&lower, &upper)
+
+    cdef str write(self, const Bound *lower, const Bound *upper):
         cdef char stored[STORED_BYTES]
         cdef char *at = stored
-        if not self.read(text, &lower, &upper):
-            return self.parse_other(text)
         at[0] = c'[' if lower.side == AT else c'('
-        at = self.write_bound(at + 1, &lower)
+        at = self.write_bound(at + 1, lower)
         at[0] = c','
-        at = self.write_bound(at + 1, &upper)
+        at = self.write_bound(at + 1, upper)
         at[0] = c']' if upper.side == AT else c')'
         return PyUnicode_DecodeASCII(stored, at + 1 - stored, NULL)
 
@@ -106,8 +115,12 @@ cdef class UsualRanges:
         at = self.read_bound(at + 1, upper)
         if at != start + size - 1 or at[0] not in b"])":
             return False
-        lower.side = AT if lower.is_finite and start[0] == c'[' else AFTER
-        upper.side = AT if upper.is_finite and at[0] == c']' else BEFORE
+        return self.set_sides(lower, upper, start[0] == c'[', at[0] == c']')
+
+    cdef bint set_sides(self, Bound *lower, Bound *upper, bint includes_lower, bint includes_upper) noexcept:
+        """Makes the bounds canonical. False: the range has no values."""
+        lower.side = AT if lower.is_finite and includes_lower else AFTER
+        upper.side = AT if upper.is_finite and includes_upper else BEFORE
         if self.is_discrete and lower.is_finite and lower.side == AFTER:
             lower.number, lower.side = lower.number + 1, AT
         if self.is_discrete and upper.side == AT:
@@ -134,6 +147,28 @@ cdef class UsualRanges:
         if at == NULL or (is_quoted and at[0] != c'"'):
             return NULL
         return at + is_quoted
+
+    cdef bint take_bound(self, value, Bound *bound) except -1:
+        """The inverse of value_of(); None is no limit. False: the value is not usual."""
+        cdef datetime moment
+        bound.is_finite = value is not None
+        if value is None:
+            return True
+        if self.kind == OF_INTEGERS:
+            if type(value) is not int or not -self.largest < value < self.largest:
+                return False
+            bound.number = value
+            return True
+        if not (type(value) is date if self.kind == OF_DATES else type(value) is datetime):
+            return False
+        bound.number = days_of((<date> value).year, (<date> value).month, (<date> value).day)
+        if self.kind != OF_DATES:
+            moment = value
+            if moment.tzinfo is not (get_utc() if self.kind == OF_MOMENTS else None):
+                return False
+            bound.number = bound.number * DAY_S + moment.hour * 3600 + moment.minute * 60 + moment.second
+            bound.number = bound.number * SECOND_US + moment.microsecond
+        return FIRST_YEAR <= (<date> value).year <= LAST_YEAR
 
     cdef object value_of(self, const Bound *bound):
         cdef Clock clock

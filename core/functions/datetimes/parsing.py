@@ -20,6 +20,7 @@ from phantomdb.core.errors.statements import DatetimeOutOfRange, FeatureNotSuppo
 from phantomdb.core.functions.datetimes import zones
 from phantomdb.core.functions.datetimes.fields import JULIAN_DAY_OF_ORDINAL_0
 from phantomdb.core.functions.datetimes.formatting import DAYS, MONTHS, ROMAN_MONTHS, parts_of
+from phantomdb.core.functions.datetimes.usual_templates import usual_reader
 from phantomdb.core.functions.format_patterns import Part
 from phantomdb.core.support.pattern import pattern
 
@@ -354,6 +355,8 @@ def _read(text: str, template: str) -> _Fields:
 def parse_date(text: str, template: str) -> date:
     """Reads a date by a template, for to_date(). Raises InvalidDatetime if the text does not follow the template, or
     its fields conflict. Raises DatetimeOutOfRange if the date does not exist, or is outside the years 1 to 9999."""
+    if (local := usual_reader(template)(text)) is not None:
+        return local.date()
     fields = _read(text, template)
     _microseconds(fields, text)
     return _day(fields, text)
@@ -361,6 +364,8 @@ def parse_date(text: str, template: str) -> date:
 
 def parse_timestamp(text: str, template: str) -> datetime:
     """Reads a timestamp in the session's zone, or at the offset that TZH reads. Errors as of parse_date()."""
+    if (local := usual_reader(template)(text)) is not None:
+        return zones.to_timestamptz(local)
     fields = _read(text, template)
     day = _day(fields, text)
     step = 10 ** (6 - fields.fraction_digits)

@@ -147,7 +147,7 @@ class _RangeLine(Line):
     def __init__(self, data_type: SpanType) -> None:
         self._data_type, self._subtype = data_type, data_type.subtype
         place, self.bits = _places(data_type.element_type)
-        self._place = place if self._subtype.is_plain else lambda element: place(element.value)
+        self._place = place if self._subtype.is_plain else lambda element: place(self._subtype.value_of(element))
         self._middle = 1 << self.bits - 1
 
     def _point(self, bound: Bound) -> int:

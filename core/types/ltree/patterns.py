@@ -11,12 +11,12 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from phantomdb.core import context
+from phantomdb.core._ext.text.label_patterns import LabelStep, take_all
 from phantomdb.core.errors.statements import ProgramLimitExceeded
-from phantomdb.core.types.ltree.labels import LEVELS_MAX, WORD, LtreeType, Word, labels_of, syntax_error
+from phantomdb.core.types.ltree.labels import LEVELS_MAX, WORD, LtreeType, Word, syntax_error
 from phantomdb.core.types.registry import register
 
 _STEP = re.compile(rf"(?:\*|(!?)({WORD}(?:\|{WORD})*+))(?:\{{(?!\}})([0-9]*+)(,?)([0-9]*+)\}})?")
-_CHECKED_LEVELS = 100  # longer paths may take long enough to be worth cancelling
 
 
 class _Step(NamedTuple):
@@ -33,8 +33,10 @@ class _Step(NamedTuple):
             return f"{written}{{{least}}}"
         return f"{written}{{{least or ''},{'' if most == LEVELS_MAX else most}}}"
 
-    def takes(self, label: str) -> bool:
-        return not self.words or any(word.matches(label) for word in self.words) != self.is_negated
+    def compiled(self) -> LabelStep:
+        least, most = self.counts or ((1, 1) if self.words else (0, LEVELS_MAX))
+        tests = [word.matches if word.modifiers else word.text.__eq__ for word in self.words]
+        return LabelStep(least, most, tuple(tests), self.is_negated)
 
 
 def _count(digits: str, default: int) -> int:
@@ -61,24 +63,18 @@ def _steps(pattern: str) -> tuple[_Step, ...]:
     return tuple(map(_read_step, pattern.split(".")))
 
 
+@lru_cache(maxsize=32)
+def _compiled(pattern: str) -> tuple[LabelStep, ...]:
+    return tuple([step.compiled() for step in _steps(pattern)])
+
+
+def _check() -> None:
+    context.current().check()
+
+
 def matches(path: str, pattern: str) -> bool:
-    """Whether the pattern matches the whole path. Nothing is tried twice, so the time is steps times labels."""
-    labels = labels_of(path)
-    reached = 1  # bit n: the steps so far can take the first n labels
-    for step in _steps(pattern):
-        least, most = step.counts or ((1, 1) if step.words else (0, LEVELS_MAX))
-        if len(labels) > _CHECKED_LEVELS:
-            context.current().check()
-        after = run = 0  # run: how many labels before `end` the step takes
-        for end in range(len(labels) + 1):
-            if end:
-                run = run + 1 if step.takes(labels[end - 1]) else 0
-            longest = min(run, most)
-            if longest >= least and reached >> end - longest & (1 << longest - least + 1) - 1:
-                after |= 1 << end
-        if not (reached := after):
-            return False
-    return bool(reached >> len(labels))
+    """Whether the pattern matches the whole path."""
+    return take_all(_compiled(pattern), path, _check)
 
 
 def needed_labels(pattern: str) -> tuple[list[str], list[str]]:

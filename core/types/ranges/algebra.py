@@ -58,6 +58,8 @@ def overlaps(one: Spans, other: Spans) -> bool:
 
 
 def contains(outer: Spans, inner: Spans) -> bool:
+    if len(outer) == 1 == len(inner):
+        return outer[0][0] <= inner[0][0] and inner[0][1] <= outer[0][1]
     for lower, upper in inner:
         at = bisect_left(outer, upper, key=_upper)
         if at == len(outer) or outer[at][0] > lower:

@@ -73,6 +73,8 @@ def _range(type_: Type, lower: object, upper: object, bounds: str | None = "[)")
     if bounds not in ("[)", "[]", "(]", "()"):
         raise SyntaxFailure("invalid range bound flags", detail='Valid values are "[]", "[)", "(]", and "()".')
     of_range = span_type(type_)
+    if of_range.usual is not None and (stored := of_range.usual.between(lower, upper, bounds)) is not None:
+        return stored
     return of_range.stored(of_range.subtype.spans(lower, upper, bounds))
 
 

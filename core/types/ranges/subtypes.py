@@ -6,6 +6,7 @@ import datetime
 from collections.abc import Callable
 from decimal import Decimal
 from functools import cache
+from operator import attrgetter
 from typing import Any
 
 from phantomdb.core._ext.values.timestamps import write_timestamp
@@ -27,9 +28,33 @@ def bounds_of(lower: Bound, upper: Bound) -> str:
 
 
 class Keyed(bytes):
-    """The element for a value that Python would compare wrongly, such as NaN: its sort key, with the value."""
+    """The element for a value that Python would compare wrongly, such as a float: its sort key, with the value."""
 
     value: object
+
+
+class _OrderedNan(Decimal):
+    """The element for a numeric NaN, which is equal to itself and above all numbers. These can then be their own
+    elements: Python asks a subclass first, on whichever side it stands."""
+
+    __hash__ = Decimal.__hash__
+
+    def __eq__(self, other: object) -> bool:
+        return self is other
+
+    def __gt__(self, other: object) -> bool:
+        return self is not other
+
+    def __lt__(self, other: object) -> bool:
+        return False
+
+    def __ge__(self, other: object) -> bool:
+        return True
+
+    __le__, __ne__ = __eq__, __gt__
+
+
+_NAN, _ORDERED_NAN = Decimal("NaN"), _OrderedNan("NaN")
 
 
 class Subtype:
@@ -41,6 +66,10 @@ class Subtype:
         self._key = part_key(type_)
         self.is_plain = key_of(type_) is None and ordering.is_plain(type_)
         self.element: Callable[[Any], Any] = unchanged if self.is_plain else self._keyed
+        self.value_of: Callable[[Any], Any] = unchanged if self.is_plain else attrgetter("value")  # of an element
+        if type_.is_primitive and type_.kind is Kind.DECIMAL:
+            self.element = lambda number: _ORDERED_NAN if number != number else number
+            self.value_of = lambda element: _NAN if element is _ORDERED_NAN else element
         # A stored bound is a text that no setting of a session changes. Other data types have their own.
         kind = type_.kind if type_.is_primitive or type_.kind is Kind.TEXT else None
         self._stored_text: Callable[[Any], str] = _WRITERS.get(kind, self.data_type.format)
@@ -62,7 +91,7 @@ class Subtype:
     def _simple_text(self, bound: Bound) -> str:
         if bound[0] != FINITE:
             return ""
-        text = self._stored_text(bound[1] if self.is_plain else bound[1].value)
+        text = self._stored_text(bound[1] if self.is_plain else self.value_of(bound[1]))
         return f'"{text}"' if " " in text else text
 
     def shown_bounds(self, lower: Bound, upper: Bound) -> str:
@@ -79,20 +108,21 @@ class Subtype:
             value = self._of_stored_text(text)
         except ValueError:  # an infinite date or timestamp
             value = self.data_type.parse(text)
-        return FINITE, value if self.is_plain else self._keyed(value), side
+        return FINITE, value if self.is_plain else self.element(value), side
 
     def value(self, bound: Bound) -> Any:
         """Returns the value at a bound; None if the bound is infinite."""
         if bound[0] != FINITE:
             return None
-        return bound[1] if self.is_plain else bound[1].value
+        return bound[1] if self.is_plain else self.value_of(bound[1])
 
     def key(self, bound: Bound) -> bytes:
         """Returns bytes that compare as the bounds do, and after which more may follow."""
         finiteness, element, side = bound
         if finiteness != FINITE:
             return bytes((finiteness + 2,))
-        return b"%c%b%c" % (finiteness + 2, self._key(element) if self.is_plain else element, side + 1)
+        key = element if type(element) is Keyed else self._key(element if self.is_plain else self.value_of(element))
+        return b"%c%b%c" % (finiteness + 2, key, side + 1)
 
     def spans(self, lower: object, upper: object, bounds: str) -> list[Span]:
         """Returns the canonical span between two values, of which None is infinite; or nothing if it is empty.

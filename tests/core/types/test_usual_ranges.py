@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable
+from itertools import product
 
 import pytest
 
@@ -67,3 +68,16 @@ def test_a_usual_range_needs_no_other_reader() -> None:
     usual = UsualRanges(INTEGERS, 32, True, LOWEST, HIGHEST, pytest.fail, pytest.fail)
     assert usual.parse("(1,5]") == "[2,6)"
     assert usual.spans("[2,6)") == [((FINITE, 2, AT), (FINITE, 6, BEFORE))]
+
+
+@pytest.mark.parametrize("type_", [type_ for type_ in BUILT_IN if type_.name != "numrange"], ids=str)
+def test_both_constructors_agree(type_: Type) -> None:
+    chance, ranges, usual_count = random.Random(1), span_type(type_), 0
+    texts = [bound(chance, ranges.element_type.kind) for _ in range(60)] + ["infinity"]
+    parsed = [outcome(ranges.subtype.data_type.parse, text) for text in texts]
+    values = [None, *[value for value in parsed if not isinstance(value, type)]]
+    for arguments in product(values, values, ("[)", "[]", "(]", "()")):
+        if (stored := ranges.usual.between(*arguments)) is not None:
+            assert stored == ranges.stored(ranges.subtype.spans(*arguments))
+            usual_count += 1
+    assert usual_count > 100
