@@ -68,12 +68,7 @@ class Executor(QueryExecutor):
         if not is_plain or not (program := self.program(statement, rows.catalog)).takes_many:
             return sum(max(0, self.execute(statement, rows, row, "").row_count) for row in parameters)
         rows.write_to(program.table, program.reach.fences)
-        self.session.running_changes += 1
-        try:
-            count = program.run_many(rows, parameters)
-        finally:
-            self.session.running_changes -= 1
-            self.session.sequence_values.update(rows.sequences.noted())
+        count = program.run_many(rows, parameters)
         self.session.engine.statistics.note(program.table, count)
         return count
 
@@ -105,13 +100,10 @@ class Executor(QueryExecutor):
         has_late_calls = program.is_late or program.late is not None
         in_turn = partial(each_since, session.call_stack, start or StatementStart.of(rows)) if has_late_calls else None
         session.call_stack.statement_start = None
-        session.running_changes += 1
         try:
             result = program.result(program.run(self, rows, parameters, source, unfinished, readers, in_turn))
         finally:
-            session.running_changes -= 1
             session.call_stack.statement_start = start
-            session.sequence_values.update(rows.sequences.noted())
         session.engine.statistics.note(program.table, result.row_count, is_update=program.tag == "UPDATE")
         return result
 

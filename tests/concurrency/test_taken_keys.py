@@ -138,3 +138,29 @@ def test_a_document_gets_the_key_if_the_other_commits(db, write, document, commi
     )
     assert error is None if commits else isinstance(error, (BulkWriteError, DuplicateKeyError))
     assert items.count_documents({"n": 9}) == commits
+
+
+@pytest.mark.parametrize("restart", ["TRUNCATE s RESTART IDENTITY", "DELETE FROM s; ALTER SEQUENCE s_id_seq RESTART"])
+@pytest.mark.parametrize("number", ["DEFAULT", "nextval('s_id_seq')"])
+def test_a_number_that_comes_again_after_anothers_restart_is_a_conflict(db, restart, number):
+    db.sql("CREATE TABLE s (id serial PRIMARY KEY)")
+    insert = f"INSERT INTO s VALUES ({number})"
+    with db.session() as session:
+        for _ in range(5):
+            session.sql(insert)
+        session.sql("BEGIN; TABLE t")
+        db.sql(restart)
+        with pytest.raises(RetryableConflict):
+            session.sql(insert)
+        session.sql("ROLLBACK")
+        session.sql(insert)
+
+
+def test_a_number_that_comes_again_after_the_own_restart_is_a_duplicate(db):
+    db.sql("CREATE TABLE s (id serial PRIMARY KEY); INSERT INTO s DEFAULT VALUES")
+    with db.session() as session:
+        for level in ("SERIALIZABLE", "REPEATABLE READ", "READ COMMITTED"):
+            session.sql(f"BEGIN ISOLATION LEVEL {level}; ALTER SEQUENCE s_id_seq RESTART; SELECT 1")
+            with pytest.raises(UniqueViolation):
+                session.sql("INSERT INTO s DEFAULT VALUES")
+            session.sql("ROLLBACK")

@@ -118,6 +118,9 @@ cdef class SessionRuns(SessionTransactions):
         if state.is_failed:
             state.refuse()
         if writes and state.is_read_only:
+            if state.is_owned:
+                state.is_failed = True
+                state.release_failed()
             raise ReadOnlyTransaction
         if not call_stack.is_enclosed:
             state.renew(rows)

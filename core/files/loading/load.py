@@ -41,7 +41,7 @@ from phantomdb.core.files.formats.columnar import columns_of, refuse_periods
 from phantomdb.core.files.formats.frames import GAPS, reader_of
 from phantomdb.core.files.loading.replay import CannotRepeat, Rereading, repeatable
 from phantomdb.core.files.loading.runs import Pair, SortedRuns
-from phantomdb.core.files.loading.whole_rows import WholeRows, suits, whole_rows
+from phantomdb.core.files.loading.whole_rows import WholeRows, defaults_of, has_volatile_checks, suits, whole_rows
 from phantomdb.core.files.names import Name, as_collection, find_table, name_of
 from phantomdb.core.files.values import Batch, RowInErrors, column_type, values_or_errors
 from phantomdb.core.functions.text.quoting import quote_ident
@@ -150,7 +150,8 @@ def load_batches(session: Session, table: Table, names: Sequence[str], batches: 
     columns = _columns(table, names)
     if isinstance(view := session.catalog.get(table.id), View):
         return _load_instead(session, view, columns, batches)
-    is_free = _require_loading(session, table)
+    with session.failing():
+        is_free = _require_loading(session, table)
     with repeatable(batches) as source:
         if session.in_transaction:
             loaded = _run_insert(session, table.id, columns, source)
@@ -429,6 +430,8 @@ def _may_ingest(rows: RowTransaction, number: int) -> bool:
     keys = layout.table.foreign_keys
     if any(trigger.is_block and trigger.is_enabled for trigger in layout.table.triggers):
         return False
+    if has_volatile_checks(layout):
+        return False
     is_replica = rows.routines is not None and rows.routines.is_replica
     if layout.table.skips_foreign_keys or (is_replica and (keys or layout.triggers)):
         return False
@@ -531,14 +534,9 @@ class _Ingest:
             )
         )
         generated = {position for position, _ in layout.generated}
-        lists = []
-        for position in range(len(self.table.columns)):
-            if position in supplied:
-                lists.append(supplied[position])
-            elif position in generated:
-                lists.append([None] * count)
-            else:
-                lists.append([writer.default(position) for _ in range(count)])
+        positions = range(len(self.table.columns))
+        supplied |= defaults_of(writer, [at for at in positions if at not in supplied and at not in generated], batch)
+        lists = [supplied.get(position) or [None] * count for position in positions]
         rows: Iterable[Row] = zip(*lists, strict=True)
         if layout.generated or layout.checks or layout.triggers:
             completed = []

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.files.loading import stored_columns
 from phantomdb.core.files.values import Batch, RowInErrors
-from phantomdb.core.plans.facts import ROUTINE, facts
+from phantomdb.core.plans.facts import ROUTINE, VOLATILE, facts
 from phantomdb.core.plans.rewrite import columns_of
 
 if TYPE_CHECKING:
@@ -26,9 +26,24 @@ def suits(layout: TableLayout) -> bool:
     """Whether the table stores the values as they come, and nothing looks at it between two rows."""
     table = layout.table
     expressions = [*(check.condition for check in table.checks), *(column.default for column in table.columns)]
-    return not (layout.generated or layout.triggers) and not any(
+    return not (layout.generated or layout.triggers or has_volatile_checks(layout)) and not any(
         facts(expression.bound).traits & ROUTINE for expression in expressions if expression is not None
     )
+
+
+def has_volatile_checks(layout: TableLayout) -> bool:
+    """Whether a row must be checked before the next one gets its defaults, because a check may call currval()."""
+    return any(facts(check.condition.bound).traits & (VOLATILE | ROUTINE) == VOLATILE for check in layout.table.checks)
+
+
+def defaults_of(writer: TableWriter, positions: Sequence[int], batch: Batch) -> dict[int, list[Any]]:
+    """The defaults of these columns for a batch. They are computed row by row, since columns may share a sequence."""
+    defaults: dict[int, list[Any]] = {position: [] for position in positions}
+    with RowInErrors(batch) as at:
+        for at.row in range(batch.row_count if defaults else 0):
+            for position, values in defaults.items():
+                values.append(writer.default(position))
+    return defaults
 
 
 class WholeRows:
@@ -48,16 +63,13 @@ class WholeRows:
             else array
             for data, column, array in zip(batch.columns, columns, converted, strict=True)
         }
-        self._defaults: dict[int, list[Any]] = {
-            position: []
+        defaulted = [
+            position
             for position, column in enumerate(all_columns)
             if position not in arrays and (column.default is not None or column.sequence is not None)
-        }
-        writer.expect_defaults(self._defaults, count)
-        with RowInErrors(batch) as at:
-            for at.row in range(count if self._defaults else 0):  # by rows: columns may share a sequence
-                for position, values in self._defaults.items():
-                    values.append(writer.default(position))
+        ]
+        writer.expect_defaults(defaulted, count)
+        self._defaults = defaults_of(writer, defaulted, batch)
         for position, values in self._defaults.items():
             arrays[position] = stored_columns.of_values(values, all_columns[position].type)
         self.arrays = [

@@ -25,11 +25,13 @@ from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.activity.backends import code_of
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import (
+    ExclusionViolation,
     FeatureNotSupported,
     IntegrityViolation,
     InvalidTransactionState,
     QueryError,
     ReadOnlyTransaction,
+    UniqueViolation,
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import MODIFIES, SCANS, WRITES, facts
@@ -398,13 +400,30 @@ class Session(DefiningSession):
         False: only the routines that it calls read or write any. `is_query` False: it does not fix the snapshot.
         `target`: the change that it runs, or the table that it writes; READ ONLY allows that for temporary tables."""
         identity = self.identity
-        if writes and not identity.may_write:
-            identity.require_writing("change rows")
-        if writes and target is not None and self._temporary.are_used and self.transaction_state.is_declared_read_only:
-            writes = not self._is_temporary_change(target)
+        if writes:
+            if not identity.may_write:
+                with self.failing():
+                    identity.require_writing("change rows")
+            function = partial(self._run_change, function)
+            if target is not None and self._temporary.are_used and self.transaction_state.is_declared_read_only:
+                writes = not self._is_temporary_change(target)
         if identity.role is not _ADMIN:
             function = partial(self._run_guarded, function)
         return self._run(function, writes, uses_rows, is_query)
+
+    def _run_change(self, function: Callable[[RowTransaction], T], rows: RowTransaction) -> T:
+        """Calls `function`, and keeps for currval() the numbers that its rows get. Writers note them by thread, where
+        another session would find them."""
+        self.running_changes += 1
+        try:
+            try:
+                return function(rows)
+            finally:
+                self.running_changes -= 1
+                self.sequence_values.update(rows.sequences.noted())
+        except (UniqueViolation, ExclusionViolation):
+            self.transaction_state.require_no_restart(rows, self.sequence_values)
+            raise
 
     def _is_temporary_change(self, target: plan.Statement | int) -> bool:
         """Whether only temporary objects are changed, and no running function forbids all changes."""

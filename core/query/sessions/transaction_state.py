@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+from collections.abc import Collection, Hashable
 from typing import TYPE_CHECKING, NoReturn, Protocol
 
 from msgspec import Struct
 
 from phantomdb.core._ext.sessions.session_fields import TransactionFields
+from phantomdb.core.catalog.objects import Sequence
 from phantomdb.core.errors import RetryableConflict, TransactionClosed
 from phantomdb.core.errors.statements import (
     InvalidSavepoint,
@@ -190,6 +191,23 @@ class TransactionState(TransactionFields):
         if rows.transaction._has_shown_catalog and not rows.transaction.holder.can_repeat:
             raise RetryableConflict("a definition has changed; run the transaction again")
         raise LockAwaited("a definition has changed; run the statement again")
+
+    def require_no_restart(self, rows: RowTransaction, sequences: Collection[int]) -> None:
+        """Called when a key is taken. Raises RetryableConflict if another transaction has restarted one of the
+        sequences since the snapshot, whose rows may then have the numbers that the sequence gives out again."""
+        if not sequences or rows.transaction.renews:
+            return
+        probe = KeyTransaction(self._tables.store, None, "snapshot")
+        try:
+            newest = self._tables.catalogs.at(probe)
+        finally:
+            probe.rollback()
+        if newest.version == self.stored_version:
+            return
+        for number in sequences:
+            old, new = rows.catalog.get(number), newest.get(number)
+            if isinstance(old, Sequence) and isinstance(new, Sequence) and old.restart_counter != new.restart_counter:
+                raise RetryableConflict(f'sequence "{old.name}" was restarted; run the transaction again') from None
 
     def note_lock(self, rows: RowTransaction, key: Hashable) -> None:
         """Records that a statement has taken a lock for its transaction. At "read committed" an enclosed routine must

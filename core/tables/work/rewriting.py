@@ -28,6 +28,7 @@ def fill(rows: RowTransaction, item: FillColumn) -> None:
         change.run(writer.core, rows, ((DEFAULT, key, record) for key, record in found))
 
     select(rows, writer.layout, [KEY, RECORD], write)
+    rows.sequences.noted()  # dropped, or currval() in the next new column would give each row the last number
 
 
 def update(rows: RowTransaction, item: UpdateRows) -> None:

@@ -98,7 +98,8 @@ def run(sql: BaseSqlSession, statement: Statement, node: pg.CopyStmt, parameters
     if isinstance(file, str) and (open_file := client_files.get()) is not None:
         file = open_file(file, "is_from" in node) or file
     if isinstance(file, str):
-        sql.session.identity.require(Role.ADMIN, "use files of the server")
+        with sql.session.failing():
+            sql.session.identity.require(Role.ADMIN, "use files of the server")
         sql.session.backend.require_own_node()
     file_format, (table, columns) = _stated(sql, node), _target(sql, node)
     if table is not None and "is_from" in node:

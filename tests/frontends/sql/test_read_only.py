@@ -3,7 +3,7 @@
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import QueryError, ReadOnlyTransaction
+from phantomdb.core.errors.statements import InsufficientPrivilege, QueryError, ReadOnlyTransaction, TransactionAborted
 
 SETUP = """
 CREATE TABLE kept (id int PRIMARY KEY);
@@ -66,3 +66,18 @@ def test_a_python_function_may_not_change_temporary_rows(db, session):
     db.create_function("clear", lambda: session.sql("DELETE FROM scratch").row_count)
     with pytest.raises(QueryError, match="not change"):
         session.sql("SELECT clear()")
+
+
+@pytest.mark.parametrize("text", ["INSERT INTO kept VALUES (1)", "TRUNCATE kept", "COPY kept FROM '{}'"])
+@pytest.mark.parametrize("limit", ["SET TRANSACTION READ ONLY", "SET ROLE reader", "SET ROLE guest"])
+def test_a_refused_change_fails_the_transaction(db, tmp_path, limit, text):
+    (path := tmp_path / "n.csv").write_text("1\n")
+    db.sql("CREATE TABLE kept (id int); CREATE ROLE guest")
+    with db.session() as session:
+        session.sql(f"BEGIN; INSERT INTO kept VALUES (7); {limit}; SAVEPOINT s")
+        with pytest.raises((ReadOnlyTransaction, InsufficientPrivilege)):
+            session.sql(text.format(path))
+        with pytest.raises(TransactionAborted):
+            session.sql("SELECT 1")
+        session.sql("ROLLBACK TO s; COMMIT")
+    assert db.sql("TABLE kept").fetchall() == [(7,)]
