@@ -104,6 +104,7 @@ class GraphqlCache:
         request raises StalePlan, and `is_new` reads the catalog again."""
         audience = _audience(session, limits)
         if session.transaction_state.rows is not None:
+            session.transaction_state.renew_for_read(session.transaction_state.rows)
             return self._schema_for(session.permanent_catalog(), audience, session.transaction_state.rows)
         cached = self._committed.get(audience)
         if cached is None or is_new or cached.schema.has_collections:

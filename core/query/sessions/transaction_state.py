@@ -67,12 +67,13 @@ class TransactionState(TransactionFields):
     """A session has the same object for all its transactions. `transaction` and `rows` are None between them, and also
     during a statement in autocommit, except while one of its routines runs."""
 
-    __slots__ = ("_call_stack", "_settings", "_tables", "_temporary")
+    __slots__ = ("_call_stack", "_settings", "_tables", "_temporary", "open_reads")
 
     def __init__(
         self, tables: TableStore, temporary: TemporaryObjects, settings: Settings, call_stack: CallStack
     ) -> None:
         self._tables, self._temporary, self._settings, self._call_stack = tables, temporary, settings, call_stack
+        self.open_reads: list[RowTransaction] = []  # an entry for each read that goes on between statements
 
     def current(self) -> tuple[KeyTransaction, RowTransaction]:
         """Returns the open transaction and its rows. Raises InvalidTransactionState if none is open."""
@@ -172,6 +173,15 @@ class TransactionState(TransactionFields):
             rows.fenced.clear()  # each statement validates its own definitions
         if transaction.renews or rows.awaits_snapshot:
             rows.catalog = self.caught_up(rows, rows.catalog)
+
+    def renew_for_read(self, rows: RowTransaction) -> None:
+        """Gives a read that does not run as a statement the newest rows and rights at "read committed", unless one of
+        the `open_reads` still needs the snapshot."""
+        transaction = rows.transaction
+        if not (transaction.renews and transaction.is_open) or self._call_stack.depth or rows in self.open_reads:
+            return
+        if self.may_be_behind(rows):
+            self.renew(rows)
 
     def refresh(self, rows: RowTransaction) -> bool:
         """Moves the snapshot to now if nothing has been read yet, and returns whether it did. At "read committed" the

@@ -101,10 +101,13 @@ class FastCollection(FastChange):
             or len(filter_) > 1
             or session.transaction_state.is_failed
             or not self._is_open_to(session)
-            or (self.documents.layout.expiry is not None or (rows is not None and not self.is_for(rows.catalog)))
+            or self.documents.layout.expiry is not None
         ):
             return STALE
         if rows is not None:
+            session.transaction_state.renew_for_read(rows)
+            if not self.is_for(rows.catalog):
+                return STALE
             rows.fence(self.table)
         began_s = self._finds.start_clock()
         core = None if rows is None else rows.transaction.core

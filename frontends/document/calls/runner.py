@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.rows.row_reader import STALE
@@ -48,10 +49,16 @@ def without_receipt(session: Session) -> Iterator[None]:
 @contextmanager
 def all_tables(session: Session) -> Iterator[RowTransaction]:
     """The rows of all tables at one snapshot, which is that of the session's transaction if it has one."""
-    if session.transaction_state.rows is not None:
-        if session.transaction_state.is_failed:
-            session.transaction_state.refuse()
-        yield session.guard(session.transaction_state.rows)
+    state = session.transaction_state
+    if (rows := state.rows) is not None:
+        if state.is_failed:
+            state.refuse()
+        state.renew_for_read(rows)
+        state.open_reads.append(rows)
+        try:
+            yield session.guard(rows)
+        finally:
+            state.open_reads.remove(rows)
         return
     snapshot = session.probe()
     try:
@@ -61,19 +68,20 @@ def all_tables(session: Session) -> Iterator[RowTransaction]:
 
 
 class Reading:
-    """The documents at one snapshot, for a `with` block; None if the collection does not exist."""
+    """The documents at one snapshot, for a `with` block; None if the collection does not exist. `release`
+    gives the snapshot up."""
 
-    __slots__ = ("_documents", "_snapshot")
+    __slots__ = ("_documents", "_release")
 
-    def __init__(self, documents: Documents | None, snapshot: KeyTransaction | TransactionCore | None) -> None:
-        self._documents, self._snapshot = documents, snapshot
+    def __init__(self, documents: Documents | None, release: Callable[[], object] | None) -> None:
+        self._documents, self._release = documents, release
 
     def __enter__(self) -> Documents | None:
         return self._documents
 
     def __exit__(self, *_: object) -> None:
-        if self._snapshot is not None:
-            self._snapshot.rollback()
+        if self._release is not None:
+            self._release()
 
 
 class CollectionRunner:
@@ -104,6 +112,8 @@ class CollectionRunner:
                 rows = core.rows_of(snapshot)
             elif core.transaction_state.is_failed:
                 core.transaction_state.refuse()
+            else:
+                core.transaction_state.renew_for_read(rows)
             try:
                 table = table_in(core, rows, self.name)
             except CommandNotSupportedOnView:
@@ -111,12 +121,16 @@ class CollectionRunner:
                     snapshot.rollback()
                 raise
             if table is None:
-                return Reading(None, snapshot)
+                return Reading(None, None if snapshot is None else snapshot.rollback)
             self._learn(core, rows.catalog, table)
             rows.fence(table.id)
             documents = documents_of(core, rows, table)
         documents.check = check_of(core, max_time_ms)
-        return Reading(documents, snapshot)
+        if snapshot is not None:
+            return Reading(documents, snapshot.rollback)
+        assert rows is not None
+        core.transaction_state.open_reads.append(rows)
+        return Reading(documents, partial(core.transaction_state.open_reads.remove, rows))
 
     def read_tables(self, transaction: Transaction | None = None) -> AbstractContextManager[RowTransaction]:
         return all_tables(self.session(transaction))
