@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+from collections.abc import Collection, Hashable
 from typing import TYPE_CHECKING, NoReturn, Protocol
 
 from msgspec import Struct
 
 from phantomdb.core._ext.sessions.session_fields import TransactionFields
+from phantomdb.core.catalog.objects import Sequence
 from phantomdb.core.errors import RetryableConflict, TransactionClosed
 from phantomdb.core.errors.statements import (
     InvalidSavepoint,
@@ -66,12 +67,13 @@ class TransactionState(TransactionFields):
     """A session has the same object for all its transactions. `transaction` and `rows` are None between them, and also
     during a statement in autocommit, except while one of its routines runs."""
 
-    __slots__ = ("_call_stack", "_settings", "_tables", "_temporary")
+    __slots__ = ("_call_stack", "_settings", "_tables", "_temporary", "open_reads")
 
     def __init__(
         self, tables: TableStore, temporary: TemporaryObjects, settings: Settings, call_stack: CallStack
     ) -> None:
         self._tables, self._temporary, self._settings, self._call_stack = tables, temporary, settings, call_stack
+        self.open_reads: list[RowTransaction] = []  # an entry for each read that goes on between statements
 
     def current(self) -> tuple[KeyTransaction, RowTransaction]:
         """Returns the open transaction and its rows. Raises InvalidTransactionState if none is open."""
@@ -172,6 +174,15 @@ class TransactionState(TransactionFields):
         if transaction.renews or rows.awaits_snapshot:
             rows.catalog = self.caught_up(rows, rows.catalog)
 
+    def renew_for_read(self, rows: RowTransaction) -> None:
+        """Gives a read that does not run as a statement the newest rows and rights at "read committed", unless one of
+        the `open_reads` still needs the snapshot."""
+        transaction = rows.transaction
+        if not (transaction.renews and transaction.is_open) or self._call_stack.depth or rows in self.open_reads:
+            return
+        if self.may_be_behind(rows):
+            self.renew(rows)
+
     def refresh(self, rows: RowTransaction) -> bool:
         """Moves the snapshot to now if nothing has been read yet, and returns whether it did. At "read committed" the
         snapshot stays, and the statement is run again instead. Raises as require_same_catalog()."""
@@ -190,6 +201,23 @@ class TransactionState(TransactionFields):
         if rows.transaction._has_shown_catalog and not rows.transaction.holder.can_repeat:
             raise RetryableConflict("a definition has changed; run the transaction again")
         raise LockAwaited("a definition has changed; run the statement again")
+
+    def require_no_restart(self, rows: RowTransaction, sequences: Collection[int]) -> None:
+        """Called when a key is taken. Raises RetryableConflict if another transaction has restarted one of the
+        sequences since the snapshot, whose rows may then have the numbers that the sequence gives out again."""
+        if not sequences or rows.transaction.renews:
+            return
+        probe = KeyTransaction(self._tables.store, None, "snapshot")
+        try:
+            newest = self._tables.catalogs.at(probe)
+        finally:
+            probe.rollback()
+        if newest.version == self.stored_version:
+            return
+        for number in sequences:
+            old, new = rows.catalog.get(number), newest.get(number)
+            if isinstance(old, Sequence) and isinstance(new, Sequence) and old.restart_counter != new.restart_counter:
+                raise RetryableConflict(f'sequence "{old.name}" was restarted; run the transaction again') from None
 
     def note_lock(self, rows: RowTransaction, key: Hashable) -> None:
         """Records that a statement has taken a lock for its transaction. At "read committed" an enclosed routine must
