@@ -20,6 +20,8 @@ cdef class DocumentScan:
     cdef set seen                    # row keys, where documents may come more than once; else None
     cdef tuple projection
     cdef _Rows rows                  # of the range that is being read, or None
+    cdef uint64_t opened_ts          # the transaction's snapshot when that range was opened
+    cdef bint had_writes             # ... and whether it had written
     cdef _RowKeys keys
     cdef uint32_t key_next
     cdef bint is_running
@@ -28,6 +30,7 @@ cdef class DocumentScan:
     cdef Grouping grouping
     cdef object check                # called every so often; may raise
     cdef bint open_range(self) except -1
+    cdef bint may_be_outdated(self) noexcept
     cdef int read_direct(self, Py_ssize_t most, int form, list results) except -1
     cdef int read_indexed(self, Py_ssize_t most, int form, list results) except -1
     cdef int emit(self, int form, const char *row_key, size_t row_key_size, const char *fields, size_t size,

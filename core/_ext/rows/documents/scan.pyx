@@ -8,6 +8,7 @@ from ...storage.keys cimport PREFIX_BYTES
 from ...storage.cursors.scan cimport Row, Scan
 from ...storage.status cimport CORRUPTION, NO_OFFSET, checked, fail
 from ...storage.transactions.transaction cimport TransactionCore
+from ...storage.transactions.write_set cimport write_set_count
 from ...values.key_tuple cimport KeyCodec
 from ...values.scalars cimport Buffer, buffer_free, buffer_init
 from .groups cimport Grouping
@@ -76,12 +77,18 @@ cdef class DocumentScan:
             return False
         start, stop = self.ranges[self.range_next]
         self.range_next += 1
+        self.opened_ts, self.had_writes = self.core.snapshot_ts, write_set_count(self.core.writes) != 0
         self.rows = _Rows.__new__(_Rows)
         self.rows.begin(self.core.engine, self.core, self.core.snapshot_ts, start, stop, None, self.is_reverse)
         if self.index is not None:
             self.keys = _RowKeys.__new__(_RowKeys)
             self.key_next = 0
         return True
+
+    cdef bint may_be_outdated(self) noexcept:
+        """Whether the range may have entries of documents that the transaction no longer sees. Between two fetches it
+        can delete some, undo their insertion, or get a new snapshot."""
+        return self.had_writes or write_set_count(self.core.writes) != 0 or self.core.snapshot_ts != self.opened_ts
 
     cdef int read_direct(self, Py_ssize_t most, int form, list results) except -1:
         """Reads up to `most` matching documents from the scan's buffer, and returns their number."""
@@ -175,6 +182,8 @@ cdef class DocumentScan:
         buffer_init(&ends, NULL, 0)
         try:
             if read_own(self.core, key, key_size, False, &record) == 0:
+                if self.may_be_outdated():
+                    return 0
                 checked(damaged("an index leads to a document that is not there"))
             checked(fields_of(record.data, record.size, &fields, &size))
             subject.position = -1
