@@ -45,17 +45,21 @@ _DEFAULT_RIGHTS = {
 
 
 def _role_name(number: int) -> str:
+    return _known_name(number) or f"unknown (OID={number})"
+
+
+def _known_name(number: int) -> str | None:
     if (name := role_with_oid(lookup.catalog(), number)) is not None:
         return name
     user = context.current().user
-    return user if number == oids.hashed_oid("user", user) else f"unknown (OID={number})"
+    return user if number == oids.hashed_oid("user", user) else None
 
 
 def _rights(user: int | str | None) -> Rights:
-    """Returns the rights of a role given by oid or name; None is the current role. Raises UndefinedObject if there is
-    no such role."""
+    """Returns the rights of a role given by oid or name; None is the current role. An oid that no role has, such as the
+    0 of aclexplode(), has those of everybody. Raises UndefinedObject for such a name."""
     catalog = lookup.catalog()
-    name = _role_name(user) if isinstance(user, int) else user
+    name = _known_name(user) or PUBLIC if isinstance(user, int) else user
     if name is None or (name == context.current().user and not is_role(catalog, name)):
         return current_rights(catalog)
     if name in PREDEFINED:

@@ -85,6 +85,8 @@ def test_predefined_roles_are_only_granted(db: phantomdb.Database) -> None:
     refusal(db.session(role="app"), "GRANT pg_read_all_data TO app")
     db.sql("GRANT pg_monitor TO ro")
     assert rows(db, "SELECT pg_has_role('ro', 'pg_read_all_stats', 'usage')") == [(True,)]
+    of_nobody = "SELECT has_table_privilege(0::oid, 'own.t', 'select'), has_schema_privilege(0::oid, 'public', 'usage')"
+    assert rows(db, of_nobody) == [(False, True)]
     readers = "SELECT rolname FROM pg_roles WHERE rolname ~ '^pg_' AND has_table_privilege(oid, 'own.t', 'select')"
     assert rows(db, readers) == [("pg_read_all_data",)]
     assert rows(db, "SELECT groname FROM pg_group WHERE 'ro'::regrole::oid = ANY (grolist)") == [("pg_monitor",)]
