@@ -330,11 +330,14 @@ def _name_called(node: pg.Node) -> str:
 
 
 def _is_matched(body: pg.SelectStmt) -> bool:
-    """Whether a key of GROUP BY or DISTINCT has a constant. Other clauses may have to repeat such a key exactly."""
+    """Whether expressions with constants may have to be repeated exactly, as the keys of GROUP BY or DISTINCT are."""
     keys = list(body.get("groupClause", ()))
     if "distinctClause" in body:
         keys += [*body["distinctClause"], *[key["SortBy"]["node"] for key in body.get("sortClause", ())]]
     items = [target["ResTarget"] for target in body.get("targetList", ())]
+    given = [item["name"] for item in items if "name" in item]
+    if len(set(given)) < len(given):  # ORDER BY may name both if they are the same
+        return True
     positions = {key["A_Const"].get("ival", {}).get("ival") for key in keys if "A_Const" in key}
     if positions and any("A_Star" in item["val"].get("ColumnRef", {"fields": [{}]})["fields"][-1] for item in items):
         return True

@@ -326,7 +326,7 @@ cdef object _number_value(const unsigned char *s, Token *token, bint is_negative
         else:
             return None
     if is_whole:
-        kind[0] = c'i' if value < 2147483648 else c'l'
+        kind[0] = c'i' if value - is_negative < 2147483648 else c'l'
         return -value if is_negative else value
     text = s[token.start:token.stop].decode("ascii")
     if "." not in text:

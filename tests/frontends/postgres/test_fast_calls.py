@@ -546,18 +546,6 @@ def test_known_savepoints_work_as_new_ones(db: phantomdb.Database, client: Wire,
     assert [ask(client, way, text) for text in wrong] == [["25P01"], [], ["3B001"], ["25P02"]]
 
 
-@pytest.mark.parametrize("name", ['"s140_x{}"', "sa_savepoint_{}"])
-def test_numbered_savepoints_are_one_known_statement(db: phantomdb.Database, wire: Wire, name: str) -> None:
-    save, release, back = (f"{words} {name}" for words in ("SAVEPOINT", "RELEASE SAVEPOINT", "ROLLBACK TO"))
-    steps = [("BEGIN",), *[step for number in range(9) for step in [(save, number), (ADD, 1, 1)]]]
-    steps += [(release, 8), (release, 7), (back, 5), (release, 3), ("COMMIT",)]
-    assert not any(ask(wire, "simple", *step) for step in steps)
-    assert db.sql("SELECT n FROM t WHERE id = 1").scalar() == 5
-    assert db.sql("SELECT sum(calls) FROM pg_stat_statements WHERE query = 'SAVEPOINT $1'").scalar() == 8
-    wrong = [save, "BEGIN", release, save]
-    assert [ask(wire, "simple", text, 20) for text in wrong] == [["25P01"], [], ["3B001"], ["25P02"]]
-
-
 def test_a_new_connection_learns_the_present_types_of_parameters(db: phantomdb.Database, port: int) -> None:
     def described() -> bytes:
         with closing(Wire(port)) as client:

@@ -108,6 +108,7 @@ def test_texts_that_keep_changing_a_nested_constant_share_a_plan(sql: SqlSession
         "SELECT id < § AS low, NOT id < § FROM item GROUP BY low ORDER BY low",
         "SELECT array_agg(DISTINCT id < § ORDER BY id < §) FROM item",
         "SELECT'§'",
+        "SELECT § AS x, § AS x ORDER BY x",
         "SELECT id FROM item WHERE name LIKE'w§'OR name='w1§'OR id BETWEEN-§ AND.§",
         "SELECT interval '§' day, substring('abc' FROM §), 'abc'::varchar(§)",
     ],

@@ -291,6 +291,8 @@ def test_texts_that_differ_only_in_values_have_one_shape() -> None:
     assert shape("SELECT a  FROM t /* 1 */ WHERE b='x''y'") == shape("SELECT a\nFROM t WHERE b='' -- 7")
     assert shape("SELECT a FROM t WHERE b = 1") != shape("SELECT a FROM t WHERE b = 1.0")
     assert shape("SELECT 1") != shape("SELECT 3000000000")
+    assert shape("SELECT (-2147483648)") == shape("SELECT (1)") != shape("SELECT (2147483648)")
+    assert shape("SELECT (-2147483649)") == shape("SELECT (2147483648)")
     assert sql_text.lift("SELECT 'a'\n'b'") is None  # one text over two lines
     assert sql_text.lift("SELECT E'\\x41', \"a 1\", $$1$$, x1, $1, 0x1F") == (
         "SELECT E'\\x41', \"a 1\", $$1$$, x1, $1, 0x1F",
