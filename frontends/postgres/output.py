@@ -1,4 +1,4 @@
-"""What goes to a client. It is collected, and sent when its messages have been answered or when it has grown large."""
+"""What goes to a client. It is collected, and sent at the end of a request, at Flush, or when it has grown large."""
 
 from __future__ import annotations
 

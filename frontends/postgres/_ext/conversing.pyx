@@ -44,7 +44,12 @@ cdef class OutputFields:
 
     cpdef send_if_large(self):
         if len(self.data) >= SENT_BYTES:
+            self.send()
+
+    cdef int send(self) except -1:
+        if self.data:
             self.host.send(self.taken())
+        return 0
 
 
 cdef class IdleFields:
@@ -70,6 +75,9 @@ cdef class BackendFields:
         if fast.has_new_settings:
             self._output.encoding = self._sql.encoding
         self._is_idle, fast.is_ready = False, fast.is_ready and not self._sql.is_implicit
+        # ReadyForQuery or Flush, as in handle_next(). A value with the same bytes only makes the answer leave early.
+        if size < len(data) and (b"Z\0\0\0\5" in self._output.data or data.find(b"H\0\0\0\4", 0, size) >= 0):
+            self._output.send()
         return data[size:]
 
     cdef bint handle_cached(self, bytes data) except -1:
@@ -266,6 +274,9 @@ cdef class ConversationFields:
             self.is_open = False
         elif backend is not None:
             backend.handle(letter, body, is_last=letter == c'E' and received[0] == c'S')
+            # The next request may run long, and Npgsql cancels it only when it has the answer to its pool's reset.
+            if received and (backend._is_idle or letter == c'H'):
+                self._output.send()
         else:
             self._backend = self._login.handle(letter, body)
             self.is_open = not self._login.is_over

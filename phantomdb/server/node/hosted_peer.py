@@ -50,6 +50,7 @@ class HostedPeer(WirePeer):
     def _wait_in_loop(self, data: bytes) -> bool:
         """Lets a request that has got no answer wait for a row or a grant. Returns False if it needs a thread. The
         caller holds the mutex."""
+        self._host.note_request(True)  # a cancellation may come before a thread has taken the request
         if (obstacle := self._host.take_obstacle()) is None:
             return self._await_grant(data)
         self._blocked, self._is_busy = data, True
@@ -132,7 +133,6 @@ class HostedPeer(WirePeer):
         across, moving = self._server.across_nodes, self._moving
         if across is None or moving is None or not (self._host.lacks_only_grant() and moving.is_brief(data)):
             return False
-        self._host.note_request(True)
         self._blocked, self._is_busy = data, True
         across.await_tick(partial(self._run_with_grant, data))
         return True

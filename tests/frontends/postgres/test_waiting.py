@@ -11,6 +11,7 @@ import psycopg
 import pytest
 
 import phantomdb
+from phantomdb.frontends.postgres.login import CANCEL_REQUEST
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.node.mongo.peer import WirePeer
 from tests.support.postgresql.wire import SYNC, Wire, bind, execute, letters, message, parse, query, served
@@ -83,3 +84,46 @@ def test_a_client_that_has_left_is_not_waited_for(
         wire.socket.sendall(message(b"X"))
         assert finished.wait(PATIENCE_S)
         assert [server._strangers for server in admission.ports] == [{}]
+
+
+@pytest.mark.one_worker("it holds up a thread of this process")
+def test_a_request_can_be_cancelled_before_a_thread_has_it(
+    port: int, wire: Wire, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    is_held, may_go, work = threading.Event(), threading.Event(), WirePeer._work
+
+    def delayed(peer: WirePeer) -> None:
+        if not is_held.is_set():
+            is_held.set()
+            may_go.wait(PATIENCE_S)
+        work(peer)
+
+    monkeypatch.setattr(WirePeer, "_work", delayed)
+    wire.socket.sendall(query("SELECT 1"))
+    assert is_held.wait(PATIENCE_S)
+    with closing(Wire(port)) as other:
+        assert other.ask(message(b"", CANCEL_REQUEST.to_bytes(4) + wire.key)) == []
+    may_go.set()
+    assert wire.ask()[0].essence() == ("E", "ERROR", "57014")
+    assert letters(wire.ask(query("SELECT 1"))) == "TDCZ"
+
+
+@pytest.mark.parametrize(
+    ("first", "answers"),
+    [
+        (query("DISCARD ALL"), "CZ"),
+        (query("BEGIN"), "CZ"),
+        (parse("SELECT 1") + bind() + execute() + SYNC, "12DCZ"),
+        (parse("SELECT 1") + bind() + execute() + message(b"H"), "12DC"),
+    ],
+    ids=["reset", "begin", "sync", "flush"],
+)
+def test_an_answer_does_not_wait_for_the_next_request(wire: Wire, connect: Connect, first: bytes, answers: str) -> None:
+    holder = connect()
+    for _ in range(4):  # also by the paths for repeated statements
+        holder.execute("SELECT pg_advisory_lock(1)")
+        waiting = parse("SELECT pg_advisory_xact_lock(1)") + bind() + execute() + SYNC
+        assert letters(wire.ask(first, waiting, until=answers[-1])) == answers
+        holder.execute("SELECT pg_advisory_unlock(1)")
+        assert letters(wire.ask()) == "12DCZ"
+        wire.ask(query("ROLLBACK"))
