@@ -181,6 +181,15 @@ class Catalog:
             return Composite(item.id, item.schema, item.name, item.column_names, item.column_types)
         return item if isinstance(item, Composite) else None
 
+    def field_domains(self, number: int) -> dict[str, Domain]:
+        """By the names of the fields of a composite type or table: their domains, or those of their elements."""
+        item = self.objects.get(number)
+        if isinstance(item, Table):
+            fields = [(column.name, column.domain or column.element_domain) for column in item.columns]
+        else:
+            fields = list(zip(item.names, item.domains, strict=False)) if isinstance(item, Composite) else []
+        return {name: self.domain(domain) for name, domain in fields if domain is not None}
+
     def schema_by_id(self, number: int) -> Schema:
         """Raises UndefinedSchema if there is none."""
         schema = self.objects.get(number)

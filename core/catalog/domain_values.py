@@ -19,18 +19,15 @@ from phantomdb.core.errors.statements import CheckViolation, NotNullViolation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import Evaluator, compile_expression
 from phantomdb.core.values import INT, Composite, Type
+from phantomdb.core.values.arrays import dimensions_of
 
 if TYPE_CHECKING:
     from phantomdb.core.values import Value
 
 
-def _dimensions(type_: Type) -> int:
-    return 0 if type_.element is None else 1 + _dimensions(type_.element)
-
-
 def is_of_elements(domain: Domain, type_: Type) -> bool:
     """Whether the type is an array of the domain, and not the domain itself."""
-    return _dimensions(type_) > _dimensions(domain.type)
+    return dimensions_of(type_) > dimensions_of(domain.type)
 
 
 def _fields(catalog: Catalog, type_: Type) -> list[tuple[Type, int | None]]:

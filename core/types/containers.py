@@ -6,11 +6,12 @@ An array is stored as a list. A value of a composite type is stored as the text 
 from __future__ import annotations
 
 import struct
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property, partial
 from itertools import repeat
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol, cast
 
+from phantomdb.core import context
 from phantomdb.core._ext.text.containers import binary_fields
 from phantomdb.core.catalog.system.oids import ARRAY, TYPE, oid
 from phantomdb.core.errors.statements import ArraySubscriptError, DatatypeMismatch, FeatureNotSupported
@@ -18,7 +19,7 @@ from phantomdb.core.types import Cast, Composite, Context, DataType, Kind, Type
 from phantomdb.core.types.keys import Key, joined, key_format, key_of, part_key
 from phantomdb.core.types.registry import register, with_oid
 from phantomdb.core.values import TEXT, array, casts
-from phantomdb.core.values.arrays import read_array, write_array
+from phantomdb.core.values.arrays import dimensions_of, read_array, write_array
 
 if TYPE_CHECKING:
     from phantomdb.core.values.styles import Styles
@@ -200,12 +201,13 @@ class Record(DataType):
     def send(self, value: str, encoding: str) -> bytes:
         if self.type.composite is None:
             raise self._unknown_fields("sent in binary")
-        types = self.composite.types
+        row, catalog = self.composite, cast("_Catalog | None", context.current().catalog)
+        domains = {} if catalog is None else catalog.field_domains(row.id)
         fields = [
-            _UINT32.pack(shown_oid(type_)) + _sized(None if field is None else type_.data_type.send(field, encoding))
-            for type_, field in zip(types, casts.fields_of(value, self.composite), strict=True)
+            _field(type_, domains.get(name), None if field is None else type_.data_type.send(field, encoding))
+            for name, type_, field in zip(row.names, row.types, casts.fields_of(value, row), strict=True)
         ]
-        return _INT32.pack(len(types)) + b"".join(fields)
+        return _INT32.pack(len(fields)) + b"".join(fields)
 
     def receive(self, data: bytes, encoding: str) -> str:
         (count,), types = _INT32.unpack_from(data), self.composite.types
@@ -296,6 +298,30 @@ def _has_one_text(field: Type) -> bool:
 # -------------------------------------------------------------------- parts in the binary format
 
 
+class _Domain(Protocol):
+    @property
+    def id(self) -> int: ...
+    @property
+    def type(self) -> Type: ...
+
+
+class _Catalog(Protocol):
+    """What is needed here of the catalog, which stands on the types."""
+
+    def field_domains(self, number: int) -> Mapping[str, _Domain]: ...
+
+
+def _field(type_: Type, domain: _Domain | None, data: bytes | None) -> bytes:
+    """A field of a row with the id of its declared type, which drivers compare with pg_attribute."""
+    number = shown_oid(type_)
+    if domain is not None and dimensions_of(type_) == dimensions_of(domain.type):
+        number = oid(domain.id, TYPE)
+    elif domain is not None and domain.type.element is None:  # an array of the domain
+        number = oid(domain.id, ARRAY)
+        data = data and _ARRAY.pack(*_ARRAY.unpack_from(data)[:2], oid(domain.id, TYPE)) + data[_ARRAY.size :]
+    return _UINT32.pack(number) + _sized(data)
+
+
 def shown_oid(type_: Type) -> int:
     """The id under which values of a type travel."""
     return shown_type(type_).data_type.oids[0] or TEXT.data_type.array_oid
@@ -321,7 +347,7 @@ def _named_by_client(type_: Type, named: int) -> DataType:
     """as_named() for a part of a value. Raises DatatypeMismatch if the id is that of another type."""
     is_alike = (
         named == shown_oid(type_)
-        or min(named, shown_oid(type_)) >= _FIRST_UNFIXED_OID
+        or named >= _FIRST_UNFIXED_OID  # also a domain over a built-in type
         or (type_.kind is Kind.JSON and named in _JSONS)
         or (shown_type(type_).kind is Kind.TEXT and named in _TEXTS)
         or (type_.kind is Kind.INT and named in _IDS)

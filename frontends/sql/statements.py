@@ -24,7 +24,7 @@ from phantomdb.core._ext.rows.runs.statements import RunCounter
 from phantomdb.core.activity.texts import normalized
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Domain
 from phantomdb.core.catalog.system.oids import ARRAY, TYPE, id_of
-from phantomdb.core.catalog.system.types import TYPES, VOID_OID
+from phantomdb.core.catalog.system.types import LISTED_TYPES, VOID_OID
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
@@ -233,8 +233,8 @@ class Statements:
             return None
         if oid == VOID_OID:
             return VOID
-        if (row := TYPES.get(oid)) is not None:
-            type_ = type_named(TYPES[row.element or oid].name)
+        if (row := LISTED_TYPES.get(oid)) is not None:
+            type_ = type_named(LISTED_TYPES[row.element or oid].name)
             if type_ is None:
                 raise FeatureNotSupported(f"parameters of the type {row.shown} are not supported")
             return array(type_) if row.element else type_
@@ -263,7 +263,8 @@ class Statements:
         statement, declared = without_voids(statement, declared)
         catalog, session = self.session.catalog, self.session
         own_version = None if catalog.version == catalog.stored_version else catalog.version  # with temporary objects
-        key = statement.text, tuple(declared), own_version, session.name, session.scope
+        exact = tuple([type_ and (type_, type_.full_name) for type_ in declared])  # oid and bigint are equal types
+        key = statement.text, exact, own_version, session.name, session.scope
         if (cached := self._plans.parameter_types.get(key)) is not None and cached[1].serves(catalog):
             return statement, cached[0]
         types = descriptions.parameters_of(self._sql, statement, declared)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import random
+import struct
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from decimal import Decimal
@@ -246,3 +247,43 @@ def test_values_in_json_equal_postgresqls(both: tuple[Wire, Wire], type_: str, t
     asked = parse(f"SELECT json_build_array($1::{type_}, NULL::{type_})"), bind(text.encode()), execute(), SYNC
     ours, theirs = ([answer.essence() for answer in client.ask(*asked)] for client in both)
     assert ours == theirs
+
+
+def declared(client: Wire, oid: int, value: bytes, given: int, wanted: int) -> list[tuple[Any, ...]]:
+    """The answers to one text, whose parameter has its type from Parse."""
+    sent = bind(value, formats=[given], results=[wanted])
+    answers = client.ask(parse("SELECT $1", types=[oid]), sent, describe("P"), execute(), SYNC)
+    return [answer.essence() for answer in answers]
+
+
+@pytest.mark.parametrize(
+    "values",
+    [
+        {26: b"8", 20: b"8"},
+        {25: b"a", 1043: b"a"},
+        {1028: b"{8}", 1016: b"{8}"},
+    ],
+)
+def test_one_text_keeps_similar_declared_types_apart(both: tuple[Wire, Wire], values: dict[int, bytes]) -> None:
+    ours, theirs = both
+    for oid, text in values.items():
+        binary = declared(theirs, oid, text, 0, 1)[3][1][6:]
+        for sent in ((text, 0, 1), (binary, 1, 0)):
+            assert declared(ours, oid, *sent) == declared(theirs, oid, *sent)
+
+
+def test_a_parameter_of_a_missing_type_is_refused_by_name(wire: Wire) -> None:
+    error = wire.ask(parse("SELECT $1", types=[600]), SYNC)[0].fields
+    assert (error["C"], error["M"]) == ("0A000", "parameters of the type point are not supported")
+
+
+@pytest.mark.parametrize("definition", ["TYPE pair AS", "TABLE pair"])
+def test_binary_rows_name_the_domains_of_their_fields(wire: Wire, judge: Wire, definition: str) -> None:
+    for client in (judge, wire):
+        client.ask(query(f"CREATE DOMAIN small AS int CHECK (VALUE < 9); CREATE {definition} (a small, b small[])"))
+        oids = client.ask(query("SELECT oid, typarray FROM pg_type WHERE typname = 'small'"))[1].values
+        domain, array = (int(number or b"") for number in oids)
+        row = struct.pack(">13I", 2, domain, 4, 7, array, 28, 1, 0, domain, 1, 1, 4, 8)
+        for _ in range(4):  # also by the paths for repeated statements
+            answers = client.ask(parse("SELECT $1::pair"), bind(row, formats=[1], results=[1]), execute(), SYNC)
+            assert answers[2].values == [row]
