@@ -11,7 +11,7 @@ from typing import Any, TypeVar, cast
 from msgspec import Struct, msgpack
 from msgspec.structs import fields, replace
 
-from phantomdb.core.catalog.objects import Table, View
+from phantomdb.core.catalog.objects import Function, Table, View
 from phantomdb.core.roles import PREDEFINED
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES
 from phantomdb.core.types import Kind, Type
@@ -86,7 +86,7 @@ _FIELDS_5 = {
     "Column": frozenset({"element_domain"}),
     "Enumeration": frozenset({"positions", "owned_by"}),
     "ForeignKey": frozenset({"is_match_full", "set_on_delete"}),
-    "Function": frozenset({"is_generic", "aggregate", "owned_by"}),
+    "Function": frozenset({"is_generic", "aggregate", "owned_by", "cost", "rows", "out_positions"}),
     "IndexColumn": frozenset({"exclusion"}),
     "Partition": frozenset({"index_storage", "index_comments"}),
     "Index": frozenset(
@@ -143,8 +143,10 @@ def without_descriptions(value: T) -> T:
 
 
 def without_storage(item: T) -> T:
-    """An object without storage parameters, and comments on inherited indexes. Releases before format 5 accept
-    these, but cannot read them."""
+    """An object without storage parameters, comments on inherited indexes, COST, ROWS and OUT of procedures.
+    Releases before format 5 accept these, but cannot read them."""
+    if isinstance(item, Function):
+        return cast("T", replace(item, cost=None, rows=None, out_positions=()))
     if isinstance(item, Table):
         indexes = tuple([replace(index, storage=()) for index in item.indexes])
         return cast("T", replace(item, storage=(), primary_key_storage=(), indexes=indexes))

@@ -687,11 +687,21 @@ class Function(PublicStruct, frozen=True):
     is_generic: bool = False  # each call decides its polymorphic types, and those declared as `record`: signatures.py
     aggregate: Aggregate | None = None
     owned_by: str = ""
+    # COST and ROWS, if declared. They are only shown; PostgREST takes ROWS 1 for a relationship to one row.
+    cost: float | None = None
+    rows: float | None = None
+    # The positions of a procedure's OUT parameters, from 0. CALL has an argument for each, so `modes` says INOUT.
+    out_positions: tuple[int, ...] = ()
 
     @property
     def signature(self) -> str:
         """Identifies the function: several may share a name and differ in the types of their arguments."""
         return f"{self.name}({', '.join([_as_declared(parameter.type) for parameter in self.parameters])})"
+
+    @property
+    def inputs(self) -> tuple[FunctionParameter, ...]:
+        """The parameters by which PostgreSQL identifies it."""
+        return tuple([item for position, item in enumerate(self.parameters) if position not in self.out_positions])
 
     @property
     def is_variadic(self) -> bool:

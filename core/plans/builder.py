@@ -371,7 +371,7 @@ class Builder:
     @staticmethod
     def _do_not_match(what: str, types: Sequence[Type], position: int | None) -> NoReturn:
         first = types[0]
-        other = next(type_ for type_ in types if coercion.common_type([first, type_]) is None)
+        other = next(type_ for count, type_ in enumerate(types, 1) if coercion.common_type(types[:count]) is None)
         raise DatatypeMismatch(f"{what} types {first} and {other} cannot be matched", position=position)
 
     # ---------------------------------------------------------------- calls

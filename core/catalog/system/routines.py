@@ -17,6 +17,7 @@ from phantomdb.core.errors.statements import WrongObjectType
 from phantomdb.core.functions.text.quoting import quote_ident
 
 MODES = {"i": "IN", "o": "OUT", "b": "INOUT", "v": "VARIADIC", "t": "OUT"}
+DEFAULT_COST, DEFAULT_ROWS = 100.0, 1000.0
 
 
 class Parameter(NamedTuple):
@@ -46,14 +47,15 @@ def parameters(function: Function) -> list[Parameter]:
         outputs.sort(key=lambda item: item.name not in passed)
         modes += ("t" if function.is_set and "b" not in modes else "o") * (len(outputs) - modes.count("b"))
     found = []
-    for mode in modes:
+    for position, mode in enumerate(modes):
+        shown = "o" if position in function.out_positions else mode
         output = outputs.pop(0) if mode in "obt" else None
-        found.append((output if output and mode != "b" else inputs.pop(0))._replace(mode=mode))
+        found.append((output if output and mode != "b" else inputs.pop(0))._replace(mode=shown))
     return found
 
 
 def argument_oids(function: Function) -> list[int]:
-    return [lookup.declared_oid(item.type, item.domain) for item in function.parameters]
+    return [lookup.declared_oid(item.type, item.domain) for item in function.inputs]
 
 
 def result_oid(function: Function) -> int:
@@ -112,6 +114,8 @@ def definition(catalog: Catalog, function: Function) -> str:
         f" {function.volatility.upper()}" * (function.volatility != "volatile")
         + " STRICT" * function.is_strict
         + " SECURITY DEFINER" * function.is_definer
+        + ("" if function.cost in (None, DEFAULT_COST) else f" COST {function.cost:g}")
+        + ("" if function.rows in (None, DEFAULT_ROWS) else f" ROWS {function.rows:g}")
     )
     for setting, value in function.settings:
         values = [part.strip().strip('"') for part in value.split(",")] if setting == "search_path" else [value]

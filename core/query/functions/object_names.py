@@ -218,9 +218,15 @@ def _format_type(number: int | None, modifier: int | None = None) -> str | None:
     return None if number is None else lookup.type_name(lookup.catalog(), number, modifier)
 
 
+def _name_of_type(number: int) -> str:
+    """Unlike format_type(), regtype shows the oid if no type has it."""
+    name = lookup.type_name(lookup.catalog(), number)
+    return str(number) if name == "???" else name
+
+
 for _type_name, _what, _to_oid, _to_name, _find in (
     ("regclass", "relation", lookup.relation_oid, lookup.relation_name, lookup.find_relation),
-    ("regtype", "type", lookup.oid_of_type, _format_type, lookup.find_type),
+    ("regtype", "type", lookup.oid_of_type, _name_of_type, lookup.find_type),
     ("regnamespace", "schema", lookup.schema_oid, lookup.schema_name, lookup.find_schema),
     ("regrole", "role", _role_oid, _role_name, _find_role),
     ("regproc", "function", function_oid, partial(function_name, has_types=False), _find_function),

@@ -126,10 +126,13 @@ scalar(
 
 
 def _type_name(type_: Type) -> str:
-    """The type's name without declared precision or length."""
+    """The type's name without declared precision or length; with its schema, unless the search path finds it."""
+    from phantomdb.core.catalog.system import lookup
     from phantomdb.core.catalog.system.types import ANY_OID, type_row
 
     row = type_row(type_)
+    if type_.innermost.user_type and context.current().catalog and lookup.user_type(lookup.catalog(), row.oid):
+        return lookup.type_name(lookup.catalog(), row.oid)
     return str(type_) if row.oid == ANY_OID else row.shown
 
 
@@ -142,11 +145,11 @@ scalar(
     (Like.ANY,),
     Type(Kind.TEXT, name="typeof"),
     _typeof,
-    lambda _arguments, types, _result: f"'{_type_name(types[0])}'",
+    lambda _arguments, types, _result: "'" + _type_name(types[0]).replace("'", "''") + "'",
     "the name of the argument's type",
     is_strict=False,
     takes_types=True,
-    is_stable_in_postgresql=True,
+    volatility=Volatility.STABLE,
 )
 
 

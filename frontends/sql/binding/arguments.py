@@ -20,6 +20,9 @@ if TYPE_CHECKING:
 _Defaults = dict[str, Value]  # by name, in order; None: the argument is needed
 _SET: _Defaults = {"jsonb_in": None, "path": None, "replacement": None}
 _PARAMETERS: dict[str, _Defaults] = {
+    "make_date": dict.fromkeys(("year", "month", "day")),
+    "make_time": dict.fromkeys(("hour", "min", "sec")),
+    "make_timestamp": dict.fromkeys(("year", "month", "mday", "hour", "min", "sec")),
     "make_interval": dict.fromkeys(("years", "months", "weeks", "days", "hours", "mins", "secs"), 0),
     "jsonb_set": _SET | {"create_if_missing": True},
     "jsonb_set_lax": _SET | {"create_if_missing": True, "null_value_treatment": "use_json_null"},

@@ -77,7 +77,7 @@ def bind_call(binder: BaseExpressionBinder, body: pg.FuncCall) -> plan.Expressio
         return _python(binder, python, body)
     if (invocation := function_of(binder, body)) is not None:
         if invocation.function.aggregate is None:
-            return bind_function(binder, body, invocation)
+            return bind_function(binder, invocation, position)
         return _of_user(binder, invocation, body)
     kind, names = binder.builder.kind_of(name, len(arguments)), binder.queries.names
     may_construct = (kind is None or len(path) > 1) and names.has_schema(path)

@@ -84,6 +84,14 @@ def is_built_in(type_name: pg.TypeName) -> bool:
     return name in RESERVED_TYPES or name in _SPELLINGS
 
 
+def means_any_record(type_name: pg.TypeName, names: Names) -> bool:
+    """Returns whether it is the pseudo-type record, or its array. A user's type or table of that name comes first."""
+    if name_of_type(type_name) != "record":
+        return False
+    path = names_of(type_name["names"])
+    return not any(find(path) for find in (names.enumeration, names.domain, names.composite, names.range_type))
+
+
 def is_serial(type_name: pg.TypeName) -> bool:
     return name_of_type(type_name) in _SERIALS
 

@@ -11,18 +11,20 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.catalog.objects import VALUE_ID, Domain
 from phantomdb.core.errors.statements import (
+    CannotCoerce,
     DatatypeMismatch,
     FeatureNotSupported,
     IndeterminateDatatype,
     QueryError,
     SyntaxFailure,
+    UndefinedColumn,
     WrongObjectType,
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import COMPARISONS, is_untyped
 from phantomdb.core.plans.facts import VOLATILE, facts
 from phantomdb.core.plans.rewrite import transform
-from phantomdb.core.values import ANY, BIT, BOOL, INT, JSON, REAL, TEXT, Kind, Type, array
+from phantomdb.core.values import ANY, BIT, BOOL, INT, JSON, REAL, RECORD, TEXT, Kind, Type, array
 from phantomdb.core.values.coercion import category, common_type, without_parameters
 from phantomdb.core.values.numbers import read_numeric
 from phantomdb.frontends.sql.binding import catalog_types
@@ -30,6 +32,7 @@ from phantomdb.frontends.sql.binding.binders import BY_BYTES, BaseExpressionBind
 from phantomdb.frontends.sql.binding.datatypes import (
     STANDARD_DOMAINS,
     domain_of,
+    means_any_record,
     name_of_type,
     type_of,
     within_domains_of,
@@ -116,7 +119,14 @@ class ExpressionBinder(BaseExpressionBinder):
             return self.rows.starred({"ColumnRef": body}) or self.rows.of_star(names, position)
         if variables is not None and (variable := variables.resolve(self.scope, names)) is not None:
             return variable
-        value = self.scope.resolve(names, position)
+        try:
+            value = self.scope.resolve(names, position)
+        except UndefinedColumn:
+            from phantomdb.frontends.sql.routines import computed_fields
+
+            if (computed := computed_fields.of_relation(self, body, names)) is None:
+                raise
+            return computed
         return self.rows.of_relation(value) if isinstance(value, Relation) else value
 
     def _row(self, body: pg.RowExpr) -> plan.Expression:
@@ -369,6 +379,8 @@ class ExpressionBinder(BaseExpressionBinder):
         position = location_of(argument) if "A_Const" in argument else location_of(body)
         if name_of_type(type_name) in STANDARD_DOMAINS and "arrayBounds" not in type_name:
             return self._as_standard_domain(body)
+        if means_any_record(type_name, self.queries.names):
+            return self._as_record(argument, array(RECORD) if "arrayBounds" in type_name else RECORD, position)
         target = type_of(type_name, self.queries.names, tests_elements=True)
         if (
             "A_ArrayExpr" in argument
@@ -391,6 +403,19 @@ class ExpressionBinder(BaseExpressionBinder):
             value = within_domains_of(type_name, self.queries.names, value)
         if (domain := domain_of(type_name, self.queries.names)) is not None:
             return self._as_domain(value, domain)
+        return value
+
+    def _as_record(self, node: pg.Node, target: Type, position: int | None) -> plan.Expression:
+        """Binds a cast to record or record[], which leaves rows as they are."""
+        if target.element is not None and "A_ArrayExpr" in node and "elements" not in node["A_ArrayExpr"]:
+            return self.builder.cast(self._items(node["A_ArrayExpr"], has_type=True), target, position=position)
+        value = self.bind(node)
+        if value.type.kind is Kind.NULL:
+            return plan.Literal(target, None)
+        if is_untyped(value):
+            raise FeatureNotSupported("input of anonymous composite types is not implemented", position=position)
+        if value.type.innermost.name != RECORD.name or (value.type.element is None) is not (target.element is None):
+            raise CannotCoerce(f"cannot cast type {value.type} to {target}", position=position)
         return value
 
     def _converted_items(self, body: pg.A_ArrayExpr, element: Type, position: int | None) -> plan.Expression:
@@ -520,10 +545,20 @@ class ExpressionBinder(BaseExpressionBinder):
             elif kind == "String" and value.type.kind is Kind.ANY:
                 value = plan.Field(ANY, value, (text_of(step),))
             elif kind == "String" and value.type.composite is not None:
-                value = self.builder.field(value, text_of(step))
+                value = self._field(value, step)
             elif kind == "String" or value.type.composite is None:
                 raise WrongObjectType(f"column notation applied to type {value.type}, which is not a composite type")
         return value
+
+    def _field(self, row: plan.Expression, step: pg.Node) -> plan.Expression:
+        try:
+            return self.builder.field(row, text_of(step))
+        except UndefinedColumn:
+            from phantomdb.frontends.sql.routines import computed_fields
+
+            if (computed := computed_fields.of_row(self, row, step)) is None:
+                raise
+            return computed
 
     def _slices(self, value: plan.Expression, steps: Sequence[pg.Node]) -> plan.Expression:
         """Binds slices of several dimensions. A single number n stands for 1:n."""

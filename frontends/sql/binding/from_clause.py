@@ -330,7 +330,10 @@ class FromBinder:
 
                 query = transform(query, with_lifting_hidden)
         relation = Relation(
-            view.name, list(zip(view.column_names, query.columns, strict=True)), self._schema(view, view.name)
+            view.name,
+            list(zip(view.column_names, query.columns, strict=True)),
+            self._schema(view, view.name),
+            view=view.id,
         )
         return FromItem(query.plan, Scope([relation], self.outer))
 

@@ -28,6 +28,7 @@ from phantomdb.core.plans.facts import SET_CALL, facts, traits_of
 from phantomdb.core.plans.locks import locked
 from phantomdb.core.plans.rewrite import outputs, walk
 from phantomdb.core.values import BIGINT, NUMERIC, Kind, Type
+from phantomdb.core.values.coercion import common_type, without_parameters
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, ValuesColumn
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -224,15 +225,27 @@ class QueryBinder(BaseQueryBinder):
         is_free = kind is not plan.SetKind.EXCEPT and len({bool(arm.get("all")) for arm in arms}) == 1
         if is_free:  # their order has no effect: pairs make a flat tree
             while len(queries) > 1:
-                pairs = zip(queries[::2], queries[1::2], strict=False)
-                queries = [self._combined(kind, body, a, b) for a, b in pairs] + queries[len(queries) & ~1 :]
+                queries = self._in_pairs(kind, body, queries)
             return queries[0]
         left = queries[0]
         for arm, right in zip(reversed(arms), queries[1:], strict=True):
-            left = self._combined(kind, arm, left, right)
+            left = self._combined(kind, arm, left, right, {})
         return left
 
-    def _combined(self, kind: plan.SetKind, body: pg.SelectStmt, left: plan.Query, right: plan.Query) -> plan.Query:
+    def _in_pairs(self, kind: plan.SetKind, body: pg.SelectStmt, queries: list[plan.Query]) -> list[plan.Query]:
+        """Combines each two neighbours. Types still pass from left to right, so two NULLs need not become text."""
+        pairs: list[plan.Query] = []
+        earlier: dict[int, Type] = {}
+        for left, right in zip(queries[::2], queries[1::2], strict=False):
+            pairs.append(self._combined(kind, body, left, right, earlier))
+            for place, column in enumerate(pairs[-1].columns):
+                earlier[place] = common_type([earlier.get(place, column.type), column.type]) or column.type
+        return pairs + queries[2 * len(pairs) :]
+
+    def _combined(
+        self, kind: plan.SetKind, body: pg.SelectStmt, left: plan.Query, right: plan.Query, earlier: dict[int, Type]
+    ) -> plan.Query:
+        """`earlier`: the types of the columns of the queries before these two, by their places."""
         word = kind.value.upper()
         if len(left.columns) != len(right.columns):
             raise SyntaxFailure(
@@ -240,8 +253,10 @@ class QueryBinder(BaseQueryBinder):
             )
         try:
             types = [
-                type_of_all(self.builder.unify([self.untyped.get(a.id, a), self.untyped.get(b.id, b)], word))
-                for a, b in zip(left.columns, right.columns, strict=True)
+                without_parameters(earlier[place])
+                if place in earlier and a.id in self.untyped and b.id in self.untyped
+                else type_of_all(self.builder.unify([self.untyped.get(a.id, a), self.untyped.get(b.id, b)], word))
+                for place, (a, b) in enumerate(zip(left.columns, right.columns, strict=True))
             ]
         except QueryError as error:  # only then, as finding the location walks the node
             error.position = error.position or location_of(body["rarg"])

@@ -43,6 +43,7 @@ class Relation(Struct):
     field: Callable[[tuple[str, ...]], plan.Expression] | None = None  # ... and what a path of them means
     system: NamedColumns = attribute(default_factory=list)  # ctid and the like: found by their names alone
     presence: list[plan.Expression] = attribute(default_factory=list)  # all NULL where an outer join lacks the row
+    view: int | None = None  # whose rows it has
 
 
 class Scope:

@@ -72,7 +72,9 @@ class UpdatableView(Struct, frozen=True):
     def shown(self, item: FromItem) -> FromItem:
         """Returns the table as an item of FROM, with the names and the values of the view."""
         assert isinstance(item.plan, plan.Scan)
-        item.scope.relations[0].columns = self._named(item.plan)
+        relation, view = item.scope.relations[0], self.view
+        relation.columns, relation.view = self._named(item.plan), view.id
+        relation.schema = self._catalog.schema_by_id(view.schema).name if relation.alias == view.name else ""
         return item
 
     def _named(self, scan: plan.Scan) -> NamedColumns:

@@ -195,6 +195,8 @@ def _is_immutable(queries: BaseQueryBinder, bound: plan.Expression, clause: Clau
     if any(plan.called_routine(part) is not None or plan.calls_python(part) for part in parts):
         whole = transform(bound, trusted)
         parts = list(walk(transform(inlined(queries, (whole, *others)), trusted)))
+    if clause is GENERATED:  # earlier releases allow this call there
+        parts = [part for part in parts if not (isinstance(part, plan.Call) and part.name == "pg_typeof")]
     return all(_volatility(part) is Volatility.IMMUTABLE for part in parts) and (
         clause is GENERATED or not any(map(_is_stable_there, parts))
     )

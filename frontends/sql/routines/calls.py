@@ -48,13 +48,13 @@ def arguments_of(invocation: Invocation) -> tuple[plan.Expression, ...]:
     return *leading_arguments(invocation.function, invocation.signature.result), *invocation.arguments
 
 
-def bind_function(binder: BaseExpressionBinder, call: pg.FuncCall, invocation: Invocation) -> plan.Expression:
-    """Binds a FuncCall in an expression that means a user's function other than an aggregate."""
+def bind_function(binder: BaseExpressionBinder, invocation: Invocation, position: int | None) -> plan.Expression:
+    """Binds a call in an expression of a user's function other than an aggregate."""
     function, signature, _, _ = invocation
     if not function.is_set:
         return plan.Call(signature.result, "call routine", arguments_of(invocation))
     rows = _rows(binder, invocation, function.name)
-    columns = columns_of_call(binder, rows.name, rows.arguments, signature.columns(function.name), call.get("location"))
+    columns = columns_of_call(binder, rows.name, rows.arguments, signature.columns(function.name), position)
     return columns[0] if signature.result.composite is None else binder.builder.row(signature.result, columns)
 
 
@@ -98,9 +98,11 @@ def bind_procedure(binder: BaseExpressionBinder, call: pg.FuncCall) -> tuple[Inv
     if not invocation.function.is_procedure:
         raise WrongObjectType(f"{invocation.function.name} is not a procedure; call it by SELECT", position=position)
     require_execute(binder, invocation.function)
-    items = tuple(
-        [plan.Item(binder.builder.column(value.type), value) for value in invocation.arguments or [plan.TRUE]]
-    )
+    values = [
+        plan.Literal(value.type, None) if place in invocation.function.out_positions else value
+        for place, value in enumerate(invocation.arguments)
+    ]
+    items = tuple([plan.Item(binder.builder.column(value.type), value) for value in values or [plan.TRUE]])
     return invocation, plan.Query(
         plan.Project(plan.Values((), ((),)), items), ("",) * len(items), tuple([item.column for item in items])
     )

@@ -49,6 +49,7 @@ from phantomdb.core.values import (
     Type,
     with_documents,
 )
+from phantomdb.core.values.numbers import read_float
 from phantomdb.frontends.sql.binding.datatypes import column_type, name_of_type, parameter_type
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
@@ -74,7 +75,7 @@ KINDS = {
     "OBJECT_AGGREGATE": "aggregate",
     "OBJECT_ROUTINE": "",
 }
-_NO_EFFECT = {"parallel", "cost", "rows", "leakproof", "support"}
+_NO_EFFECT = {"parallel", "leakproof", "support"}
 _MODES = {"DEFAULT": "i", "IN": "i", "OUT": "o", "TABLE": "o", "INOUT": "b", "VARIADIC": "v"}
 _PSEUDO_TYPES = {"any", "event_trigger", "internal"}
 
@@ -172,11 +173,13 @@ def declared_type(names: Names, type_name: pg.TypeName, *, is_of_aggregate: bool
 def with_parameters(ddl: DdlContext, function: Function, nodes: Sequence[pg.Node]) -> Function:
     passed: list[FunctionParameter] = []
     outputs: list[tuple[str, Type, int | None]] = []
-    modes = ""
+    modes, out_positions = "", []
     for item in nodes:
         body = item["FunctionParameter"]
         mode, name = _MODES[body["mode"].removeprefix("FUNC_PARAM_")], body.get("name", "")
-        mode = "b" if mode == "o" and function.is_procedure else mode  # CALL passes these, too
+        if mode == "o" and function.is_procedure:  # CALL passes these, too
+            mode = "b"
+            out_positions += [] if "defexpr" in body else [len(passed)]  # earlier releases allow a default
         type_, domain = declared_type(ddl.names, body["argType"], is_of_aggregate=function.language == "internal")
         if type_ == RECORD and mode != "o" and function.language == "sql":
             raise InvalidFunctionDefinition("SQL functions cannot have arguments of type record")
@@ -202,6 +205,7 @@ def with_parameters(ddl: DdlContext, function: Function, nodes: Sequence[pg.Node
         function,
         parameters=tuple(passed),
         modes=modes,
+        out_positions=tuple(out_positions),
         has_outputs=bool(outputs),
         columns=tuple([(name, type_) for name, type_, _ in outputs]),
         domains=tuple([domain for _, _, domain in outputs]),
@@ -282,11 +286,24 @@ def _with_options(ddl: DdlContext, function: Function, options: Sequence[pg.DefE
                 [] if body["kind"] == "VAR_RESET_ALL" else [item for item in function.settings if item[0] != setting]
             )
             function = replace(function, settings=tuple(others if value is None else [*others, (setting, value)]))
+        elif name == "cost":
+            function = replace(function, cost=_estimate(ddl, option, applies=not function.is_procedure))
+        elif name == "rows":
+            function = replace(function, rows=_estimate(ddl, option, applies=function.is_set))
         elif name == "window":
             ddl.notice("WINDOW has no effect here")
         elif name not in _NO_EFFECT:
             raise FeatureNotSupported(f"{name.upper()} of a function is not supported")
     return function
+
+
+def _estimate(ddl: DdlContext, option: pg.DefElem, *, applies: bool) -> float | None:
+    """Returns the number of COST or ROWS. Earlier releases accept what PostgreSQL refuses, so that gives a notice."""
+    with suppress(QueryError):
+        if applies and (number := read_float(option_text(option), 32)) > 0:
+            return number
+    ddl.notice(f"{option['defname'].upper()} is left out: it is out of range, or not for this kind of routine")
+    return None
 
 
 def create_function(catalog: Catalog, ddl: DdlContext, function: Function, may_replace: bool) -> Change:
@@ -444,6 +461,23 @@ def bind_alter_function(ddl: DdlContext, node: pg.AlterFunctionStmt) -> None:
     ddl.add(lambda catalog: with_replaced(ddl, catalog, function))
 
 
+def _with_outputs(ddl: DdlContext, functions: Sequence[Function], body: pg.ObjectWithArgs) -> Function | None:
+    """Returns the procedure that is named with OUT parameters, as in a dump: p(IN a integer, OUT b text)."""
+    procedures, written = [item for item in functions if item.is_procedure], body.get("objfuncargs", ())
+    if not procedures or len(written) == len(body.get("objargs", ())):
+        return None
+    named = [declared_type(ddl.names, item["FunctionParameter"]["argType"]) for item in written]
+    return with_types(ddl.names.catalog, procedures, [current_type(type_, ddl.names.catalog) for type_, _ in named])
+
+
+def _with_inputs(catalog: Catalog, functions: Sequence[Function], types: Sequence[Type]) -> Function | None:
+    """Returns the procedure that is named without its OUT parameters. May raise AmbiguousFunction."""
+    found = [item for item in functions if with_types(catalog, [replace(item, parameters=item.inputs)], types)]
+    if len(found) > 1 and found[0].schema == found[1].schema:
+        raise AmbiguousFunction(f'procedure name "{found[0].name}" is not unique; add its OUT parameters')
+    return next(iter(found), None)
+
+
 def existing_function(ddl: DdlContext, body: pg.ObjectWithArgs, kind: str, *, if_exists: bool = False) -> Function:
     """Returns the routine that an ObjectWithArgs names; `kind`: one of KINDS. Raises UndefinedFunction,
     WrongObjectType, or AmbiguousFunction if several have the name."""
@@ -460,7 +494,12 @@ def existing_function(ddl: DdlContext, body: pg.ObjectWithArgs, kind: str, *, if
         swapped = [
             (JSON if type_.data_type.name == "json" else JSON_TEXT) if type_.is_json else type_ for type_ in types
         ]
-        function = with_types(catalog, functions, types) or with_types(catalog, functions, swapped)
+        function = (
+            _with_outputs(ddl, functions, body)
+            or with_types(catalog, functions, types)
+            or with_types(catalog, functions, swapped)
+            or _with_inputs(catalog, functions, types)
+        )
         if function is None and not if_exists:  # programs for earlier releases may name any type of text
             function = with_types(catalog, functions, types, any_text=True)
         shown = f"{shown}({', '.join(map(str, types))})"

@@ -81,7 +81,16 @@ def bind_create_aggregate(ddl: DdlContext, node: pg.DefineStmt) -> None:
     volatilities = [item.volatility for item in used if isinstance(item, Function)]
     volatility = max(volatilities, key=_VOLATILITIES.index, default="immutable")
     function = with_generic_types(replace(function, result=result, aggregate=aggregate, volatility=volatility))
+    function = replace(function, domains=_result_domains(ddl, plain))
     ddl.add(partial(create_function, ddl=ddl, function=function, may_replace="replace" in node))
+
+
+def _result_domains(ddl: DdlContext, transition: Transition) -> tuple[int | None, ...]:
+    """Returns Function.domains of an aggregate: the domain of its final function's result, or else of its state."""
+    if transition.final is None:
+        return () if transition.domain is None else (transition.domain,)
+    final = ddl.names.catalog.get(transition.final.function)
+    return final.domains if isinstance(final, Function) and len(final.domains) == 1 else ()
 
 
 def _options(ddl: DdlContext, node: pg.DefineStmt) -> Options:
