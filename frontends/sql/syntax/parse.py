@@ -51,7 +51,7 @@ column_references: Callable[[pg.SelectStmt | pg.ChangeStmt | None], list[tuple[l
 
 _WORD = re.compile(r"[A-Za-z_]+")
 _PARAMETER_LIST = re.compile(rb"IN\s*\((\s*\$\d+(?:\s*,\s*\$\d+)+)\s*\)", re.IGNORECASE)
-_SYSTEM_COLUMNS = re.compile(r"\b(ctid|xmax|cmin|cmax|tableoid)\b", re.IGNORECASE)
+_SYSTEM_COLUMNS = "ctid", "xmax", "cmin", "cmax", "tableoid"
 MAX_TEXT_CHARACTERS = 64 << 20
 MANY_ROWS = 100  # of parameters; a statement with fewer is worth its own plan, which runs with less work
 # libpg_query writes its tree recursively and never looks at the stack. A level of the tree takes at least two
@@ -274,7 +274,8 @@ class Statement(Struct, dict=True):
     @cached_property
     def asks_system_columns(self) -> bool:
         """Whether it may name ctid, xmax or tableoid."""
-        return _SYSTEM_COLUMNS.search(self.text) is not None
+        text = self.text.lower()
+        return any(name in text and re.search(rf"\b{name}\b", text) for name in _SYSTEM_COLUMNS)
 
     @cached_property
     def parameters(self) -> tuple[int | str, ...]:
