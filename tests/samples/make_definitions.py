@@ -1,5 +1,5 @@
-"""Makes the sample of operators, roles that manage roles, grant options and storage parameters. In the root of the
-repository:
+"""Makes the sample of operators, roles that manage roles, grant options, storage parameters and what routines
+declare. In the root of the repository:
 
 python -m tests.samples.make_definitions db && tar cJf tests/samples/definitions-format-5.tar.xz db
 """
@@ -21,6 +21,8 @@ COMMENT ON INDEX part IS 'own';
 INSERT INTO item VALUES (1, 5), (2, 6);
 CREATE FUNCTION is_odd(n int) RETURNS bool IMMUTABLE RETURN n % 2 = 1;
 CREATE FUNCTION plus(a int, b int) RETURNS int IMMUTABLE RETURN a + b;
+CREATE FUNCTION first_item() RETURNS SETOF item COST 7 ROWS 1 LANGUAGE sql AS 'TABLE item LIMIT 1';
+CREATE PROCEDURE twice(n int, OUT doubled int) LANGUAGE plpgsql AS 'BEGIN doubled := 2 * n; END';
 CREATE OPERATOR ## (FUNCTION = is_odd, RIGHTARG = int);
 CREATE OPERATOR <+> (FUNCTION = plus, LEFTARG = int, RIGHTARG = int);
 CREATE VIEW odd AS SELECT id FROM item WHERE ## id;

@@ -77,6 +77,8 @@ def test_stored_operators_rights_and_storage_parameters_still_apply(tmp_path: Pa
             "boss=r*/phantomdb",
             "clerk=r/boss",
         ]
+        routines = "SELECT procost, prorows, proargmodes FROM pg_proc WHERE proname IN ('first_item', 'twice')"
+        assert sorted(db.sql(routines)) == [(7, 1, None), (100, 0, ["i", "o"])]
         db.sql("CREATE TABLE later (a int)")
         db.session(role="boss").sql("""CREATE ROLE second; ALTER ROLE clerk LOGIN; GRANT team TO clerk;
             GRANT INSERT ON later TO team""")
