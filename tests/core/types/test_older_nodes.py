@@ -55,6 +55,9 @@ def test_what_older_nodes_understand_is_allowed(db: phantomdb.Database) -> None:
         CREATE TABLE rest PARTITION OF p DEFAULT WITH (fillfactor = 70); CREATE INDEX ON p (a) WITH (fillfactor = 70);
         ALTER INDEX rest_a_idx SET (fillfactor = 71); COMMENT ON INDEX rest_a_idx IS 'own';
         ALTER TABLE day SET (fillfactor = 70)""")
+    db.sql("""CREATE FUNCTION one() RETURNS SETOF int COST 5 ROWS 1 LANGUAGE sql AS 'SELECT 1';
+        CREATE PROCEDURE two(OUT n int) LANGUAGE plpgsql AS 'BEGIN n := 2; END'""")
+    assert db.sql("CALL two(NULL)").scalar() == 2
     assert db.store.format <= 3
 
 
