@@ -8,6 +8,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING, TypeVar
 
+from phantomdb.cluster._ext.leases import LockLease
 from phantomdb.cluster.locks import messages
 from phantomdb.cluster.locks.messages import LEASE_S, OfOwner
 from phantomdb.cluster.transactions.requests import Method, NoAnswer
@@ -23,7 +24,6 @@ if TYPE_CHECKING:
 Q = TypeVar("Q")
 CHECK_S = 0.1  # between the checks of a waiting thread whether it should stop
 TRUSTED_S = LEASE_S / 2  # the part of a lease that is used; the rest lets a commit arrive
-RENEWED_S = TRUSTED_S / 2  # before the end of that part; also between two renewals
 LOST = "this node has lost its leader, and the locks that it had there"
 
 
@@ -42,22 +42,13 @@ class Link:
 
     def __init__(self, transactions: Transactions, term: Term, leader: int, session: int) -> None:
         self._transactions, self.term, self.leader, self.session = transactions, term, leader, session
-        self._trusted_until = time.monotonic() + TRUSTED_S
-        self._renewed_at = 0.0  # in the background
+        self.lease = LockLease(TRUSTED_S, lambda: self.tell(messages.RENEW, session))
 
     def renew_if_due(self) -> None:
-        if time.monotonic() > self._trusted_until:
+        if self.lease.has_run_out:
             if not stopping.thread.may_wait:
                 raise WouldBlock
             self.ask(messages.RENEW, self.session)
-
-    def is_trusted(self) -> bool:
-        """Return whether the lease needs no renewal now. One that is about to need it is renewed in the background."""
-        now = time.monotonic()
-        if now > self._trusted_until - RENEWED_S and now > self._renewed_at + RENEWED_S:
-            self._renewed_at = now
-            self.tell(messages.RENEW, self.session)
-        return now <= self._trusted_until
 
     def tell(self, method: Method[Q, bool], request: Q, call: _Call | None = None) -> None:
         """Send a request without waiting for the answer. If the request is lost, the term ends."""
@@ -69,7 +60,7 @@ class Link:
             elif call is not None:
                 call.answer = answer
                 call.done.set()
-            self._trusted_until = max(self._trusted_until, asked_s + TRUSTED_S)
+            self.lease.extend(asked_s)
 
         if not self.term.is_over:
             self._transactions.submit(self._transactions.asking(self.leader, method, request), done)

@@ -35,9 +35,9 @@ class RemoteTerm(Term):
     def __init__(self, transactions: Transactions, leader: int) -> None:
         super().__init__()
         self._transactions, self._root = transactions, transactions.agent.host.replicas[ROOT]
-        self._grants = transactions.agent.grants
         self.number = 0  # the leader's Raft term
         self.link = Link(transactions, self, leader, int.from_bytes(os.urandom(7)))
+        self.lease = self.link.lease  # for FollowerLeases
         self.locks = self.table = RemoteTable(self.link)
         self.ask_leader_to_count = LeaderCounters(transactions, leader)
 
@@ -45,16 +45,6 @@ class RemoteTerm(Term):
         if self.is_over or self._root.raft.term != self.number:  # it may take a moment to end
             raise NotLeader
         self.link.renew_if_due()
-
-    def has_leases(self, has_grant: bool = False) -> bool:
-        """Return whether a statement may run without asking the root's leader, as far as it stays within the root and
-        the groups that this node leads: this node has a lease on the root, and one on its locks."""
-        return (
-            self._grants.has_lease(has_grant)
-            and self._root.raft.term == self.number
-            and not self.is_over
-            and self.link.is_trusted()
-        )
 
     def catch_up(self) -> None:
         self._transactions.catch_up()

@@ -237,7 +237,7 @@ class Coordinator:
             await self._grants.adopt(outcome.grant)
             self._grants.advance(outcome.ts)
         except NotLeader:
-            self._grants.is_behind = True
+            self._grants.lease.is_behind = True
         if attempt.is_large:  # otherwise the program's next write would find its intents
             await _all(resolutions)
         return outcome.ts
@@ -247,7 +247,7 @@ class Coordinator:
         try:
             await self._grants.take()
         except NotLeader:
-            self._grants.is_behind = True
+            self._grants.lease.is_behind = True
 
     async def _decide(self, attempt: Attempt) -> Stamp:
         """Prepare all other participants, commit at the primary, and return the outcome."""

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import TypeVar
 
+from phantomdb.cluster._ext.router_fields import RouterFields
 from phantomdb.cluster.groups.manager import GroupManager
 from phantomdb.cluster.groups.map import GroupMap
 from phantomdb.cluster.locks.remote import RemoteTerm
@@ -28,18 +29,17 @@ GRACE_S = 5.0  # for a commit to learn its outcome when its statement is cancell
 RELEASE_S = 5.0  # for the groups to answer that they have released something
 
 
-class ClusterRouter:
+class ClusterRouter(RouterFields):
     """Implements core.storage.sharding.router.Router."""
 
     def __init__(self, transactions: Transactions, groups: GroupManager, has_older_nodes: Callable[[], bool]) -> None:
         self.has_older_nodes = has_older_nodes
-        self._transactions, self._groups, self._root = transactions, groups, groups.node.root
-        agent = transactions.agent
-        self._grants, self._coordinator, self._leaderships = agent.grants, agent.coordinator, agent.leaderships.by_group
+        self._transactions, self._root, agent = transactions, groups.node.root, transactions.agent
+        super().__init__(agent.grants, groups, transactions.caller)
+        self._coordinator, self._leaderships = agent.coordinator, agent.leaderships.by_group
         self._local_intents = agent.local_intents
         self.local = agent.local_intents.participant
         agent.serving.on_met, agent.oracle.has_older_nodes = self._announce, has_older_nodes
-        self._owners = GroupMap(), b""
         self._attaching = threading.Lock()
 
     def attach(self, root: LocalStore) -> bool:
@@ -51,20 +51,16 @@ class ClusterRouter:
                     routing.attach(root, self)
         return root.engine.routing is not None
 
-    def owners(self) -> bytes:
-        current, (cached, owners) = self._groups.map, self._owners
-        if not current.groups and self._root.store.engine.has_rules:
-            current = self._groups.refresh()
-        if current is not cached:
-            self._owners = current, (owners := bytes(current.owners))
-        return owners
+    def _current_map(self) -> GroupMap:
+        current = self._groups.map
+        return self._groups.refresh() if not current.groups and self._root.store.engine.has_rules else current
 
-    def now(self) -> int:
+    def _catch_up(self) -> None:
+        """Take the grant that a new snapshot of this thread needs."""
         self._transactions.take_deferred_grant()
-        if self._grants.is_behind and stopping.thread.may_wait and not self._transactions.is_in_loop():
+        if self._grants.lease.is_behind and stopping.thread.may_wait and not self._transactions.is_in_loop():
             with suppress(NotLeader):  # the next call of a client is refused
                 self._transactions.catch_up()
-        return self._grants.now
 
     def led(self, group: int) -> Participant | None:
         leadership = self._leaderships.get(group)

@@ -86,8 +86,10 @@ def _note_error(groups: GroupManager, group: int, error: Exception) -> bool:
     return replica is None or groups.note_error(replica, error)
 
 
-class _Caller(threading.local):
-    owes_grant = False
+class Caller(threading.local):
+    """The state of a thread that runs statements."""
+
+    owes_grant = False  # see Transactions.defer_grant()
 
 
 class Transactions:
@@ -103,7 +105,7 @@ class Transactions:
         self._submitted: deque[tuple[Coro[object], Callable[[Future[Any]], object]]] = deque()
         self._is_awake = self._is_closed = False
         self._loop = 0  # its thread
-        self._caller = _Caller()
+        self.caller = Caller()
         node.log.before_leading = self.agent.oracle.before_leading
         node.attach(self)
         groups.on_report = self._forget_leaders
@@ -217,17 +219,17 @@ class Transactions:
                 self.wait(self.catching_up(), timeout_s)
             except NoAnswer:
                 raise NotLeader("no leader has answered") from None
-        self._caller.owes_grant = False
+        self.caller.owes_grant = False
 
     def defer_grant(self) -> bool:
         """Put catch_up() off until this thread calls take_deferred_grant(), if this node has a lease on the root.
         Return whether it has. A statement that stays with its transaction's snapshot then needs no grant at all."""
-        has_lease = self._caller.owes_grant = self.agent.grants.has_lease()
+        has_lease = self.caller.owes_grant = self.agent.grants.lease.holds()
         return has_lease
 
     def take_deferred_grant(self) -> None:
         """Called before a new snapshot. Raises as catch_up()."""
-        if self._caller.owes_grant:
+        if self.caller.owes_grant:
             self.catch_up(CATCH_UP_S)
 
     async def catching_up(self) -> None:

@@ -7,6 +7,7 @@ statement that reads only the root and groups that this node leads then needs no
 
 from __future__ import annotations
 
+from phantomdb.cluster._ext.leases import RootLease
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.host import AgentHost
 from phantomdb.cluster.transactions.leaders import Leaders
@@ -26,8 +27,7 @@ class TimestampGrants:
         self._root = host.replicas[ROOT]
         self.newest = TimestampGrant()  # the newest grant that is adopted
         self.now = 0  # the root is complete up to here: a snapshot may begin
-        self.is_behind = False  # `now` lacks something that a caller here knows of
-        self._lease = -1, 0.0  # the root's term, and the end
+        self.lease = RootLease(self._root, host.now)
         self._next: Future[TimestampGrant] | None = None  # for the calls that came after the last request was sent
         self._is_asking = self._needs_range = False
         self._arriving: list[
@@ -48,32 +48,18 @@ class TimestampGrants:
     async def _ask(self) -> None:
         while (future := self._next) is not None:
             needs_range, self._needs_range, self._next = self._needs_range, False, None
-            was_behind, asked = self.is_behind, self._host.now()
+            was_behind, asked = self.lease.is_behind, self._host.now()
             try:
                 answer = await self._leaders.ask(ROOT, GRANT, needs_range)
                 grant = TimestampGrant(answer.ts, answer.index, answer.term)
                 await self.adopt(grant)
                 if answer.lease_s > 0:
-                    self._lease = answer.term, asked + answer.lease_s
-                self.is_behind &= not was_behind
+                    self.lease.renew(answer.term, asked + answer.lease_s)
+                self.lease.is_behind &= not was_behind
                 future.set(grant)
             except PhantomError as error:
                 future.fail(error)
         self._is_asking = False
-
-    def has_lease(self, has_grant: bool = False) -> bool:
-        """Return whether a snapshot that begins now has all acknowledged commits of the root, and of the groups that
-        this node leads. Any thread may call this.
-
-        An entry that is not known to be committed may have been acknowledged already, so the lease does not count
-        while there is one. A caller who `has_grant`, which was requested after its call began, has those commits by
-        that grant. For it the lease may also have run out, and only shows that this leader gives leases."""
-        root, (term, until) = self._root, self._lease
-        return (
-            term == root.raft.term
-            and not (self.is_behind or root.is_installing)
-            and (has_grant or (self._host.now() < until and root.raft.log.last <= root.visible))
-        )
 
     async def adopt(self, grant: TimestampGrant) -> None:
         """Wait until this node's replica of the root has the grant's entry, and advance to the grant. Raises NotLeader

@@ -13,12 +13,13 @@ class _Router(Protocol):
     def led(self, group: int, /) -> object: ...
 
 class _Fetching(Protocol):
-    local_hash_slots: int
-
     def read(self, key: bytes, snapshot: int) -> bytes | Literal[False] | None: ...
     def scan(
         self, start: bytes, stop: bytes, is_reverse: bool, limit: int | None, snapshot: int
     ) -> tuple[_Fetchers | None, bool]: ...
+
+def take_hash_slots_read() -> int:
+    """Returns a bit for each hash slot that this thread has read without `fetching` since its last call."""
 
 @final
 class LocalReads:

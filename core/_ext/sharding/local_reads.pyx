@@ -11,6 +11,13 @@ from libc.stdint cimport uint32_t, uint64_t
 from weakref import ref
 
 from ..storage.sharding cimport HASH_SLOT_COUNT, PREFIXES_PER_HASH_SLOT
+from .placer cimport Placer
+
+cdef extern from *:
+    """
+    static __thread uint32_t phantomdb_hash_slots_read;
+    """
+    uint32_t hash_slots_read "phantomdb_hash_slots_read"
 
 cdef enum:
     READS_PER_REQUEST = 128          # in the load of a group, so many local reads count as one request
@@ -20,14 +27,26 @@ cdef enum:
     PAGE_BYTES = 1 << 20
 
 
+cdef inline void note_read(uint32_t hash_slot) noexcept:
+    global hash_slots_read
+    hash_slots_read |= <uint32_t> 1 << hash_slot
+
+
+def take_hash_slots_read():
+    global hash_slots_read
+    taken, hash_slots_read = hash_slots_read, 0
+    return taken
+
+
 @cython.final
 cdef class LocalReads:
-    cdef object router, placer, fetching, present
+    cdef Placer placer
+    cdef object router, fetching, present
     cdef tuple refusals
     cdef list leaders                # by hash slot: a weak reference to the participant that has answered last
     cdef uint32_t reads_left[HASH_SLOT_COUNT]                # until the router is asked again
 
-    def __cinit__(self, router, placer, fetching, present, tuple refusals not None):
+    def __cinit__(self, router, Placer placer not None, fetching, present, tuple refusals not None):
         self.router, self.placer, self.fetching, self.present = router, placer, fetching, present
         self.refusals, self.leaders = refusals, [None] * HASH_SLOT_COUNT
 
@@ -48,7 +67,7 @@ cdef class LocalReads:
     def read(self, bytes key not None, uint64_t snapshot):
         cdef uint32_t hash_prefix, hash_slot
         snapshot = snapshot or self.present()
-        hash_prefix = self.placer.hash_prefix_of(key, snapshot)
+        hash_prefix = self.placer.prefix_of(key, snapshot)
         if not hash_prefix:
             return False
         hash_slot = hash_prefix // PREFIXES_PER_HASH_SLOT
@@ -58,7 +77,7 @@ cdef class LocalReads:
             except self.refusals:
                 self.reads_left[hash_slot] = 0
             else:
-                self.fetching.local_hash_slots |= <uint64_t> 1 << hash_slot
+                note_read(hash_slot)
                 return value
         return self.fetching.read(key, snapshot)
 
@@ -81,7 +100,7 @@ cdef class LocalReads:
         cdef int hash_slot
         cdef list far_keys = [], far_ranges = []
         for key in keys:
-            hash_prefix = self.placer.hash_prefix_of(key, snapshot)
+            hash_prefix = self.placer.prefix_of(key, snapshot)
             if hash_prefix and not self.leads(hash_prefix // PREFIXES_PER_HASH_SLOT, &asked, &led):
                 far_keys.append(key)
         for bounds in ranges:
@@ -120,7 +139,7 @@ cdef class _LocalPages:
         except self.reads.refusals:
             self.reads.reads_left[self.hash_slot] = 0
             return None
-        self.reads.fetching.local_hash_slots |= <uint64_t> 1 << self.hash_slot
+        note_read(self.hash_slot)
         self.rows = min(GROWTH * self.rows, <uint64_t> MOST_ROWS)
         if last_key is None:
             self.start = None

@@ -67,15 +67,11 @@ class Placer:
         """The hash slot that has all keys of [start, stop); -1: there is none."""
     def written_hash_slot(self, core: TransactionCore) -> int:
         """As TransactionCore.written_hash_slot(), by the writes that are in memory."""
-    def small_statement(self, core: TransactionCore, owners: bytes) -> SmallStatement | None:
-        """The statement that a pessimistic transaction is ending. `owners`: the group of each hash slot.
-
-        None: the statement is large, or its keys do not all lie in one group, apart from its `root_reads`; or the
-        transaction locks its reads, or has intents in this engine."""
     def small_commit(
         self, core: TransactionCore, owners: bytes, since: int = 0, unlocked_reads: bytes = b""
     ) -> SmallCommit | None:
         """The whole transaction. A pessimistic one has `unlocked_reads` in the root, validated from `since` on.
+        `owners`: the group of each hash slot.
 
         None: it is large, writes more than one group, or reads anything but that group and the root; or it has intents
         in this engine, a statement that is not validated, or only locks."""

@@ -34,13 +34,6 @@ cdef enum:
     RECEIPTS_PREFIX = 0x72           # r: that of the fences of clients' sessions
 
 
-cdef struct Divided:                 # the reads and writes of a transaction, as batches
-    Buffer writes
-    Buffer reads                     # in groups
-    Buffer root_reads
-    uint64_t hash_slots              # a bit for each that they touch
-
-
 cdef inline int add(Buffer *out, const Operation *operation) except -1:
     return checked(add_operation(out, operation.kind, operation.hash_prefix, operation.key, operation.key_size,
                                  operation.value, operation.value_size))
@@ -109,12 +102,6 @@ cdef inline bint is_one_key(const Operation *bounds) noexcept:
 @cython.final
 cdef class SmallStatement:
     """What the leader of `group` needs to validate and lock a statement."""
-    cdef readonly int group
-    cdef readonly uint32_t hash_slots
-    cdef readonly uint64_t holder, snapshot
-    cdef readonly bytes root_reads
-    cdef readonly list definitions, fences
-    cdef readonly object checks, root_checks
 
 
 @cython.final
@@ -130,26 +117,22 @@ cdef class SmallCommit:
 @cython.final
 cdef class Placer:
     """Places the keys of one root by its `rules` (core/storage/sharding/rules.py). Thread-safe."""
-    cdef Engine engine
-    cdef object rules
-    cdef tuple newest                # (the engine's count of changes, {id: its rule then})
 
     def __cinit__(self, Engine engine not None, rules):
-        self.engine, self.rules, self.newest = engine, rules, (-1, {})
+        self.engine, self.rules, self.newest = engine, rules, {}
 
     cdef Rule rule_of(self, uint32_t number, uint64_t snapshot):
         cdef Sharding *sharding = <Sharding *> self.engine.sharding
-        cdef object changes = load_u64(&sharding.rule_changes)
+        cdef uint64_t changes = load_u64(&sharding.rule_changes)
         cdef dict cached
         if snapshot < load_u64(&sharding.rules_ts):
             return self.rules.of(number, snapshot)
-        seen, cached = self.newest
-        if seen != changes:
-            cached = {}
-            self.newest = changes, cached
-        if number not in cached:
-            cached[number] = self.rules.of(number, snapshot)
-        return cached[number]
+        if self.rule_changes != changes:
+            self.newest, self.rule_changes = {}, changes
+        cached = self.newest
+        if (rule := cached.get(number, False)) is False:
+            rule = cached[number] = self.rules.of(number, snapshot)
+        return rule
 
     cdef uint64_t place(self, Operation *operation, uint64_t snapshot) except 0:
         """A bit for each hash slot that the operation may touch, and IN_ROOT. A key of a group gets its hash prefix."""
@@ -168,6 +151,9 @@ cdef class Placer:
 
     def hash_prefix_of(self, bytes key not None, uint64_t snapshot):
         """The hash prefix of an internal key in its group; 0: it lies in the root."""
+        return self.prefix_of(key, snapshot)
+
+    cdef int prefix_of(self, bytes key, uint64_t snapshot) except -1:
         cdef Operation operation = Operation(KIND_DELETE, 0, key, len(key), NULL, 0)
         return 0 if not key or self.place(&operation, snapshot) == IN_ROOT else operation.hash_prefix
 
@@ -221,8 +207,11 @@ cdef class Placer:
             buffer_free(&reads)
         return not out.hash_slots & IN_ROOT
 
-    def small_statement(self, TransactionCore core not None, bytes owners not None):
-        """The statement that is ending; see the stub."""
+    cdef SmallStatement small_statement(self, TransactionCore core, bytes owners):
+        """The statement that a pessimistic transaction is ending. `owners`: the group of each hash slot.
+
+        None: the statement is large, or its keys do not all lie in one group, apart from its `root_reads`; or the
+        transaction locks its reads, or has intents in this engine."""
         cdef SmallStatement statement = SmallStatement.__new__(SmallStatement)
         cdef Divided divided
         if not is_pessimistic(core) or is_holding(core) or core.intents.is_listed or len(owners) != HASH_SLOT_COUNT:

@@ -19,6 +19,7 @@ from functools import partial
 from typing import Literal, TypeVar
 
 from phantomdb.core._ext.sharding.batches import decode, encode
+from phantomdb.core._ext.sharding.local_reads import take_hash_slots_read
 from phantomdb.core._ext.sharding.placement import divide
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.sharding.messages import (
@@ -73,7 +74,6 @@ class Fetching(threading.local):
 
     def __init__(self, router: Router, rules: Rules, large: dict[bytes, tuple[int, float]]) -> None:
         self._router, self._rules = router, rules
-        self.local_hash_slots = 0  # a bit for each that LocalReads has read without this object
         self.expected: bytes | None = None
         self._large = large  # of all threads: table -> (more rows than this, until)
         self._wanted: tuple[list[bytes], list[Range]] | None = None  # in a rehearsal
@@ -188,12 +188,13 @@ class Fetching(threading.local):
         trip, and a sample of them reads one hash slot here. A rehearsal would then only read everything twice."""
         if self._snapshot == snapshot & ~1 and self._bytes:
             return False
-        self._wanted, self.local_hash_slots = ([], []), 0
+        self._wanted = [], []
+        take_hash_slots_read()
         try:
             is_missed = any(self._misses(read, items[(len(items) - 1) * n // SAMPLE]) for n in range(SAMPLE + 1))
         finally:
             self._wanted = None
-        return not is_missed and self.local_hash_slots.bit_count() == 1
+        return not is_missed and take_hash_slots_read().bit_count() == 1
 
     @staticmethod
     def _misses(read: Callable[[T], object], item: T) -> bool:

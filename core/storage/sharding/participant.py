@@ -115,6 +115,7 @@ class Participant:
         self._holdings: dict[int, HeldIntents] = {}  # by the number of their transaction
         leading.late_ts = grant_ts
         self.row, self.first_rows = leading.row, leading.first_rows  # for the threads of this node
+        self.lock_further = leading.validate_and_lock  # see validate_and_lock_small()
         self.has_lease: Callable[[], object] = _ALWAYS if store.replica is None else store.replica.strict_ts
         self._changes, self._term = Changes(store), store.term
         self._split = None if group == ROOT else splits.last_split(store, group)
@@ -323,15 +324,13 @@ class Participant:
             held.note(step)
         return self._leading.validate_and_lock(checks, _to_lock(part) if part.flags & BY_RANGES else checks, fresh)
 
-    def validate_and_lock_small(
-        self, statement: LocalStatement, step: Step | None, is_first: bool, root: Engine
-    ) -> int:
+    def validate_and_lock_small(self, statement: LocalStatement, step: Step, is_first: bool, root: Engine) -> int:
         """Does what validate_and_lock() does, for a statement of this node. Its reads of the root are validated in the
-        engine `root`. `is_first`: the transaction has no intents here yet. The statement needs no `step` if the last
-        one was here too, and no savepoint lies between them."""
+        engine `root`. `is_first`: the transaction has no intents here yet. Up to its next savepoint, the statements
+        that follow need no rollback point, and go to lock_further()."""
         self._require_hash_slots(statement.hash_slots)
         fresh = self._fresh(statement.holder, False) if is_first else None
-        if step is not None and (held := self._holdings.get(statement.holder)) is not None:
+        if (held := self._holdings.get(statement.holder)) is not None:
             held.note(step)
         return self._leading.validate_and_lock(statement.checks, statement.checks, fresh, root, statement.root_checks)
 

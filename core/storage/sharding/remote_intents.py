@@ -7,10 +7,11 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.sharding.batches import encode_locks, encode_range, select
+from phantomdb.core._ext.sharding.local_statements import IntentFields
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import NotLeader, RetryableConflict
 from phantomdb.core.storage.sharding.messages import decode_part
-from phantomdb.core.storage.sharding.router import NOT_HERE, ROOT, LedGroup, Return, Router, Step, WorkByGroup
+from phantomdb.core.storage.sharding.router import ROOT, Return, Router, Step, WorkByGroup
 from phantomdb.core.storage.sharding.rules import TABLES
 
 if TYPE_CHECKING:
@@ -24,24 +25,15 @@ LOST = (
 )
 
 
-class RemoteIntents:
+class RemoteIntents(IntentFields):
     """The groups in which a transaction has intents. It is TransactionCore.routed from the first request for intents
     on. `term` is that of the transaction's locks on tables."""
 
     def __init__(self, router: Router, holder: int, term: Term) -> None:
         self._router, self._holder, self._term = router, holder, term
-        self._unlocked: dict[bytes, int] = {}  # batches that it has read in the root, each with its first step
-        self._fences: dict[bytes, int] = {}  # the keys among them that no lock keeps, each with its snapshot
-        self._home: tuple[int, LedGroup] | None = None  # of its last small statement, unless a savepoint has followed
-        self.asked: set[int] = set()  # the groups that may have intents
-        self.held: set[int] = set()  # the groups that must have some
-        self.step = 0  # how many statements it has validated through the router
         self._saved = 0
         self._is_released_later = False
         self.unchanged: set[tuple[bytes, int]] = set()  # locks whose keys were still as in its snapshot
-        self.is_partial = False  # the running statement was refused in one group, and may have intents in others
-        self.refusals = 0  # how often the running statement has been refused
-        self.marks_here: tuple[object, ...] | None = None  # of its intents in this engine, before that statement
 
     def validate_and_lock(self, work: WorkByGroup) -> int:
         """Calls Router.validate_and_lock() for one piece of a statement, and notes where the transaction has intents
@@ -56,30 +48,17 @@ class RemoteIntents:
             self.held.update(work.parts)
         return outcome
 
-    def validate_and_lock_small(self, statement: SmallStatement, root: Engine) -> int | None:
-        """Validates and locks a whole statement in this thread, without intents in the root. Returns None if that is
-        not possible, and nothing is locked then."""
-        group, step = statement.group, None
-        if self._home is None or self._home[0] != group:
-            if (participant := self._router.local(group, self._holder)) is None:
-                return None
-            step = Step(self.step, self._saved)
-            self.asked.add(group)
-        else:
-            participant = self._home[1]
-        try:
-            outcome = participant.validate_and_lock_small(statement, step, group not in self.held, root)
-        except NOT_HERE:
+    def _enter_group(self, statement: SmallStatement, root: Engine) -> int | None:
+        """Validates and locks a small statement in a group that is not the transaction's home, and makes it the home.
+        Returns None if this node does not lead that group."""
+        group = statement.group
+        if (participant := self._router.local(group, self._holder)) is None:
             return None
-        if outcome:
-            self.refusals += 1
-        else:
+        self.asked.add(group)
+        step = Step(self.step, self._saved)
+        if not (outcome := participant.validate_and_lock_small(statement, step, group not in self.held, root)):
             self.held.add(group)
-            self._home = group, participant
-            self._unlocked.setdefault(statement.root_reads, self.step)
-            for key in statement.fences:
-                self._fences.setdefault(key, statement.snapshot)
-            self.note_validated()
+            self._home = participant
         return outcome
 
     @property
@@ -99,12 +78,6 @@ class RemoteIntents:
             if KeySpace(root, key[0]).changed_since(since, key[1:], key[1:] + b"\0"):
                 raise NotLeader("this session has gone on at another node")
         return b"".join(self._unlocked)
-
-    def note_validated(self) -> None:
-        """Notes that a whole statement has been validated and locked."""
-        self.step += 1
-        self.refusals = 0
-        self.is_partial, self.marks_here = False, None
 
     def lock(self, work: WorkByGroup) -> int:
         """Calls Router.lock(), and notes the groups that have granted locks."""

@@ -24,6 +24,7 @@ from phantomdb.core._ext.sharding.batches import (
     state_of,
 )
 from phantomdb.core._ext.sharding.local_reads import LocalReads
+from phantomdb.core._ext.sharding.local_statements import LocalStatements
 from phantomdb.core._ext.sharding.placer import Placer, SmallCommit, SmallStatement
 from phantomdb.core._ext.sharding.state import leads, note_conflict, set_routing
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
@@ -77,6 +78,7 @@ class Routing:
         self.fetching = Fetching(router, self.rules, {})
         self._local_reads = LocalReads(router, self._placer, self.fetching, self.present, NOT_HERE)
         self.read, self.scan = self._local_reads.read, self._local_reads.scan
+        self.validate_and_lock = LocalStatements(self, self._placer, NOT_HERE).validate_and_lock
         store.engine.installer = weakref.WeakMethod(self._commit_large)
 
     def present(self) -> int:
@@ -198,13 +200,13 @@ class Routing:
         if transaction.is_for_engine(work):
             return None
         try:
-            return self._remote_intents(core, number).lock(work)
+            return self.remote_intents(core, number).lock(work)
         except OlderLeader:
             if not self.router.has_older_nodes():  # so the caller has not locked it in their way
                 raise RetryableConflict("a node of an older version has come back; run it again") from None
             return -1
 
-    def _remote_intents(self, core: TransactionCore, number: int) -> RemoteIntents:
+    def remote_intents(self, core: TransactionCore, number: int) -> RemoteIntents:
         if core.routed is None:
             core.routed = RemoteIntents(self.router, number, self._store.term)
         return core.routed
@@ -236,24 +238,11 @@ class Routing:
         since, reads = self.present(), core.routed.unlocked_reads(self._engine)
         return replace(work, unlocked=Part(since, 0, 0, 0, reads, b"")) if reads else work
 
-    def validate_and_lock(self, core: TransactionCore) -> int | None:
-        """Ends a statement as TransactionCore.validate_and_lock() does. Returns None if this engine can do that by
-        itself."""
-        if (outcome := self._validate_and_lock_small(core)) is not None:
-            return outcome
+    def validate_and_lock_anywhere(self, core: TransactionCore) -> int | None:
+        """Does what validate_and_lock() does, by requests to the leaders of the statement's rows."""
         return again(partial(self._validate_and_lock, core))
 
-    def _validate_and_lock_small(self, core: TransactionCore) -> int | None:
-        """Ends a statement without a message, if its rows lie in one group that this node leads. Returns None if they
-        do not, or if the transaction has intents in the root: it may have changed where keys lie."""
-        if self.router.has_older_nodes() if core.routed is None else ROOT in core.routed.asked:
-            return None
-        statement = self._placer.small_statement(core, self.router.owners())
-        if statement is None or (statement.definitions and not self._lock_definitions(statement)):
-            return None
-        return self._remote_intents(core, statement.holder).validate_and_lock_small(statement, self._engine)
-
-    def _lock_definitions(self, statement: SmallStatement) -> bool:
+    def lock_definitions(self, statement: SmallStatement) -> bool:
         """Keeps the definitions that a statement relies on by weak locks. Returns False if one is being changed."""
         locks = self._store.term.locks
         owner = locks.owner_of(statement.holder)
@@ -268,7 +257,7 @@ class Routing:
                 return None
             if not thread.may_wait:
                 raise WouldBlock
-            remote = self._remote_intents(core, transaction.holder)
+            remote = self.remote_intents(core, transaction.holder)
             remote.marks_here = remote.marks_here or marks_here(core)
             remote.is_partial = remote.is_partial or transaction.has_spilled
             if work.parts and (outcome := remote.validate_and_lock(work)):

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from phantomdb.cluster import members as formats
+from phantomdb.cluster._ext.leases import FollowerLeases
 from phantomdb.cluster.activity import ClusterActivity
 from phantomdb.cluster.faults import PASSING, REASONS
 from phantomdb.cluster.groups.folders import Folders
@@ -24,7 +25,7 @@ from phantomdb.cluster.groups.manager import GroupManager
 from phantomdb.cluster.identity import Identity, packed
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.locks.granting import LockServer
-from phantomdb.cluster.locks.remote import LockClient, RemoteTerm
+from phantomdb.cluster.locks.remote import LockClient
 from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.node import Node
 from phantomdb.cluster.raft import Raft
@@ -114,6 +115,8 @@ class Member:
         self.router.attach(served.database.store)
         served.database.store.allowed_format = self._allowed_format
         self._following = LockClient(self.transactions, self.node.root)
+        on_root = self.transactions.agent.grants.lease
+        self.has_leases = FollowerLeases(on_root, served, identity, self._takes_newcomers).hold
         self.leadership_changes = 0  # how often it has begun or stopped leading a group
         self.node.watch(self._note_leadership)
         self._has_lost_follower = False
@@ -222,15 +225,8 @@ class Member:
             if not self.is_paused:  # else the pause began meanwhile, and has not seen this call
                 return term
 
-    def has_leases(self, term: Term | None, in_transaction: bool, has_grant: bool = False) -> bool:
-        """Return whether a call of a session in this term may run at this follower without a further timestamp grant,
-        as far as it reads only the root and the groups that this node leads."""
-        return (
-            isinstance(term, RemoteTerm)
-            and term.has_leases(has_grant)
-            and self._served.failure is None
-            and (not self.identity.differs if in_transaction else self.is_sound and not self.node.root.is_paused)
-        )
+    def _takes_newcomers(self) -> bool:
+        return self.is_sound and not self.node.root.is_paused
 
     def _current_term(self, reads_anywhere: bool, max_staleness_s: float, needs_leader: bool) -> Term | None:
         began, raft = time.monotonic(), self.node.raft

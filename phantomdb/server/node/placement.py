@@ -66,7 +66,7 @@ class Placement:
         )
 
     def has_leases(self, in_transaction: bool) -> bool:
-        """Whether a call may run at this follower without a timestamp grant; see Member.has_leases()."""
+        """Whether a call may run at this follower without a timestamp grant; see FollowerLeases.hold()."""
         member = None if self._host is None else self._host.member
         return member is not None and member.has_leases(self.bound_term, in_transaction=in_transaction)
 

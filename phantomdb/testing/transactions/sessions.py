@@ -94,7 +94,7 @@ class Session:
         """Begin a statement under the node's lease on the root, and read as the server's loop does. That thread may be
         held up for `pause_s` after it has its snapshot. False: the statement needs begin() and read()."""
         record, began = self.record, self.node.world.now
-        if not self._agent.grants.has_lease():
+        if not self._agent.grants.lease.holds():
             return False
         self._take_snapshot()
         if pause_s:

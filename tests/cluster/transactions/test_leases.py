@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from types import SimpleNamespace
 
 import pytest
 
@@ -12,7 +13,6 @@ from phantomdb.cluster.leader import FOLLOWER_LEASE_S, Leader
 from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.serving import ParticipantServer
-from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.testing.invariants import Violation
@@ -27,7 +27,7 @@ def lease(scene: Script, node: int) -> None:
     for _ in range(2):
         scene.wait(0.01)
         scene.look(R1, node=node)
-    assert scene.machines[node].agent.grants.has_lease()
+    assert scene.machines[node].agent.grants.lease.holds()
 
 
 def start_leased(scene: Script, node: int, key: Key, pause_s: float = 0) -> Transaction:
@@ -85,9 +85,9 @@ def test_a_caller_with_a_grant_needs_neither_a_settled_log_nor_a_running_lease()
         lease(scene, 2)
         scene.change([], [R1], node=1)
         grants = scene.machines[2].agent.grants
-        assert grants.has_lease(has_grant=True) and not grants.has_lease()
+        assert grants.lease.holds(has_grant=True) and not grants.lease.holds()
         scene.wait(FOLLOWER_LEASE_S)
-        assert grants.has_lease(has_grant=True) and not grants.has_lease()
+        assert grants.lease.holds(has_grant=True) and not grants.lease.holds()
 
 
 @pytest.mark.parametrize("is_planned", [True, False])
@@ -163,10 +163,6 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
         Mutant(Leader, "_commit", "if now < until", "if False", "real time"),
         test_the_root_commits_nothing_without_a_node_that_has_a_lease,
     ),
-    "a lease counts beside an entry that is not known to be committed": (
-        Mutant(TimestampGrants, "has_lease", "root.raft.log.last <= root.visible", "True", "real time"),
-        test_a_lease_does_not_count_while_an_entry_may_be_committed,
-    ),
     "a hand-over does not wait for leases": (
         Mutant(Leader, "_hand_over", " or self._leased_s(now)", "", "real time"),
         partial(test_the_next_leader_of_the_root_waits_for_the_end_of_all_leases, True),
@@ -191,3 +187,11 @@ def test_a_rule_of_leases_that_is_left_out_breaks_a_promise(name: str) -> None:
     mutant, case = MUTANTS[name]
     with mutant.patch(), pytest.raises(Violation, match=f"^({mutant.complaint}):"):
         case()
+
+
+def test_a_lease_that_counts_beside_an_entry_that_may_be_committed_breaks_a_promise() -> None:
+    with pytest.raises(Violation, match=r"^real time:"), script() as scene:
+        lease(scene, 2)
+        scene.machines[2].agent.grants.lease.log = SimpleNamespace(replica=SimpleNamespace(last=0))
+        scene.change([], [R1], node=1)
+        read_leased(scene, 2, R1)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 import itertools
 import time
 from collections import Counter
@@ -16,12 +15,12 @@ from typing import Any
 import psycopg
 import pytest
 
+from phantomdb.cluster._ext.leases import FollowerLeases, LockLease
 from phantomdb.cluster.groups.placement import even_followers
 from phantomdb.cluster.locks.link import Link
 from phantomdb.cluster.locks.remote import RemoteTerm
 from phantomdb.cluster.transactions.local_commits import LocalCommits
 from phantomdb.cluster.transactions.requests import Requests
-from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.protocol.questions import ask, nodes_at
@@ -225,11 +224,11 @@ def test_a_snapshot_that_lasts_gets_its_grant_without_a_thread(
 @pytest.mark.parametrize("node", [HOME, 3])
 @pytest.mark.parametrize("level", LEVELS)
 def test_a_statement_after_a_new_entry_of_the_root_gets_its_grant_without_a_thread(
-    shop: Shop, monkeypatch: pytest.MonkeyPatch, level: str, node: int
+    cluster: Cluster, shop: Shop, monkeypatch: pytest.MonkeyPatch, level: str, node: int
 ) -> None:
     link, in_threads, run = shop.regular(level, node=node), [], NodeHost.run
     monkeypatch.setattr(NodeHost, "run", lambda *given: (in_threads.append(given[1]), run(*given))[1])
-    prices, has_lease = itertools.count(11), TimestampGrants.has_lease
+    prices, unsettled = itertools.count(11), SimpleNamespace(replica=SimpleNamespace(last=1 << 63))
 
     def needs_no_thread() -> bool:
         link.execute("BEGIN")
@@ -237,9 +236,8 @@ def test_a_statement_after_a_new_entry_of_the_root_gets_its_grant_without_a_thre
         shop.other.execute("UPDATE item SET price = %s WHERE i = 0", [price := next(prices)])
         in_threads.clear()
         with monkeypatch.context() as patch:  # whenever the statement looks, one more entry is on its way
-            patch.setattr(
-                TimestampGrants, "has_lease", lambda grants, has_grant=False: has_grant and has_lease(grants, True)
-            )
+            for one in cluster.nodes.values():
+                patch.setattr(one.host.member.transactions.agent.grants.lease, "log", unsettled)
             seen = link.execute(PRICE, [0]).fetchall()
         count = len(in_threads)
         assert seen == [(price if level == "read committed" else price - 1,)]
@@ -308,16 +306,16 @@ def test_each_replica_knows_the_preferred_followers_of_its_group(cluster: Cluste
     eventually(lambda: {one.group: one.raft.preferred for one in groups.held()} == expected, PATIENCE_S)
 
 
-def test_a_node_whose_data_differs_has_no_leases_even_for_an_open_transaction(
-    cluster: Cluster, shop: Shop, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_node_whose_data_differs_has_no_leases_even_for_an_open_transaction(cluster: Cluster, shop: Shop) -> None:
     member = cluster.nodes[HOME].host.member
     shop.regular()  # which gives the node a term
-    monkeypatch.setattr(RemoteTerm, "has_leases", lambda *_: True)
-    for differs in (False, True):  # only this copy hears of it, or the node would be rebuilt
-        seen = copy.copy(member)
-        seen.identity = SimpleNamespace(differs=differs)
-        assert [seen.has_leases(shop.term, in_transaction=inside) for inside in (False, True)] == [not differs] * 2
+    term = SimpleNamespace(lease=LockLease(PATIENCE_S, bool), number=shop.term.number, is_over=False)
+    for differs in (False, True):  # only these leases hear of it, or the node would be rebuilt
+        identity = SimpleNamespace(differs=differs)
+        leases = FollowerLeases(
+            member.transactions.agent.grants.lease, cluster.nodes[HOME].host, identity, lambda: True
+        )
+        assert [leases.hold(term, inside, has_grant=True) for inside in (False, True)] == [not differs] * 2
 
 
 def test_a_grant_serves_only_the_statement_that_has_asked_for_it(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> None:
