@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import select
 from collections.abc import Callable
+from functools import partial
 from itertools import count
 
 import zmq
@@ -51,7 +52,8 @@ class Connection:
     """A connection that dials again until it is up.
 
     `new_socket` makes a DEALER with the options that this connection needs. `news` is readable from the time when the
-    connection is made or lost until tend() has seen that."""
+    connection is made or lost until tend() has seen that. send() queues a frame, and returns False if it was dropped,
+    because there is no connection or the queue is full."""
 
     def __init__(self, new_socket: Callable[[], zmq.Socket[bytes]], port: str, news: ConnectionEvents) -> None:
         self._new_socket, self._port, self._news = new_socket, port, news
@@ -60,6 +62,7 @@ class Connection:
         self._keys: Keys | None = None
         self._deadline = 0.0
         self.is_up = False
+        self.send: Callable[[bytes], bool] = _drop
 
     def tend(self, ips: tuple[str, ...], keys: tuple[Keys, ...], now: float) -> bool:
         """Connect, or try the next address or key pair if the last attempt has failed. Return whether the connection
@@ -99,11 +102,8 @@ class Connection:
             ),
         )
         self._news.add(self._sockets[1].fileno())
+        self.send = partial(sockets.send, socket)
         socket.connect(endpoint(ip, self._port))
-
-    def send(self, frame: bytes) -> bool:
-        """Queue a frame. Return False if it was dropped, because there is no connection or the queue is full."""
-        return self._sockets is not None and sockets.send(self._sockets[0], frame)
 
     def last_answer(self) -> bytes | None:
         """Return the last frame that has come back since the previous call, and discard earlier ones."""
@@ -119,4 +119,8 @@ class Connection:
             socket.disable_monitor()  # first: an event for a closed monitor blocks ZeroMQ
             monitor.close()
             socket.close()
-        self._sockets, self.is_up = None, False
+        self._sockets, self.is_up, self.send = None, False, _drop
+
+
+def _drop(_frame: bytes) -> bool:
+    return False

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Annotated, NamedTuple
+from typing import Annotated
 
 from msgspec import Meta, Struct
 
 from phantomdb.cluster.checkpoints import CheckpointMessage
+from phantomdb.cluster.keys import KeyMessage
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import AnyMessage, Number
 
@@ -24,7 +25,7 @@ class GroupCheckpointMessage(Struct, frozen=True, array_like=True):
     message: CheckpointMessage
 
 
-class Request(NamedTuple):
+class Request(Struct, frozen=True):
     """A frame of the node's Service (node.py), with requests and answers. The transport does not decode it."""
 
     sender: int
@@ -61,3 +62,6 @@ class Report(Struct, frozen=True, array_like=True):
     replicas: Annotated[tuple[ReplicaReport, ...], Meta(max_length=HASH_SLOT_COUNT)]
     root_bytes: Number = 0
     problem: str = ""  # why the node cannot make or remove a replica
+
+
+Received = AnyMessage | CheckpointMessage | KeyMessage | GroupMessage | GroupCheckpointMessage | Report | Request

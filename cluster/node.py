@@ -5,7 +5,7 @@
     a disk has synced ----eventfd----+    replica that is due       +--> a sync, when something was written
 
 The loop never waits for a disk, so heartbeats do not either. While nothing is under way it sleeps through its ticks:
-on a busy machine each waking costs far more than its work.
+on a busy machine each waking costs far more than its work. Its passes are compiled (_ext/passes.pyx).
 """
 
 from __future__ import annotations
@@ -20,14 +20,15 @@ from math import inf
 from typing import Protocol, TypeVar
 
 from phantomdb.cluster import members
+from phantomdb.cluster._ext.passes import NodePasses
 from phantomdb.cluster.checkpoints import CheckpointMessage
 from phantomdb.cluster.frames import GroupCheckpointMessage, GroupMessage, Report, Request
 from phantomdb.cluster.key_renewal import KeyRenewal
-from phantomdb.cluster.keys import KeySet
+from phantomdb.cluster.keys import KeyMessage, KeySet
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import Message
-from phantomdb.cluster.raft import Raft, Turn
+from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.replica import ROOT, LocalReplica, Replace
 from phantomdb.cluster.store_log import StoreLog
@@ -37,7 +38,6 @@ from phantomdb.core.support.events import READABLE
 
 T = TypeVar("T")
 TICK_S = 0.05
-IDLE_PASSES = 3  # more passes than this between two ticks mean that the node is under load
 HELD_UP_S = 5.0  # how long to wait for a silent but connected node: a long query may hold its GIL
 GROUP_HEARTBEAT_S = 0.2  # of a group under load; its lease outlasts two
 QUIET_S = 2.0  # between the heartbeats of an idle group
@@ -47,7 +47,7 @@ class Service(Protocol):
     """A protocol that runs in a node's loop beside consensus, and reaches its peers on other nodes by
     Transport.send_request(). No method may block or raise."""
 
-    def receive(self, sender: int, body: memoryview, now: float) -> None:
+    def receive(self, sender: int, body: memoryview) -> None:
         """Handle a frame from another node. Frames may be lost, and small frames overtake large ones."""
 
     def tick(self, connected: set[int], now: float) -> None:
@@ -57,15 +57,13 @@ class Service(Protocol):
     def due(self) -> float:
         """Return the time before which the service has nothing to do, unless something happens."""
 
-    def alarm(self) -> float:
-        """Return the time at which the service needs a pass of the loop, even between two ticks."""
-
     def work(self) -> None:
         """Run in each pass (but those in which only followers of groups have work), before the replicas take their
         turns, so that what it appends to their logs is sent at once."""
 
-    def turn(self, now: float) -> None:
-        """Run at the end of the same passes, after what was committed has become visible."""
+    def turn(self) -> float:
+        """Run at the end of the same passes, after what was committed has become visible. Return the time at which the
+        service needs a pass, even between two ticks."""
 
 
 def begin_group(log: StoreLog, *voters: int) -> None:
@@ -75,7 +73,7 @@ def begin_group(log: StoreLog, *voters: int) -> None:
     log.sync()
 
 
-class Node:
+class Node(NodePasses):
     """The loop of one node, which runs from start() to stop().
 
     When consensus or the root's store fails, the node stops by itself, and `failure` says why. When a group's store
@@ -83,6 +81,8 @@ class Node:
 
     `number`, `log` and `replace` are those of the node's replica of the root (replica.py), and so are `raft`, call()
     and catch_up()."""
+
+    _frequent_messages = GroupMessage, Request, Message
 
     def __init__(
         self, number: int, log: StoreLog, transport: Transport, replace: Replace, *, lease_reads: bool = True
@@ -111,12 +111,11 @@ class Node:
             transport.send_checkpoint_message,
         )
         self.raft, self.log = self.root.raft, log
-        self.replicas = {ROOT: self.root}  # by group; replaced as a whole, so any thread may read it
+        self.replicas = {ROOT: self.root}
         self._service: Service | None = None
         self._watchers: list[Callable[[LocalReplica], object]] = []
         self._poller = transport.news.poller
-        self._by_waker: dict[int, LocalReplica] = {}
-        self._is_ending = False
+        self._by_waker = {}
         self._thread = threading.Thread(target=self._drive, name="phantomdb-raft", daemon=True)
 
     def keep_keys(self, keys: KeySet, save: Callable[[KeySet], None]) -> None:
@@ -281,61 +280,12 @@ class Node:
     def _drive(self) -> None:
         try:
             with closing(self.transport):  # so that the others do not wait for a stopped node
-                self._take_turns()
+                self._work.waker.watch(self._poller)
+                for socket in self.transport.sockets():
+                    self._poller.register(socket.fileno(), READABLE)
+                self._run_passes(TICK_S)
         except BaseException as error:  # noqa: BLE001    nobody else would see it
             self._fail(error)
-
-    def _take_turns(self) -> None:
-        transport, waker, calls, clock = self.transport, self._work.waker, self._work.calls, time.monotonic
-        poll, news = self._poller.poll, transport.news.descriptors
-        waker.watch(self._poller)
-        for socket in transport.sockets():
-            self._poller.register(socket.fileno(), READABLE)
-        next_tick = wakes_at = clock()
-        service_alarm = inf
-        passes, is_loaded = 0, False  # since the last tick, and whether those before it were many
-        while not self._is_ending:
-            has_messages, serves = transport.may_have_input, False
-            timeout_s = 0 if has_messages else wakes_at - clock()
-            for source, _ in poll(timeout_s if timeout_s > 0 else 0):
-                if source == waker.read_fd:
-                    waker.rearm()
-                    serves = True
-                elif replica := self._by_waker.get(source):
-                    replica.waker.rearm()
-                    replica.is_due = True
-                elif source in news:
-                    next_tick = 0.0
-                else:
-                    has_messages = True
-            while calls:
-                calls.popleft()()
-                serves = True
-            now = clock()
-            is_tick = now >= next_tick
-            if has_messages or is_tick:  # after a stall, read messages before timing out the leader
-                serves |= self._receive()
-            if is_tick:
-                next_tick = (clock() // TICK_S + 1) * TICK_S  # in step with the heartbeats of groups
-                self._tick()
-            serves = serves or is_tick or now >= service_alarm
-            if serves and self._service:
-                self._service.work()
-            serves |= self._turn()
-            if serves and self._service:
-                self._service.turn(clock())
-                service_alarm = self._service.alarm()
-            passes += 1
-            if is_tick:
-                passes, is_loaded = 0, passes > IDLE_PASSES
-            wakes_at = next_tick  # under load it is cheaper to tick than to ask
-            if not is_loaded and passes < IDLE_PASSES:
-                wakes_at = max(next_tick, self._due(next_tick - TICK_S))
-            if service_alarm < wakes_at:
-                wakes_at = service_alarm
-            for replica in self.replicas.values():
-                if replica.alarm < wakes_at:
-                    wakes_at = replica.alarm
 
     def _due(self, ticked: float) -> float:
         """Return when the next tick is needed."""
@@ -347,30 +297,16 @@ class Node:
                 return due
         return min(due, self._service.due()) if self._service else due
 
-    def _receive(self) -> bool:
-        """Hand all messages to their recipients. Return whether any was for the service."""
-        has_requests = False
-        for message in self.transport.receive():
-            if isinstance(message, GroupMessage):
-                replica = self.replicas.get(message.group)
-                if replica and replica.raft.replica == message.message.to:
-                    replica.step(message.message)
-            elif isinstance(message, Request):
-                if self._service:
-                    has_requests = True
-                    self._service.receive(message.sender, message.body, time.monotonic())
-            elif isinstance(message, Message):
-                self.root.step(message)
-            elif isinstance(message, Report):
-                self.on_report(message)
-            elif isinstance(message, GroupCheckpointMessage):
-                if replica := self.replicas.get(message.group):
-                    replica.copying.receive(message.message)
-            elif isinstance(message, CheckpointMessage):
-                self.root.copying.receive(message)
-            elif self.key_renewal:
-                self.key_renewal.step(message)
-        return has_requests
+    def _receive_rare(self, message: Report | GroupCheckpointMessage | CheckpointMessage | KeyMessage) -> None:
+        if isinstance(message, Report):
+            self.on_report(message)
+        elif isinstance(message, GroupCheckpointMessage):
+            if replica := self.replicas.get(message.group):
+                replica.copying.receive(message.message)
+        elif isinstance(message, CheckpointMessage):
+            self.root.copying.receive(message)
+        elif self.key_renewal:
+            self.key_renewal.step(message)
 
     def _tick(self) -> None:
         self.connected = connected = self.transport.connected()
@@ -381,35 +317,6 @@ class Node:
             self.key_renewal.tick(now)
         if self._service:
             self._service.tick(connected, now)
-
-    def _turn(self) -> bool:
-        """Let the replicas take their turns. Return whether that may concern the service, which a follower of a group
-        does not."""
-        turns: list[tuple[LocalReplica, Turn]] = []
-        of_groups: list[GroupMessage] = []
-        now = time.monotonic()
-        for replica in self.replicas.values():
-            if (replica.is_due or replica.alarm <= now) and not replica.is_installing:
-                turn = replica.turn()
-                turns.append((replica, turn))
-                if replica is not self.root:
-                    for message in turn.messages:
-                        of_groups.append(GroupMessage(replica.group, message))
-                elif turn.messages:
-                    for lost in self.transport.send(turn.messages):
-                        replica.raft.unreachable(lost)
-        if of_groups:
-            for dropped in self.transport.send_of_groups(of_groups):
-                self.replicas[dropped.group].raft.unreachable(dropped.message.to)
-        concerns_service = False
-        for replica, turn in turns:
-            was_leading = replica.is_leading
-            if replica.failure is not None and not replica.raft.leading:  # else it resigns in its next turn
-                self._end_failed(replica, replica.failure)
-            elif replica.sent(turn):
-                self._tell_watchers(replica)
-            concerns_service = concerns_service or was_leading or replica.is_leading or replica is self.root
-        return concerns_service
 
     def _end_failed(self, replica: LocalReplica, failure: Exception) -> None:
         if replica is self.root:

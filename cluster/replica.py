@@ -1,6 +1,6 @@
 """One replica that a node runs: of the root, or of a group of sharded tables. It joins Raft to a store.
 
-    step(), tick() --> turn() --> the node sends the messages of all replicas together --> sent()
+Its steps and turns are compiled (_ext/turns.pyx).
 
 A replica never waits for the disk: a thread syncs its log, and another installs a checkpoint. During an installation it
 takes no part in consensus, but then it is far behind and nobody relies on it.
@@ -17,6 +17,7 @@ from functools import partial
 from math import inf
 from typing import TypeVar
 
+from phantomdb.cluster._ext.turns import ReplicaTurns
 from phantomdb.cluster.checkpoints import Checkpoint, CheckpointMessage
 from phantomdb.cluster.commit_times import CommitTimes
 from phantomdb.cluster.copying import CheckpointTransfer
@@ -47,12 +48,14 @@ Replace = Callable[[IncomingCheckpoint], LocalStore]
 Confirmed = Callable[[bool], object]
 
 
-class LocalReplica:
+class LocalReplica(ReplicaTurns):
     """Raft and a store on one node. Any thread may read the fields and call the methods of the first part; the other
     methods are for the node's loop.
 
     A thread calls `replace` when a checkpoint has to replace the store. That function must close the store, call
     install() with it, reopen it, and return the new store."""
+
+    _store_errors = STORE_ERRORS
 
     def __init__(
         self,
@@ -67,31 +70,21 @@ class LocalReplica:
         self.group = group
         self.raft = Raft(number, log, time.monotonic(), settings)
         self.log = log
-        self.visible = 0  # readers of the store see all entries up to this one
-        self.is_leading = False  # it leads, and all that earlier leaders have committed is visible
         self.requests = 0  # counted by whoever serves them; they keep the lease alive
         self.commit_times = CommitTimes()
-        self.is_frozen = False  # see freeze()
-        self.is_due = True  # whether it needs a turn
-        self.alarm = inf  # when it needs one, even between two ticks
-        self.is_installing = self.is_stopped = False
-        self.failure: PhantomError | None = None  # of its store; the node then ends the replica
+        self.is_stopped = False
         self.paused_at = -inf  # see pause()
-        self._pause = 0, -inf  # the term, and the time at which it ends
         self._held_back_at = -inf
-        self.waker = Waker()  # signalled by commits and syncs, from start() to close()
+        self.waker = Waker()
         self.syncs = LogSyncs(log, work, self.waker.write_fd, self._note_synced)
         self._work, self._replace = work, replace
         self._deferred: list[Call] = []  # calls that wait for the end of an installation
         self._reads: dict[int, tuple[float, Confirmed]] = {}  # by number: (deadline, callback)
-        self._ready: list[tuple[int, int]] = []  # (entry that must be visible, number)
         self._read_number = int.from_bytes(os.urandom(7), "little")  # random, so that a restart reuses no number
         self._uses = 0  # of its lease, at the last tick
         self._led_at = -inf
-        self._is_recovering = False
         self._prolonged = time.monotonic()
         self._arrival = IncomingCheckpoint(log.store.file_system, log.store.directory)
-        self._arrived: Checkpoint | None = None  # waits to replace the store
         self.copying = CheckpointTransfer(
             number,
             OutgoingCheckpoints(log),
@@ -116,11 +109,6 @@ class LocalReplica:
 
     def note_held_back(self) -> None:
         self._held_back_at = time.monotonic()
-
-    @property
-    def is_paused(self) -> bool:
-        term, until = self._pause
-        return term == self.raft.term and time.monotonic() < until
 
     def post(self, call: Call) -> None:
         """Have the loop run `call` before the replica's next turn."""
@@ -203,7 +191,7 @@ class LocalReplica:
         that every call of a client takes the path on which it can be made to wait."""
         if not self.is_paused:
             self.paused_at = time.monotonic()
-        self._pause = self.raft.term, until
+        self._paused_term, self._paused_until = self.raft.term, until
 
     def confirm(self, confirmed: Confirmed) -> None:
         """Have `confirmed` called with True once all that was committed before this call is visible here, or with False
@@ -218,15 +206,6 @@ class LocalReplica:
         if not self.is_due:
             self.is_due = True
             self._work.wake()
-
-    def step(self, message: AnyMessage) -> None:
-        if not (self.is_installing or self.failure or (self.is_frozen and type(message) is Append)):
-            try:
-                # Read the clock after receiving: the leader lease must not start before the leader sent the message.
-                self.raft.step(message, time.monotonic())
-            except STORE_ERRORS as error:
-                self.failure = error
-            self.is_due = True
 
     def tick(self, connected: set[int], arriving: dict[int, int], now: float) -> None:
         """Advance the timers. `connected` and `arriving` come from the transport, and are by node."""
@@ -264,59 +243,12 @@ class LocalReplica:
             return now
         return self.raft.idle_until
 
-    def turn(self) -> Turn:
-        """Take a turn of Raft. The caller sends the messages and then calls sent(), or ends the replica if it has a
-        `failure`."""
-        try:
-            if self.failure is None:
-                return self._turn()
-        except STORE_ERRORS as error:
-            self.failure = error
+    def _has_entries(self, message: AnyMessage) -> bool:
+        return type(message) is Append
+
+    def _last_turn(self) -> Turn:
+        """Resign, because the store has failed."""
         return Turn(self.raft.resign(time.monotonic()), self.visible, [], 0, [])
-
-    def _turn(self) -> Turn:
-        raft, log = self.raft, self.log
-        self.is_due = False
-        log.replica.rearm_wake_fd()  # commits from now on wake the loop again
-        if raft.leading:
-            log.replica.set_paused(not raft.accepts)  # before a transferee is told that it has all
-        turn = raft.turn(time.monotonic())
-        awaits_disk = raft.awaits_disk  # perhaps for a sync that has ended during the turn
-        if awaits_disk or log.written > log.synced:
-            self.syncs.request(awaits_disk)
-        if leading := raft.leading:
-            if not raft.lease_until or self.is_paused:
-                log.replica.lease(0)  # before a message gives the lease away
-            self.commit_times.note(raft.term_index.newest.last, turn.committed)
-            self.alarm = leading.overdue_at
-        elif turn.role_changes:
-            self.commit_times.forget()
-            self.alarm = inf
-        # Commit before others hear of it: a client that reads it there must also find it here, under the lease.
-        if turn.committed > self.visible:
-            log.commit(turn.committed)
-            self.visible = turn.committed
-        return turn
-
-    def sent(self, turn: Turn) -> bool:
-        """Complete a turn whose messages have been sent. Return whether `is_leading` has changed."""
-        raft = self.raft
-        if raft.leading and (lease_until := raft.lease_until) and not self.is_paused:
-            self.log.replica.lease(lease_until)  # after all that was committed is visible
-        if turn.role_changes or (raft.vote_floor[0] and raft.is_recovering != self._is_recovering):
-            self._log_changes(turn)
-        if turn.behind:
-            self.note_held_back()
-            self.copying.fetch_from(turn.behind)
-        if turn.reads or self._ready:
-            self._answer_reads(turn)
-        if self._arrived:
-            self.syncs.stop()
-            if not self.syncs.is_active:
-                self._install(self._arrived)
-        is_leading = raft.leading is not None and self.visible >= raft.leading.first
-        has_changed, self.is_leading = is_leading != self.is_leading, is_leading
-        return has_changed
 
     def _run(self, call: Call) -> None:
         if self.is_installing:
@@ -368,6 +300,16 @@ class LocalReplica:
 
     def _note_arrival(self, checkpoint: Checkpoint) -> None:
         self._arrived = checkpoint
+
+    def _tend_checkpoint(self, source: int) -> None:
+        """Fetch a checkpoint from the replica `source`, unless that is 0, and install one that has arrived."""
+        if source:
+            self.note_held_back()
+            self.copying.fetch_from(source)
+        if self._arrived:
+            self.syncs.stop()
+            if not self.syncs.is_active:
+                self._install(self._arrived)
 
     def _install(self, checkpoint: Checkpoint) -> None:
         section, newest = checkpoint.section, self.raft.term_index.newest

@@ -13,6 +13,7 @@ from collections.abc import Callable
 import msgspec
 from msgspec import Struct
 
+from phantomdb.cluster._ext.log_positions import LogPositions
 from phantomdb.cluster.locks.leading_table import LeadingTable
 from phantomdb.cluster.log import LogFull, Section, State
 from phantomdb.cluster.members import Members
@@ -20,8 +21,6 @@ from phantomdb.core.errors import DiskFull, StorageError
 from phantomdb.core.storage.replication import save_state
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.term import Term
-
-STATE_BYTES = 8  # what a saved state counts in `written`
 
 
 class _Mark(Struct, frozen=True, array_like=True):
@@ -35,15 +34,11 @@ def section_of(index: int, mark: bytes, last: int) -> Section:
     return Section(index, fields.term, fields.members, last)
 
 
-class StoreLog:
+class StoreLog(LogPositions):
     """Implements cluster.log.Log. A separate thread calls sync() whenever `written` is ahead of `synced`."""
 
     def __init__(self, store: LocalStore) -> None:
-        self._written_before = 0  # by the stores that checkpoints have replaced
         self._mutex = threading.Lock()
-        self._saves = 0  # the mutex guards this, `_saves_synced` and `_unsaved_from`
-        self._saves_synced = 0  # how many of them are on disk for certain
-        self._unsaved_from: int | None = None  # what `written` was before the first unsaved state
         self.before_leading: Callable[[LocalStore], object] | None = None  # while it still refuses commits
         self.on_refusal: Callable[[StorageError], object] = lambda _error: None  # before each LogFull
         self._take(store)
@@ -66,26 +61,6 @@ class StoreLog:
                 self._unsaved_from = None
                 self._saves_synced = self._saves
             self._state = state
-
-    @property
-    def start(self) -> int:
-        return self.replica.start
-
-    @property
-    def last(self) -> int:
-        return self.replica.last
-
-    @property
-    def written(self) -> int:
-        return self._written_before + self.replica.written + self._saves * STATE_BYTES
-
-    @property
-    def synced(self) -> int:
-        if self._saves_synced == self._saves:  # no thread is saving, and only the caller's would begin
-            return self._written_before + self.replica.synced + self._saves_synced * STATE_BYTES
-        with self._mutex:
-            synced = self._written_before + self.replica.synced + self._saves_synced * STATE_BYTES
-            return synced if self._unsaved_from is None else min(synced, self._unsaved_from)
 
     def state(self) -> State:
         return self._state
@@ -110,10 +85,6 @@ class StoreLog:
                 self._unsaved_from = self.written
             self._state = state
             self._saves += 1
-
-    def has_unsaved_state(self) -> bool:
-        """Return whether sync() is needed. If not, it is enough to sync the engine's log."""
-        return self._unsaved_from is not None
 
     def sync(self) -> None:
         """Put all that was written before the call on disk. Raises LogFull if the term and the vote cannot be saved for

@@ -28,18 +28,21 @@ import struct
 import time
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from typing import get_args
 
 import msgspec
 import zmq
 from zmq.utils import z85
 
 from phantomdb.cluster._ext import sockets
+from phantomdb.cluster._ext.framing import Framing, decode_request
 from phantomdb.cluster.checkpoints import CheckpointMessage
 from phantomdb.cluster.connection import Connection, ConnectionEvents, endpoint
-from phantomdb.cluster.frames import GroupCheckpointMessage, GroupMessage, Report, Request
+from phantomdb.cluster.frames import GroupCheckpointMessage, GroupMessage, Received, Report, Request
 from phantomdb.cluster.keys import KeyMessage, Keys
 from phantomdb.cluster.members import node_of
-from phantomdb.cluster.messages import AnyMessage, Append, Message, encode
+from phantomdb.cluster.messages import AnyMessage, Append, encode
 from phantomdb.cluster.names import HostAddresses, host_and_port, is_loopback, resolve
 from phantomdb.cluster.pieces import PIECE_BYTES, RECEIPT, WHOLE_BYTES_MAX, Assembly, split
 
@@ -65,15 +68,6 @@ CALM_S = 0.5  # between looks at the connections, while all are up and have noth
 _ZAP_DOMAIN = b"phantomdb"
 _SENDER = struct.Struct("<I")
 
-Received = AnyMessage | CheckpointMessage | KeyMessage | GroupMessage | GroupCheckpointMessage | Report | Request
-
-
-def _decode_request(body: memoryview | bytearray) -> list[Request]:
-    if len(body) < _SENDER.size:
-        raise ValueError("a request has no sender")
-    return [Request(_SENDER.unpack_from(body)[0], memoryview(body)[_SENDER.size :])]
-
-
 _decode: dict[bytes, Callable[[memoryview | bytearray], Sequence[Received]]] = {
     CONSENSUS: msgspec.msgpack.Decoder(list[AnyMessage]).decode,
     CHECKPOINTS: msgspec.msgpack.Decoder(list[CheckpointMessage]).decode,
@@ -81,9 +75,10 @@ _decode: dict[bytes, Callable[[memoryview | bytearray], Sequence[Received]]] = {
     GROUPS: msgspec.msgpack.Decoder(list[GroupMessage]).decode,
     GROUP_CHECKPOINTS: msgspec.msgpack.Decoder(list[GroupCheckpointMessage]).decode,
     REPORTS: msgspec.msgpack.Decoder(list[Report]).decode,
-    REQUESTS: _decode_request,
+    REQUESTS: partial(decode_request, Request),
 }
-_NAMING_THEIR_NODE = Message, Report
+# The root's messages and reports name their node, and all but entries come on its control connection.
+_NAMING_THEIR_NODE = frozenset((*get_args(AnyMessage), Report)) - {Append}
 _WHOLE_OF = {piece: whole for whole, piece in PIECE_OF.items()}
 
 
@@ -149,14 +144,14 @@ class _Link:
         return True
 
 
-class Transport:
+class Transport(Framing):
     """A node's connections to all others. For one thread. `address` is host:port; with port 0 the system picks a port,
     which `address` then has."""
 
     def __init__(self, cluster: bytes, address: str, keys: Keys | None = None) -> None:
         if len(cluster) != CLUSTER_BYTES:
             raise ValueError(f"a cluster is named by {CLUSTER_BYTES} bytes")
-        self._head = VERSION + cluster
+        self._head, self._decoders, self._naming_their_node = VERSION + cluster, _decode, _NAMING_THEIR_NODE
         self.node = 0  # the sender that requests name; the node sets it
         self._keys: tuple[Keys, ...] = (keys,) if keys else ()  # see use_keys()
         host, port = self._place(address)
@@ -166,9 +161,8 @@ class Transport:
         self._links: dict[int, _Link] = {}
         self._assembly = Assembly()
         self.news = ConnectionEvents()  # when it has an event, call connected()
-        self.may_have_input = True  # although no descriptor of sockets() says so
+        self.may_have_input = True
         self._calm_until = 0.0
-        self.refused = 0  # frames that were malformed or from another cluster
         if keys:
             # libzmq asks here about each connection before it lets it in.
             self._doorman: zmq.Socket[bytes] | None = self._context.socket(zmq.REP)
@@ -351,10 +345,6 @@ class Transport:
             return self._send_control(node, REQUESTS, body)
         return len(body) <= WHOLE_BYTES_MAX and self._send_bulk(node, REQUESTS, body)
 
-    def _send_control(self, replica: int, kind: bytes, body: bytes) -> bool:
-        link = self._links.get(replica)
-        return link is not None and link.control.send(b"%b%b%b" % (self._head, kind, body))
-
     def _send_bulk(self, replica: int, kind: bytes, body: bytes) -> bool:
         link = self._links.get(replica)
         if len(body) > PIECE_BYTES:  # later ticks may have to send the rest
@@ -363,38 +353,13 @@ class Transport:
 
     # ---- receiving -------------------------------------------------------------------------------
 
-    def receive(self) -> Iterator[Received]:
-        """Yield the received messages of up to FRAMES_A_TURN frames; the rest waits for the next call."""
+    def receive(self) -> list[Received]:
+        """Return the received messages of up to FRAMES_A_TURN frames; the rest waits for the next call."""
         if self._doorman:
             self._let_in(self._doorman)
-        self.may_have_input = True
-        for _ in range(FRAMES_A_TURN):
-            if (parts := sockets.receive(self._receiver)) is None:
-                self.may_have_input = False
-                return
-            try:
-                messages = self._read(*parts)
-            except (msgspec.DecodeError, ValueError):
-                self.refused += 1
-                continue
-            yield from messages
+        return self._receive(self._receiver, FRAMES_A_TURN)
 
-    def _read(self, connection: bytes, frame: bytes) -> Sequence[Received]:
-        if not frame:
-            self._send_receipt(connection, 0)
-            return []
-        kind, body = frame[HEAD_BYTES : HEAD_BYTES + 1], memoryview(frame)[HEAD_BYTES + 1 :]
-        if frame[:HEAD_BYTES] != self._head:
-            raise ValueError("of another cluster or version")
-        if decode := _decode.get(kind):
-            messages = decode(body)
-            # The root's messages and reports name their node, and all but entries come on its control connection.
-            if kind in (CONSENSUS, REPORTS) and messages:
-                first = messages[0]
-                is_control = type(first) is not Append
-                if is_control and isinstance(first, _NAMING_THEIR_NODE) and (link := self._links.get(first.sender)):
-                    link.inbound = connection
-            return messages
+    def _read_piece(self, connection: bytes, kind: bytes, body: memoryview) -> Sequence[Received]:
         if kind not in _WHOLE_OF:
             raise ValueError("of an unknown kind")
         arrived, is_whole = self._assembly.add(connection, body, time.monotonic())

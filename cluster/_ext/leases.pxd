@@ -1,3 +1,4 @@
+# The lease on the root, which a node's router also reads.
 cimport cython
 
 

@@ -7,6 +7,7 @@ from heapq import heappop, heappush
 from itertools import count
 from typing import TypeVar
 
+from phantomdb.cluster._ext.leadership_fields import LeadershipFields, has_news
 from phantomdb.cluster.members import node_of
 from phantomdb.cluster.transactions.host import AgentHost, Replica
 from phantomdb.cluster.transactions.requests import Elsewhere, NoAnswer
@@ -17,14 +18,14 @@ T = TypeVar("T")
 READY_S = 1.0  # how long a request waits for a new leader to get ready
 
 
-class Leadership:
+class Leadership(LeadershipFields):
     """One term of one replica, from the commit of its first entry on."""
 
     def __init__(self, replica: Replica, host: AgentHost, tasks: Tasks) -> None:
         self.on_commit: Callable[[int], object] = lambda _visible: None  # called before anybody hears of the entries
         self.replica, self.group, self.term = replica, replica.group, replica.raft.term
         self._leader, self._host, self._tasks = replica.raft.leading, host, tasks
-        self.ready: Future[Participant] = Future()  # any thread may use it once it is done
+        self.ready, self._now = Future(), host.now
         self.intents: dict[int, tuple[int, int]] = {}  # by holder: (its coordinator, its token)
         self.stuck: dict[bytes, str] = {}  # prepared transactions whose primary is down, and why
         self._visible = replica.visible
@@ -32,22 +33,10 @@ class Leadership:
         self._waiting: list[tuple[int, int, Future[None]]] = []  # for an entry's commit; a heap
         self._numbers = count()
 
-    @property
-    def is_over(self) -> bool:
-        return self.replica.raft.leading is not self._leader or not self.replica.is_leading
-
     def require(self) -> None:
         """Raise Elsewhere if the term is over."""
         if self.is_over:
             raise Elsewhere(node_of(self.replica.raft.leader))
-
-    @property
-    def has_lease(self) -> bool:
-        """Whether the participant is ready, and no other replica leads. Any thread may read this."""
-        ready = self.ready
-        return (
-            ready.is_done and not ready.error and self._host.now() < self.replica.raft.lease_until and not self.is_over
-        )
 
     async def confirm(self) -> None:
         """Make sure that no other replica led at some time after the call began. Raises Elsewhere if that cannot be
@@ -143,6 +132,8 @@ class Leaderships:
         return leadership
 
     def turn(self) -> None:
+        if not has_news(self.by_group, self._host.replicas):
+            return
         for group, leadership in list(self.by_group.items()):
             if leadership.is_over:
                 del self.by_group[group]

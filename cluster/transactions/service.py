@@ -245,7 +245,7 @@ class Transactions:
 
     # ---- for the loop: Service -------------------------------------------------------------------
 
-    def receive(self, sender: int, body: memoryview, _now: float) -> None:
+    def receive(self, sender: int, body: memoryview) -> None:
         try:
             self.agent.requests.receive(sender, body)
         except ValueError:
@@ -258,9 +258,6 @@ class Transactions:
     def due(self) -> float:
         return 0.0 if self.agent.requests.is_waiting else self.agent.tasks.due()
 
-    def alarm(self) -> float:
-        return self.agent.tasks.alarm()
-
     def work(self) -> None:
         submitted, tasks = self._submitted, self.agent.tasks
         self._is_awake = False  # first: work that comes later wakes the loop again
@@ -269,9 +266,6 @@ class Transactions:
             tasks.start(work).then(done)
         tasks.run()
 
-    def turn(self, _now: float) -> None:
+    def turn(self) -> float:
         self.agent.turn()
-        for replica in self._node.replicas.values():
-            if replica.is_due and not replica.is_installing:
-                self._node.wake()
-                break
+        return self.agent.tasks.alarm()

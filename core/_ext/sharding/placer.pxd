@@ -1,3 +1,4 @@
+# Where keys lie, for the reads and statements in a group that this node leads.
 cimport cython
 from libc.stddef cimport size_t
 from libc.stdint cimport uint32_t, uint64_t

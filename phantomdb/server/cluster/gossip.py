@@ -73,7 +73,8 @@ class Gossip:
 
     def has_older_nodes(self) -> bool:
         """Whether a member runs version 0.2.0 or an earlier one, or has not been heard since this node's start."""
-        return not self.conditions.with_lock_table.issuperset(self._node.raft.members.all)
+        members = self._node.raft.members
+        return not self.conditions.with_lock_table.issuperset(members.voters + members.learners + members.outgoing)
 
     def ask(self, address: str, what: str, *arguments: object) -> Any:
         """Ask another node as one of the cluster. All nodes share one key for encrypted connections."""

@@ -13,7 +13,6 @@ from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
 from itertools import count
-from math import inf
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -217,28 +216,14 @@ def test_what_is_committed_is_visible_here_before_others_hear_of_it() -> None:
     """Whoever has read it at another node, and reads here by the lease then, must find it."""
     steps = mock.Mock()
     steps.log.written = steps.log.synced = 0
-    steps.raft.lease_until = 1.0
+    steps.raft.lease_until, steps.raft.leading.overdue_at = 1.0, 2.0
     steps.raft.leading.first, steps.raft.vote_floor = 1, (0, 0)
     steps.raft.turn.return_value = Turn([mock.Mock()], 5, [], 0, [])
     steps.transport.send.return_value = ()
     root, node = LocalReplica.__new__(LocalReplica), Node.__new__(Node)
-    vars(root).update(
-        log=steps.log,
-        raft=steps.raft,
-        commit_times=mock.Mock(),
-        visible=0,
-        is_due=True,
-        _ready=[],
-        syncs=mock.Mock(),
-        alarm=inf,
-        is_installing=False,
-        is_leading=True,
-        _is_recovering=False,
-        _arrived=None,
-        _pause=(0, 0.0),
-        failure=None,
-    )
-    vars(node).update(root=root, replicas={ROOT: root}, transport=steps.transport)
+    root.log, root.raft, root.commit_times, root.syncs = steps.log, steps.raft, mock.Mock(), mock.Mock()
+    root.is_leading = True
+    node.root, node.replicas, node.transport = root, {ROOT: root}, steps.transport
     node._turn()
     assert [name for name, _, _ in steps.mock_calls][-3:] == ["log.commit", "transport.send", "log.replica.lease"]
 
