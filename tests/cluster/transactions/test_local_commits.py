@@ -82,17 +82,17 @@ class Client:
 
     def fall_behind(self) -> None:
         """The node gets no entries of the root until it has run its next statement, or has turned it down."""
-        root, patch = self.node.host.member.node.root, self._monkeypatch
-        step, has_run = root.step, threading.Event()
+        raft, patch = self.node.host.member.node.raft, self._monkeypatch
+        step, has_run = raft.step, threading.Event()
 
-        def hold_back(message: AnyMessage) -> None:
+        def hold_back(message: AnyMessage, now: float) -> None:
             if has_run.is_set() or type(message) is not Append:
-                step(message)
+                step(message, now)
 
         def then_catch_up(method: Callable[..., Any]) -> Callable[..., Any]:
             return lambda *arguments: (method(*arguments), has_run.set())[0]
 
-        patch.setattr(root, "step", hold_back)
+        patch.setattr(raft, "step", hold_back)
         patch.setattr(LocalCommits, "add", then_catch_up(LocalCommits.add))
         patch.setattr(
             Peer,

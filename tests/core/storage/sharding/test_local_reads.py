@@ -55,6 +55,21 @@ def test_a_tenants_statements_make_no_trip(plain: phantomdb.Database, groups: Lo
     assert plain.sql("SELECT count(*) FROM task WHERE org = 3").fetchone() == (700 + 2 * (40 - 14),)
 
 
+def test_only_the_first_change_and_that_after_a_savepoint_enter_the_group(
+    plain: phantomdb.Database, groups: LocalGroups, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    entered, enter = [], Participant.validate_and_lock_small
+    monkeypatch.setattr(Participant, "validate_and_lock_small", lambda *given: entered.append(1) or enter(*given))
+    plain.sql("BEGIN ISOLATION LEVEL READ COMMITTED")
+    for member in range(6):
+        if member == 3:
+            plain.sql("SAVEPOINT half")
+        plain.sql("UPDATE member SET name = 'new' WHERE org = 3 AND id = ?", [member])
+    plain.sql("ROLLBACK TO half; COMMIT")
+    assert len(entered) == 2
+    assert plain.sql("SELECT id FROM member WHERE name = 'new' ORDER BY id").fetchall() == [(0,), (1,), (2,)]
+
+
 @pytest.mark.parametrize("order", ["ASC", "DESC"])
 @pytest.mark.parametrize("taken", [1, 32, 33, 160, 690])
 def test_a_scan_goes_on_at_the_next_leader(
