@@ -192,9 +192,9 @@ def test_no_row_is_lost_when_all_stores_of_a_group_fail_at_once(
 
 def test_damage_at_a_groups_leader_fails_no_read(cluster: Cluster) -> None:
     damaged = led(cluster, 3)[0]
-    damaged.store.flush()
+    # a flush leaves a memtable until its entries are committed, which those of a new leader may not be yet
+    eventually(lambda: damaged.store.flush() or list(damaged.store.tree.tables()))
     tables = [Path(damaged.store.path(table_name(table.number))) for table in damaged.store.tree.tables()]
-    assert tables
     for table in tables:
         with table.open("r+b") as file:
             file.write(b"\xff" * 32)
