@@ -97,6 +97,7 @@ class Operation(StrEnum):
     DYNAMIC_QUERY = auto()  # it runs a query that it gets as a text, and so may read any table
     TRANSITION_ROWS = auto()  # of the running trigger
     NEXT_VALUE = auto()
+    TYPE_OF = auto()
     DISTANCE = auto()  # of two vectors
     TEXT_RANK = auto()  # ts_rank() and ts_rank_cd()
     SCORE = auto()  # `<@>`, whose value depends on an index

@@ -150,6 +150,7 @@ scalar(
     is_strict=False,
     takes_types=True,
     volatility=Volatility.STABLE,
+    operation=Operation.TYPE_OF,
 )
 
 
