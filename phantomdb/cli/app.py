@@ -494,6 +494,9 @@ def serve(
     database: Options,
 ) -> None:
     """Offer a database over HTTP, until Ctrl-C or SIGTERM."""
+    from phantomdb.server.interpreter import tune_allocator
+
+    tune_allocator()
     from phantomdb.server.ending import leave_if_told
     from phantomdb.server.run import serve as run
 

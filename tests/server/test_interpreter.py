@@ -85,3 +85,21 @@ for _ in range(1000):
 print(resource.getrusage(resource.RUSAGE_SELF).ru_minflt - before)"""
     page_faults = int(subprocess.run([sys.executable, "-c", script], capture_output=True, check=True).stdout)
     assert page_faults < 1000
+
+
+@pytest.mark.parametrize("first", ["pass", "Budget(1)"])
+def test_a_budget_counts_the_arenas_of_a_process_that_serves_and_they_are_given_back(first: str) -> None:
+    script = f"""
+from phantomdb.core.support.budgets import Budget, charged_to
+from phantomdb.core.support.system import IS_PORTABLE, resident_bytes
+from phantomdb.server.interpreter import tune_for_serving
+{first}
+tune_for_serving()
+before, chain = resident_bytes(), None
+with charged_to(budget := Budget(1 << 30)):
+    for _ in range(200_000):
+        chain = chain, bytes(400)
+assert budget.used_bytes > 80 << 20
+del chain
+assert budget.used_bytes < 8 << 20 and (IS_PORTABLE or resident_bytes() - before < 32 << 20)"""
+    subprocess.run([sys.executable, "-c", script], check=True)

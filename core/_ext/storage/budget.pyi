@@ -26,3 +26,6 @@ def current_budget() -> Budget | None:
 
 def is_spent() -> bool:
     """Whether the calling thread has a budget that is spent."""
+
+def wraps_allocators() -> bool:
+    """Whether Python's allocators count for budgets, as they do from the first budget of the process on."""

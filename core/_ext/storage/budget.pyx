@@ -293,6 +293,10 @@ cdef void _wrap(PyMemAllocatorDomain domain, PyMemAllocatorEx *inner) noexcept:
     PyMem_SetAllocator(domain, &outer)
 
 
+def wraps_allocators():
+    return _is_installed
+
+
 cdef void _install() noexcept:
     """The wrappers keep the contexts, so a thread that allocates meanwhile may see any mix of old and new fields."""
     global _is_installed

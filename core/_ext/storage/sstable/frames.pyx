@@ -12,9 +12,10 @@ from libc.stdint cimport uint32_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memset
-from posix.mman cimport MAP_ANONYMOUS, MAP_FAILED, MAP_PRIVATE, PROT_READ, PROT_WRITE, mmap, munmap
+from posix.mman cimport munmap
 
 from ..census cimport FRAME, count_birth, count_death
+from ..huge_pages cimport map_aligned_page
 from ..platform cimport HUGE_PAGE_BYTES, add_u32, mutex_destroy, mutex_init, mutex_lock, mutex_unlock, sub_u32
 from ..system cimport advise_huge_pages
 
@@ -62,20 +63,6 @@ cdef void frame_pool_free(FramePool *pool) noexcept nogil:
     free(pool)
 
 
-# Maps 2 MiB aligned to 2 MiB, by mapping twice as much and unmapping the excess on both sides.
-cdef char *_map_chunk() noexcept nogil:
-    cdef char *mapping = <char *> mmap(NULL, 2 * HUGE_PAGE_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS,
-                                       -1, 0)
-    cdef size_t before
-    if mapping == <char *> MAP_FAILED:
-        return NULL
-    before = (HUGE_PAGE_BYTES - (<size_t> mapping & (HUGE_PAGE_BYTES - 1))) & (HUGE_PAGE_BYTES - 1)
-    if before:
-        munmap(mapping, before)
-    munmap(mapping + before + HUGE_PAGE_BYTES, HUGE_PAGE_BYTES - before)
-    return mapping + before
-
-
 cdef void _open_chunk(FramePool *pool, FrameChunk *chunk) noexcept nogil:
     if pool.open == NULL:
         chunk.next = chunk.previous = chunk
@@ -95,7 +82,7 @@ cdef void _close_chunk(FramePool *pool, FrameChunk *chunk) noexcept nogil:
 
 
 cdef bint _add_chunk(FramePool *pool) noexcept nogil:
-    cdef FrameChunk *chunk = <FrameChunk *> _map_chunk()
+    cdef FrameChunk *chunk = <FrameChunk *> map_aligned_page()
     if chunk == NULL:
         return False
     if pool.chunk_count:                 # a small database would pay more for zeroing the first page than it gains
