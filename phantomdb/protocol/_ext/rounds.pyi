@@ -29,5 +29,4 @@ class Rounds:
     _eager_poll: EagerPoll | None
     _keys_may_differ: Callable[[], bool]
     _switch_interval: SwitchInterval
-    _woken_number: int  # the descriptor by which other threads wake the loop
     def _round(self, timeout_s: float | None) -> None: ...

@@ -54,7 +54,6 @@ cdef class Rounds:
     cdef public SwitchInterval _switch_interval
     cdef public object _keys_may_differ, _tasks, _poller, changes, brief_waits, across_nodes
     cdef public double _rests_until_s
-    cdef public int _woken_number
     cdef int only, alone_count       # the only active descriptor, and for how many rounds
 
     def _round(self, timeout_s):
@@ -82,13 +81,13 @@ cdef class Rounds:
             tasks.popleft()()
 
     cdef int take(self, number, int event) except -1:
-        if <int> number == self.only:
-            self.alone_count = min(self.alone_count + 1, <int> ALONE_ROUNDS)
-        elif <int> number != self._woken_number:             # which is no client
-            self.only, self.alone_count = number, 0
         if (peer := self._peers.get(number)) is None:
             self._take_event(number)
             return 0
+        if <int> number == self.only:
+            self.alone_count = min(self.alone_count + 1, <int> ALONE_ROUNDS)
+        else:
+            self.only, self.alone_count = number, 0
         try:
             if event & OUTPUT:
                 peer.flush()

@@ -10,15 +10,15 @@ from __future__ import annotations
 
 import socket
 import threading
+from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from queue import SimpleQueue
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.storage.transactions.transaction import finish_commits
 from phantomdb.core.support.events import Waker
-from phantomdb.protocol.answers import Failure, Rows
-from phantomdb.protocol.errors import described
+from phantomdb.protocol._ext.commit_waiter import CommitWaiter
+from phantomdb.protocol.answers import Rows
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.engine import Engine
@@ -28,8 +28,9 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.protocol._ext.fast_answers import FastAnswers
 
-# A commit's position, and who awaits it: the connection, the call and its answer, or a function that takes its error.
-Begun = tuple[tuple[int, int], tuple["FastAnswers", Any, Any, bytes] | Callable[[Exception | None], None]]
+# Who awaits a commit: the connection, the call and its answer, or a function that takes its error.
+Awaiting = tuple["FastAnswers", Any, Any, bytes] | Callable[[Exception | None], None]
+Begun = tuple[tuple[int, int], Awaiting]  # with its position
 
 
 class DeferredCommit:
@@ -66,20 +67,18 @@ class Changes:
 
     def __init__(self, engine: Engine, replica: Replica | None = None) -> None:
         self._engine, self._replica = engine, replica
-        self.woken = -1  # to be polled for input; then call answer_many()
+        self.waker = Waker()  # the loop watches it, and then calls answer_ended()
         if replica is not None:
-            self._waker = Waker()
-            self.woken = self._waker.read_fd
-            replica.set_outcome_fd(self._waker.write_fd, self._answer)
+            replica.set_outcome_fd(self.waker.write_fd, self.answer_ended)
         self.begun: list[Begun] = []  # since hand_over(), by all connections
-        self._groups: SimpleQueue[list[Begun]] = SimpleQueue()  # an empty group ends the thread
-        self._thread: threading.Thread | None = None  # waits for the disk; started on demand
-        self._handed = self._finished = 0  # commits, of that thread
+        self._waiter = CommitWaiter(engine, self.waker.write_fd)
+        self._waiting: deque[Begun] = deque()  # those that the waiter has
+        self._thread: threading.Thread | None = None  # runs the waiter; started on demand
 
     @property
     def is_idle(self) -> bool:
         """Whether its thread has nothing to do."""
-        return self._handed == self._finished
+        return not self._waiting
 
     def hand_over(self, is_alone: bool) -> None:
         """Called after a round in which commits have begun. While one connection `is_alone`, the loop's thread waits
@@ -88,73 +87,54 @@ class Changes:
         self.begun.clear()
         if self._replica is not None:
             self._replica.expect(begun)
-            return
-        if is_alone:
+        elif is_alone or not self._waiter.is_needed:
             self._finish(begun)
-            return
-        if self._thread is None:
-            self._thread = threading.Thread(target=self._work, name="phantomdb-commits", daemon=True)
-            self._thread.start()
-        self._handed += len(begun)
-        self._groups.put(begun)
-
-    def answer_many(self) -> None:
-        self._waker.clear()
-        self._answer()
-
-    def _answer(self) -> None:
-        """Answer the commits that consensus has decided, for better or worse. Any thread may call this."""
-        assert self._replica is not None
-        for awaiting, error in self._replica.take_outcomes():
-            if callable(awaiting):
-                awaiting(error)
-                continue
-            fast, peer, number, message = awaiting
-            try:
-                if error is not None:
-                    peer.finish(peer.written([number, *peer.calls.failed(error)]))
-                elif not fast.finish(message):
-                    peer.finish(message)
-            except Exception:  # noqa: BLE001 - as in NodeServer: keep serving the others
-                with suppress(OSError):
-                    peer.connection.shutdown(socket.SHUT_RDWR)
-
-    def _work(self) -> None:
-        """Each sync covers all commits that have begun by then."""
-        is_last = False
-        while not is_last:
-            group = self._groups.get()
-            is_last = not group
-            while not self._groups.empty():
-                more = self._groups.get()
-                is_last = is_last or not more
-                group += more
-            if group:
-                self._finish(group)
-                self._finished += len(group)
+        else:
+            if self._thread is None:
+                self._thread = threading.Thread(target=self._waiter.run, name="phantomdb-commits", daemon=True)
+                self._thread.start()
+            self._waiting += begun
+            self._waiter.add(*begun[-1][0], len(begun))
 
     def _finish(self, begun: list[Begun]) -> None:
-        """Finishes begun commits and answers them. Any thread may call this."""
         error: Exception | None = None
         try:
             finish_commits(self._engine, *begun[-1][0], len(begun))
-        except Exception as failure:  # noqa: BLE001 - the clients get it, and this thread must survive
+        except Exception as failure:  # noqa: BLE001 - the clients get it
             error = failure
         for _, awaiting in begun:
-            if callable(awaiting):
-                awaiting(error)
-                continue
-            fast, peer, number, message = awaiting
-            if error is not None:
-                peer.finish(peer.written([number, *Failure(described(error)).wire()]))
-            elif not fast.finish(message):
-                peer.finish(message)
+            _answer(awaiting, error)
+
+    def answer_ended(self) -> None:
+        """Answers the commits that have an outcome, for better or worse. In a cluster any thread may call this."""
+        if self._replica is None:
+            for error in self._waiter.take_outcomes():
+                _answer(self._waiting.popleft()[1], error)
+        else:
+            for awaiting, error in self._replica.take_outcomes():
+                _answer(awaiting, error)
 
     def close(self) -> None:
         """Returns when all begun commits are on disk."""
+        self._waiter.close()
         if self._thread is not None:
-            self._groups.put([])
             self._thread.join()
+            self.answer_ended()
         if self._replica is not None:  # waiting clients retry with the next leader
             self._replica.set_outcome_fd(-1)
-            self._waker.close()
+        self.waker.close()
+
+
+def _answer(awaiting: Awaiting, error: Exception | None) -> None:
+    if callable(awaiting):
+        awaiting(error)
+        return
+    fast, peer, number, message = awaiting
+    try:
+        if error is not None:
+            peer.finish(peer.written([number, *peer.calls.failed(error)]))
+        elif not fast.finish(message):
+            peer.finish(message)
+    except Exception:  # noqa: BLE001 - as in NodeServer: keep serving the others
+        with suppress(OSError):
+            peer.connection.shutdown(socket.SHUT_RDWR)

@@ -106,8 +106,7 @@ class NodeServer(ServerState, Rounds):
             self._add_listener(listener)
         self._woken_number = self._woken.fileno()
         self._poller.register(self._woken_number, READABLE)
-        if self.changes.woken >= 0:
-            self._poller.register(self.changes.woken, READABLE)
+        self.changes.waker.watch(self._poller)
         if self.across_nodes is not None:
             self._poller.register(self.across_nodes.woken, READABLE)
         locks = database.store.term.locks
@@ -175,8 +174,9 @@ class NodeServer(ServerState, Rounds):
         elif number == self._woken_number:
             self._woken.recv(RECEIVED_BYTES)
             self._is_woken = False  # after the read, and before the tasks
-        elif number == self.changes.woken:
-            self.changes.answer_many()
+        elif number == self.changes.waker.read_fd:
+            self.changes.waker.rearm()
+            self.changes.answer_ended()
         elif self.across_nodes is not None and number == self.across_nodes.woken:
             self.across_nodes.resume()
         elif self._notices is not None and number == self._notices.notices.fileno():
@@ -222,6 +222,7 @@ class NodeServer(ServerState, Rounds):
         while time.monotonic() < deadline and any(
             isinstance(peer, WirePeer) and peer.is_answering for peer in self._peers.values()
         ):
+            self.changes.answer_ended()
             self._run_tasks()
             self.brief_waits.expire()
             if self.across_nodes is not None:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import itertools
 import socket
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Any
 
@@ -14,16 +15,18 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import WritesStopped
 from phantomdb.core.errors.statements import CheckViolation, ForeignKeyViolation, InsufficientPrivilege, UniqueViolation
-from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.core.storage.locks import LockTable
 from phantomdb.protocol import frames
 from phantomdb.protocol.link import Link
 from phantomdb.protocol.values import packed
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.admission.client import Client
-from phantomdb.server.node import changes
 from phantomdb.server.node.calls import Calls
+from phantomdb.server.node.changes import Changes
 from phantomdb.server.node.loop import NodeServer
+from tests.support.spies import calls_of
+from tests.support.waiting import until
 
 CLIENTS = 8
 
@@ -48,15 +51,15 @@ def db(server: NodeServer) -> Iterator[Any]:
 
 @pytest.fixture
 def shared(monkeypatch: pytest.MonkeyPatch) -> list[int]:
-    """How many commits each wait for the disk was for."""
+    """How many commits the loop has begun in each round."""
     counts: list[int] = []
-    finish = changes.finish_commits
+    hand_over = Changes.hand_over
 
-    def counted(engine: Any, timestamp: int, end_lsn: int, count: int) -> None:
-        counts.append(count)
-        finish(engine, timestamp, end_lsn, count)
+    def counted(changes: Changes, is_alone: bool) -> None:
+        counts.append(len(changes.begun))
+        hand_over(changes, is_alone)
 
-    monkeypatch.setattr(changes, "finish_commits", counted)
+    monkeypatch.setattr(Changes, "hand_over", counted)
     return counts
 
 
@@ -187,19 +190,27 @@ def test_a_reader_may_not_run_a_known_change(server: NodeServer, db: Any, monkey
                 reader.sql("INSERT INTO item VALUES (?, ?)", [1, 1])
 
 
-def test_a_failed_wait_for_the_sync_is_raised_to_the_client(db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    insert = "INSERT INTO item VALUES (?, ?)"
-    for number in range(1, 4):
-        db.sql(insert, [number, 1])
-    finish = changes.finish_commits
-
-    def stopped(engine: Any, timestamp: int, end_lsn: int, count: int) -> None:
-        finish(engine, timestamp, end_lsn, count)
-        raise WritesStopped
-
-    monkeypatch.setattr(changes, "finish_commits", stopped)
-    with pytest.raises(WritesStopped):
-        db.sql(insert, [4, 1])
+@pytest.mark.parametrize("is_alone", [True, False])
+def test_a_commit_is_answered_after_its_sync_or_with_its_error(monkeypatch: pytest.MonkeyPatch, is_alone: bool) -> None:
+    hand_over, insert = Changes.hand_over, "INSERT INTO item VALUES (?)"
+    monkeypatch.setattr(Changes, "hand_over", lambda changes, _: hand_over(changes, is_alone))
+    rounds, faulty = calls_of(monkeypatch, Changes, "hand_over"), FaultyFileSystem(disk := MemoryFileSystem())
+    with ExitStack() as stack:
+        database = stack.enter_context(phantomdb.open("/shop", file_system=faulty))
+        database.sql("CREATE TABLE item (id integer PRIMARY KEY)")
+        listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+        stack.enter_context(closing(NodeServer(database, [listener]))).start()
+        db = stack.enter_context(phantomdb.connect(f"phantomdb://127.0.0.1:{listener.getsockname()[1]}"))
+        numbers = itertools.count()
+        until(lambda: db.sql(insert, [next(numbers)]).row_count and len(rounds) > 3)
+        image = disk.crash_image("lost")
+        faulty.fail("sync")
+        with pytest.raises(WritesStopped):
+            db.sql(insert, [-1])
+        with suppress(WritesStopped):
+            stack.close()
+    with phantomdb.open("/shop", file_system=image) as recovered:
+        assert recovered.sql("SELECT count(*) FROM item").scalar() == next(numbers)
 
 
 def test_small_reads_take_no_thread(server: NodeServer, db: Any, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -39,12 +39,13 @@ def test_polling_follows_the_pace_of_requests(monkeypatch: pytest.MonkeyPatch) -
 
 
 class Clients(rounds.Rounds):
-    """A loop whose clients send a request in turns, each as soon as the loop asks."""
+    """A loop whose clients send a request in turns, each as soon as the loop asks. Descriptor 0 is no client's."""
 
     def __init__(self, count: int) -> None:
-        self.turns, self.asked = itertools.cycle(range(1, count + 1)), 0
+        self.turns, self.asked = itertools.cycle(range(count + 1)), 0
         self._poller, self._eager_poll = self, rounds.EagerPoll(self, lambda: True)
         self._peers, self._tasks, self._switch_interval = {}, deque(), SwitchInterval()
+        self._peers |= {number: SimpleNamespace(read=lambda: True) for number in range(1, count + 1)}
         self.changes, self.brief_waits = SimpleNamespace(begun=False), SimpleNamespace(queues={})
         self._keys_may_differ, self._take_event = lambda: False, lambda number: None
 
