@@ -141,6 +141,7 @@ class TimedHttpProtocol(asyncio.Protocol):
 
     def begin_request(self, scope: Scope) -> None:
         self._state = scope.setdefault("state", {})
+        scope["state"]["has_arrived"] = not self._heads.is_in_body  # then reading its body needs no timer
 
     def end_request(self) -> None:
         self._ended_count += 1

@@ -85,7 +85,8 @@ class Guard:
             except Overloaded as error:
                 scope["state"]["caller"] = error
         try:
-            await self._app(scope, _Body(receive, *self._limits(scope, caller)).receive, noted)
+            body = _Body(receive, *self._limits(scope, caller), has_arrived=scope["state"].get("has_arrived", False))
+            await self._app(scope, body.receive, noted)
         except Exception:  # Starlette answers it further out
             status = status or 500
             raise
@@ -93,22 +94,22 @@ class Guard:
             _close_ticket(scope)
             if place is not None:
                 place.release()
-            duration_s, route = time.perf_counter() - started, route_of(scope)
-            method = scope["method"] if scope["method"] in METHODS else "other"
-            self._service.admission.counters.note(("http", route, method, str(status)), duration_s)
-            log.info(
-                "request",
-                extra={
-                    "facts": {
-                        "method": method,
-                        "route": route,
-                        "status": status,
-                        "time_ms": round(duration_s * 1000, 3),
-                        "client": client and client[0],
-                        **caller_facts(caller if isinstance(caller, Caller) else None),
-                    }
-                },
-            )
+            self._count(scope, caller, status, time.perf_counter() - started)
+
+    def _count(self, scope: Scope, caller: Caller | PhantomError, status: int, duration_s: float) -> None:
+        """Counts and logs a request that has ended."""
+        route, method = route_of(scope), scope["method"] if scope["method"] in METHODS else "other"
+        self._service.admission.counters.note(("http", route, method, str(status)), duration_s)
+        if log.isEnabledFor(logging.INFO):
+            facts = {
+                "method": method,
+                "route": route,
+                "status": status,
+                "time_ms": round(duration_s * 1000, 3),
+                "client": (scope.get("client") or [None])[0],
+                **caller_facts(caller if isinstance(caller, Caller) else None),
+            }
+            log.info("request", extra={"facts": facts})
 
     def _address(self, scope: Scope, headers: Mapping[str, str]) -> str | None:
         """The client's address. Only the limits of anonymous callers depend on one that another node has noted."""
@@ -192,9 +193,9 @@ def _is_file(scope: Scope, caller: Caller | PhantomError) -> bool:
 class _Body:
     """Reads a request's body within limits of size and time."""
 
-    def __init__(self, receive: Receive, bytes_max: int, timeout_s: float) -> None:
+    def __init__(self, receive: Receive, bytes_max: int, timeout_s: float, *, has_arrived: bool) -> None:
         self._receive, self._bytes_max, self._timeout_s = receive, bytes_max, timeout_s
-        self._size = 0
+        self._has_arrived, self._size = has_arrived, 0
         self._is_whole = False
         self._deadline: float | None = None
 
@@ -202,15 +203,18 @@ class _Body:
         """Raises TooLarge or BodyTimeout."""
         if self._is_whole:
             return await self._receive()  # only the disconnect can follow
-        if self._deadline is None:
-            self._deadline = asyncio.get_running_loop().time() + self._timeout_s
-        try:
-            async with asyncio.timeout_at(self._deadline):
-                message = await self._receive()
-        except TimeoutError:
-            raise failures.BodyTimeout from None
+        message = await (self._receive() if self._has_arrived else self._in_time())
         self._size += len(message.get("body", b""))
         self._is_whole = not message.get("more_body", False)
         if self._size > self._bytes_max:
             raise failures.TooLarge(f"the body of a request may have at most {self._bytes_max:,} bytes")
         return message
+
+    async def _in_time(self) -> Message:
+        if self._deadline is None:
+            self._deadline = asyncio.get_running_loop().time() + self._timeout_s
+        try:
+            async with asyncio.timeout_at(self._deadline):
+                return await self._receive()
+        except TimeoutError:
+            raise failures.BodyTimeout from None

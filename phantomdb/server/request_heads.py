@@ -21,7 +21,7 @@ class RequestHeads:
         self._parser: httptools.HttpRequestParser | None = httptools.HttpRequestParser(self)
         self._headers: list[tuple[bytes, bytes]] = []
         self._held = b""  # the end of an unfinished head, in which an offer may have to be declined
-        self._is_in_head = self._is_in_body = self._has_ended_part = False
+        self._is_in_head = self.is_in_body = self._has_ended_part = False
 
     def pass_on(self, data: bytes) -> bytes:
         """Read what has arrived, and return what uvicorn gets now."""
@@ -30,7 +30,7 @@ class RequestHeads:
         self._has_ended_part = False
         arrived_bytes = len(data)
         data, self._held = self._parse(self._parser, self._held + data, len(self._held)), b""
-        is_pending = not (self._is_in_body or self._has_ended_part)
+        is_pending = not (self.is_in_body or self._has_ended_part)
         self.pending_bytes = self.pending_bytes + arrived_bytes if is_pending else 0
         if self._is_in_head and self._parser is not None:
             offer = _OFFER.search(data)
@@ -75,10 +75,10 @@ class RequestHeads:
 
     def on_headers_complete(self) -> None:
         self.count += 1
-        self._is_in_head, self._is_in_body, self._has_ended_part = False, True, True
+        self._is_in_head, self.is_in_body, self._has_ended_part = False, True, True
 
     def on_message_complete(self) -> None:
-        self._is_in_body, self._has_ended_part = False, True
+        self.is_in_body, self._has_ended_part = False, True
 
 
 def _declined(data: bytes, count: int) -> bytes:

@@ -24,6 +24,7 @@ from ..values.scalars cimport (Buffer, buffer_append, buffer_byte, buffer_free, 
 cdef extern from "Python.h":
     const char *PyUnicode_AsUTF8AndSize(object text, Py_ssize_t *size) except NULL
     char *PyOS_double_to_string(double value, char format, int precision, int flags, int *kind) except NULL
+    bint PyUnicode_IS_ASCII(object text)
     int Py_DTSF_ADD_DOT_0
 
 # How a value is written.
@@ -138,6 +139,11 @@ cdef class ValueShape(JsonShape):
 
     cdef int put(self, object value, _Output output) except -1:
         cdef size_t size = output.buffer.size
+        # These cannot be refused. A `try` looks through all running coroutines, which takes longer than writing them.
+        if (self.form == FORM_INTEGER and type(value) is int) or (
+                self.form == FORM_TEXT and type(value) is str and PyUnicode_IS_ASCII(value)):
+            self.write(value, &output.buffer)
+            return 1
         try:
             self.write(value, &output.buffer)
         except MemoryError:
