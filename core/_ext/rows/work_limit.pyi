@@ -8,3 +8,6 @@ _Arguments = TypeVarTuple("_Arguments")
 
 def limited(function: Callable[[*_Arguments], _Result], *arguments: *_Arguments) -> _Result:
     """Calls `function`. Meanwhile expressions and aggregates raise GiveUp at a long value, or when the time is over."""
+
+def give_up_if_limited() -> None:
+    """Raises GiveUp under a limit. A function calls it before work that the lengths of its arguments do not bound."""

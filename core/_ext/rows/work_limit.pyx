@@ -42,6 +42,11 @@ def limited(function, *arguments):
         limit_work(was_on)
 
 
+def give_up_if_limited():
+    if limit.is_on:
+        raise GiveUp("a function may take long")
+
+
 cdef bint limit_work(bint is_on) noexcept:
     cdef bint was_on = limit.is_on
     if not was_on:

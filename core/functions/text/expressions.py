@@ -6,11 +6,15 @@ Backtracking can take almost forever: '^(a+)+$' against many letters a and one o
 depends on the length of its text (_seconds), and ends at the deadline of its call. It starts holding the interpreter,
 since most matches end within microseconds; one that takes longer starts again and lets other threads run. Ctrl-C ends
 it. A request cancelled from another thread is noticed only when the match's time is over, so that time is short.
+
+The time limit costs system calls, and so several times as much as a short match. A match has none if its pattern and
+the length of its text allow only few steps.
 """
 
 from __future__ import annotations
 
 import math
+import re
 import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
@@ -27,6 +31,10 @@ _CHARACTER_SECONDS = 1e-6  # enough for some hundred steps
 _ALONE_SECONDS = 0.02
 _UNCHECKED_MATCHES = 16
 _SHOWN_CHARACTERS = 80
+_UNTIMED_STEPS = 1_000_000
+# What the count of steps does not cover: a repeated group, a group with a special meaning, a large or fuzzy bound, and
+# an escape for several characters. Where such signs stand for themselves, the match only keeps its time limit.
+_UNCOUNTED = re.compile(r"\)[*+{]|\(\?(?![ms]?:)|\{(?!\d\d?(,\d?\d?)?\})|\\[\dgLRX]")
 _Found = TypeVar("_Found")
 
 
@@ -45,13 +53,23 @@ def _seconds(text: str) -> float:
     return min(MATCH_SECONDS + len(text) * _CHARACTER_SECONDS, MATCH_SECONDS_MAX)
 
 
+def _untimed_length(source: str, flags: int) -> int:
+    """The length of the longest text in which a search has at most _UNTIMED_STEPS, or -1. It starts at each place, each
+    repetition may end at each place, and each choice doubles the ways."""
+    if flags & re.VERBOSE or _UNCOUNTED.search(source):
+        return -1
+    choices, repetitions = sum(map(source.count, "|?")), sum(map(source.count, "*+{"))
+    ways = (_UNTIMED_STEPS >> choices) // (len(source) + 1)
+    return int(ways ** (1 / (repetitions + 1))) - 1
+
+
 class Expression:
     """A compiled regular expression. `source` is the translated pattern, `pattern` the user's, for messages. Raises
     InvalidRegularExpression if `source` does not compile. Methods without a `limit` use the statement's.
     `takes_longest`: of the matches at one place, and not the first that is found. `division`: another pattern, which
     divides each match of `source` among the groups."""
 
-    __slots__ = ("_compiled", "_division", "_pattern", "_unchecked")
+    __slots__ = ("_compiled", "_division", "_pattern", "_unchecked", "_untimed")
 
     def __init__(
         self, source: str, flags: int, pattern: str, *, takes_longest: bool = False, division: str | None = None
@@ -67,6 +85,7 @@ class Expression:
         except (regex.error, OverflowError, RecursionError, ValueError) as error:
             raise InvalidRegularExpression(f"invalid regular expression: {error}") from None
         self._pattern = pattern
+        self._untimed = _untimed_length(source, flags) if self._division is None else -1
         self._unchecked = 0  # matches since the last look at the clock
 
     def search(self, text: str, limit: TimeLimit | None = None) -> regex.Match[str] | None:
@@ -78,7 +97,7 @@ class Expression:
         if self._unchecked >= _UNCHECKED_MATCHES:  # each may have taken almost _ALONE_SECONDS
             self._check(limit)
         try:
-            return self._compiled.search(text, timeout=_ALONE_SECONDS)
+            return self._compiled.search(text, timeout=_ALONE_SECONDS if len(text) > self._untimed else None)
         except TimeoutError:
             return self._longer(text, limit, lambda **limits: self._compiled.search(text, **limits))
 
@@ -88,7 +107,7 @@ class Expression:
         if self._unchecked >= _UNCHECKED_MATCHES:
             self._check(limit)
         try:
-            return self._compiled.fullmatch(text, timeout=_ALONE_SECONDS)
+            return self._compiled.fullmatch(text, timeout=_ALONE_SECONDS if len(text) > self._untimed else None)
         except TimeoutError:
             return self._longer(text, limit, lambda **limits: self._compiled.fullmatch(text, **limits))
 
@@ -111,7 +130,7 @@ class Expression:
         if self._unchecked >= _UNCHECKED_MATCHES:
             self._check(limit)
         try:
-            return find(timeout=_ALONE_SECONDS)
+            return find(timeout=_ALONE_SECONDS if len(text) > self._untimed else None)
         except TimeoutError:
             return self._longer(text, limit, find)
 

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from types import EllipsisType
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.rows.work_limit import give_up_if_limited
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import scalar
@@ -22,12 +23,18 @@ if TYPE_CHECKING:
 
 # -------------------------------------------------------------------- LIKE
 
+LINEAR_PATTERN = 64  # characters; a match may compare each of them with each of the text
+
 
 def _like(text: str, pattern: str, escape: str = "\\") -> bool:
+    if len(pattern) > LINEAR_PATTERN:
+        give_up_if_limited()
     return bool(like_test(pattern, escape, False)(text))
 
 
 def _ilike(text: str, pattern: str, escape: str = "\\") -> bool:
+    if len(pattern) > LINEAR_PATTERN:
+        give_up_if_limited()
     return bool(like_test(pattern, escape, True)(text))
 
 
@@ -70,6 +77,7 @@ for _names, _python, _summary in (
             _summary,
             optional=len(_arguments) - 2,
             operation=Operation.LIKE if _python is _like else Operation.OTHER,
+            is_linear=True,
             searches_text=True,
             sees_padding=True,
         )
@@ -81,6 +89,7 @@ for _names, _python, _summary in (
             like_sql(f"NOT {_names[0].upper()}"),
             "the opposite of " + _name,
             optional=len(_arguments) - 2,
+            is_linear=True,
             searches_text=True,
             sees_padding=True,
         )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import threading
 from typing import Any
 
@@ -64,3 +65,29 @@ def test_harmless_patterns_match() -> None:
 def test_a_quantifier_behind_an_anchor_is_refused(pattern: str) -> None:
     with pytest.raises(InvalidRegularExpression):
         call("~", "a", pattern)
+
+
+@pytest.mark.parametrize(
+    ("pattern", "flags"),
+    [
+        (PATTERN, 0),
+        ("(a|aa) + $", re.VERBOSE),
+        ("(?x)(a|aa) + $", 0),
+        ("(a|aa)(?#)+$", 0),
+        ("(a|aa){40}$", 0),
+        ("(a(?1)|aa(?1)|b)$", 0),
+        ("a*" * 8 + "$", 0),
+        ("a{0,9}" * 8 + "$", 0),
+        ("a?" * 30 + "$", 0),
+        ("(a|aa)" * 30 + "$", 0),
+        (r"(a*)\1$", 0),
+        ("a{e<9}", 0),
+    ],
+)
+def test_a_pattern_with_many_ways_has_a_time_limit_for_short_texts(pattern: str, flags: int) -> None:
+    assert expressions.Expression(pattern, flags, pattern)._untimed < 10
+
+
+@pytest.mark.parametrize("pattern", [r"\.", r"^user\.[^.]+\Z", "(?:cat|dog)s?", r"\d{4}-"])
+def test_a_simple_pattern_has_one_only_for_long_texts(pattern: str) -> None:
+    assert 100 < expressions.Expression(pattern, 0, pattern)._untimed < 1_000_000

@@ -72,6 +72,7 @@ def test_brief_queries_need_no_thread(asker: Asker) -> None:
         "{ authorById(id: 7) { name post { title } } }",
         "{ postConnection(first: 5) { edges { cursor node { id } } pageInfo { hasNextPage } } }",
         "{ post(where: {authorId: {in: [3, 4]}}, orderBy: {id: DESC}, limit: 5) { id __typename } }",
+        '{ post(where: {id: {eq: 1}, title: {like: "%o%1"}}) { id } }',
         TWO_FIELDS,
     ):
         assert asker.repeated(query) == "loop", query
@@ -99,7 +100,7 @@ def test_what_may_take_long_gets_a_thread(asker: Asker) -> None:
     for query in (
         f"{{ {roots} }}",
         "{ post(limit: 1000) { id author { id } } }",
-        '{ post(where: {id: {eq: 1}, title: {like: "%o%1"}}) { id } }',
+        '{ post(where: {id: {eq: 1}, title: {like: "%o%1' + 99 * "%" + '"}}) { id } }',
         "{ postById(id: 1) { loud } }",
         f"{{ postById(id: 1) {{ {aliases} }} }}",
         "{ __schema { queryType { name } } postById(id: 1) { id } }",
