@@ -168,10 +168,11 @@ class Prepared(PreparedStatement):
             self._follow_types(sql)
         now = sql.describe(self.statement, self.types)
         if now.bound is not before.bound or (now.bound is None and (now.columns or before.columns)):
-            if now.bound is not None and _shown(now.columns) != _shown(before.columns):
-                raise ResultTypeChanged
+            if now.bound is None or bound is None or now.bound.statement is not bound.statement:
+                if now.bound is not None and _shown(now.columns) != _shown(before.columns):
+                    raise ResultTypeChanged
+                self._formats = {}  # not those of the statement that it is a copy of
             self._description = now
-            self._formats = {}  # not those of the statement that it is a copy of
         return self._description
 
     def _follow_types(self, sql: Statements) -> None:

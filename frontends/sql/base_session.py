@@ -294,25 +294,33 @@ class BaseSqlSession(ABC):
 
     def _dependencies(self, queries: QueryBinder, bound: BoundStatement) -> Dependencies | None:
         """Sessions with temporary objects each have another catalog, and would take a shared plan from each other."""
-        if not isinstance(bound.statement, plan.Query) or TEMPORARY_SCHEMA in self.session.search_path:
+        if TEMPORARY_SCHEMA in self.session.search_path:
             return None
         return self.dependencies(queries.names, bound.statement)
 
-    def dependencies(self, names: Names, query: plan.Query) -> Dependencies | None:
-        """Returns what a query needs of the catalog that it was bound with, or None if no other catalog may use it."""
+    def dependencies(self, names: Names, statement: plan.Statement) -> Dependencies | None:
+        """Returns what a statement needs of the catalog that it was bound with, or None if no other may use it."""
         engine = self.session.engine
         if not engine.shortcuts.are_on or engine.has_older_nodes or names.fields.versions:
             return None
-        return Dependencies(query, names.catalog, tuple(names.used), names.looked_up)
+        return Dependencies(statement, names.catalog, tuple(names.used), names.looked_up)
 
     def for_catalog(self, bound: BoundStatement, catalog: Catalog, *, is_typed: bool) -> BoundStatement:
-        """Returns the same query with the fast statement for another catalog, which its plan serves."""
+        """Returns the same statement with the fast statement for another catalog, which its plan serves."""
         tree = bound.statement
-        assert isinstance(tree, plan.Query)
-        self._plans.queries.put(id(tree.names), tree)
+        if isinstance(tree, plan.Query):
+            self._plans.queries.put(id(tree.names), tree)
         fast = prepare_fast(tree, self.session.executor.prepared, catalog, bound.tag, bound.used, is_typed=is_typed)
         obstacle = fast_paths.obstacle_in(tree) if fast is None else None
         return replace(bound, fast=fast, obstacle=obstacle, version=catalog.version, in_session=None)
+
+    def note_definition(self, before: Catalog, after: Catalog) -> None:
+        """Drops the templates, if the definition that has made `after` may have outdated one."""
+        if self._plans.templates:
+            from phantomdb.frontends.sql.liftable import changes_liftable
+
+            if changes_liftable(before, after):
+                self._plans.templates.clear()
 
     def has_known_fields(self, bound: BoundStatement) -> bool:
         """Returns whether the collections of a plan still have the fields that it was bound with."""

@@ -433,7 +433,6 @@ class SqlSession(KnownTexts, BaseSqlSession):
 
                 if self.session.call_stack.depth:
                     self.session.backend.note_inner_definition(statement.text)
-                self._plans.templates.clear()  # a new partial index may fix other constants
                 return definitions.run(self, statement, parameters)
             if kind in CHANGES and parse.change_at_cursor(statement.node) is not None:
                 from phantomdb.frontends.sql.utility import cursors

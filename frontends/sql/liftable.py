@@ -15,7 +15,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.text import sql_text
-from phantomdb.core.catalog.objects import Index, Table
+from phantomdb.core.catalog.objects import Function, Index, Schema, Table
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.values import Kind
@@ -72,6 +72,18 @@ def liftable(statement: Statement, catalog: Catalog, path: Sequence[int]) -> Lif
     plain = numbered(finder.plain)
     nested = frozenset[int]() if statement.is_select_into else numbered(finder.nested) - plain
     return Liftable(plain | nested, len(statement.parameters), numbered(_constants(_arrays(statement.node))), nested)
+
+
+def changes_liftable(before: Catalog, after: Catalog) -> bool:
+    """Whether a definition may have changed which constants can become parameters."""
+    numbers = after.objects.differences(before.objects)
+    return any(_decides_constants(catalog.get(number)) for number in numbers for catalog in (before, after))
+
+
+def _decides_constants(item: object) -> bool:
+    if isinstance(item, Table):
+        return item.is_flexible or any(index.predicate is not None or _is_of_parts(index) for index in item.indexes)
+    return isinstance(item, Function | Schema)
 
 
 class _Finder:

@@ -49,7 +49,7 @@ class BoundStatement(Struct, frozen=True):
     fields: Mapping[int, int]  # versions of the known fields of collections that it was bound with
     frames: Sequence[object] = ()  # the files and data frames that it reads; such a statement is not cached
     in_session: FastStatement | None = None  # repeats it where `fast` does not (session_statements.py)
-    dependencies: Dependencies | None = None  # of a query whose plan may serve other catalogs, too
+    dependencies: Dependencies | None = None  # by which the plan may serve other catalogs, too
 
     def serves(self, catalog: Catalog) -> bool:
         """Whether the text would be bound to the same `statement` with that catalog."""

@@ -471,9 +471,8 @@ class Statements:
     def shortcut(self, description: Description, *, keeps_types: bool) -> Shortcut | None:
         """Returns the shortcut of a statement, if it has one. It holds while `scope` is the same. `keeps_types`: its
         parameters have their types whatever is defined later, since the client does not prepare it again."""
-        # If the client has been told nothing that a new plan could change, the shortcut never needs to give up.
-        takes_any_plan = description.columns is None and (keeps_types or not description.parameters)
-        if description.row is not None:
+        if description.row is not None:  # each run finds its plan, so the client must know nothing that may change
+            takes_any_plan = description.columns is None and keeps_types
             places = tuple(range(len(description.parameters)))
             whole = Shortcut(lambda _, values: self.run(description, values), None, False, places)
             return whole if takes_any_plan else None
@@ -481,10 +480,8 @@ class Statements:
         shortcut = None if bound is None else self._shortcut(bound.fast or bound.in_session, bound.keys)
         if bound is None or shortcut is None:
             return None
-        if not takes_any_plan or sorted(shortcut.places) != list(range(len(description.parameters))):
-            return shortcut._replace(run=partial(_again, bound.fast, bound.in_session))
-        order = sorted(range(len(shortcut.places)), key=shortcut.places.__getitem__)
-        return shortcut._replace(run=lambda _, values: self.run(description, [values[place] for place in order]))
+        # It gives up with another catalog, and the caller then asks for the shortcut of the new plan.
+        return shortcut._replace(run=partial(_again, bound.fast, bound.in_session))
 
     def text_shortcut(self, text: str) -> Shortcut | None:
         """Returns the shortcut of a text that has just run. It also serves all texts that have its shape (lift()) and

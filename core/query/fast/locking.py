@@ -32,7 +32,6 @@ from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.changes.as_query import is_plain
 from phantomdb.core.query.changes.locking import LocksAtOnce, locked_tables
 from phantomdb.core.query.fast.attempts import Attempt, needs_session
-from phantomdb.core.query.fast.brevity import is_brief
 from phantomdb.core.query.fast.changes import has_work_for_session
 from phantomdb.core.query.fast.parameters import fitting
 from phantomdb.core.query.fast.queries import FastQuery
@@ -88,8 +87,7 @@ def prepare(
 
 
 def _query(query: PreparedQuery, catalog: Catalog, tag: str) -> LockingQuery | None:
-    root = query.query.plan
-    if not _is_at_once(root) or (fits := fitting(root)) is None:
+    if not _is_at_once(query) or (fits := fitting(query.query.plan)) is None:
         return None
     fast = LockingQuery(query, tag, fits, catalog)
     fast.locked = locked_tables(query.source.plan)
@@ -104,17 +102,18 @@ def _change(statement: plan.Change, prepared: PreparedQueries, catalog: Catalog)
     if program.query is None or program.reach.has_triggers or has_work_for_session(program):
         return None
     query = prepared.of(program.query, catalog)
-    if not _is_at_once(query.query.plan) or any(map(needs_session, (*program.expressions, *program.reach.expressions))):
+    if not _is_at_once(query) or any(map(needs_session, (*program.expressions, *program.reach.expressions))):
         return None
     fits = fitting((program.expressions, (query.query.plan,)))
     return None if fits is None else LockingChange(catalog, program, query, fits)
 
 
-def _is_at_once(root: plan.Node) -> bool:
+def _is_at_once(query: PreparedQuery) -> bool:
     """Whether the plan neither takes long nor waits. FOR KEY SHARE may wait until a commit is visible."""
+    root = query.query.plan
     locks = [row for part in walk(root) if isinstance(part, plan.Lock) for row in part.rows]
     shares_keys = any(row.is_shared and row.is_weak for row in locks)
-    return not shares_keys and is_brief(root) and not needs_session(root, tries_functions=True)
+    return not shares_keys and query.is_brief and not needs_session(root, tries_functions=True)
 
 
 class LockingQuery(FastQuery):

@@ -20,7 +20,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Hashable, Sequence
-from functools import partial
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.rows.runs.plans import PreparedRun
@@ -153,11 +153,13 @@ class PreparedQuery(PreparedRun):
 
     def is_for(self, catalog: Catalog) -> bool:
         """Whether it may run with that catalog, which then becomes its own. Fragments tell the groups the version of
-        theirs, and so serve no other."""
+        theirs, and so serve no other. Nor do the programs of changes in WITH."""
         if catalog is self.catalog or catalog.version == self.catalog.version:
             return True
         engine = self._engine
-        if not engine.shortcuts.are_on or engine.store.engine.has_rules or not self._dependencies.hold_in(catalog):
+        if not engine.shortcuts.are_on or engine.store.engine.has_rules or facts(self.source.plan).traits & MODIFIES:
+            return False
+        if not self._dependencies.hold_in(catalog):
             return False
         self.catalog = catalog
         return True
@@ -341,6 +343,13 @@ class PreparedQuery(PreparedRun):
             limits.append((table, limit, changed + step if changed > proven_limit else proven_limit))
         self._limits = tuple(limits)
         return True
+
+    @cached_property
+    def is_brief(self) -> bool:
+        """Whether its time grows only with the rows that it reads. Each connection of a server asks."""
+        from phantomdb.core.query.fast.brevity import is_brief
+
+        return is_brief(self.query.plan)
 
     def brief(self, rows_max: int) -> BriefQuery | None:
         """The same object each time, since it remembers how often it has given up."""

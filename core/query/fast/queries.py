@@ -64,9 +64,7 @@ class FastQuery(QueryRun, FastStatement):
         return brief
 
     def _can_be_brief(self) -> bool:
-        from phantomdb.core.query.fast.brevity import is_brief  # only a server asks
-
-        return is_brief(self.prepared.query.plan)
+        return self.prepared.is_brief
 
 
 class FastSearch(FastQuery):

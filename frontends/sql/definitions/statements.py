@@ -141,7 +141,14 @@ def run(
     mismatches: Counter[tuple[str, ...]] = Counter()
     reworded: dict[str, Statement] = {}
     before = stored_statement.set(None)
-    work = partial(_perform, sql, statement, parameters, variables, mismatches, reworded, sql.session.search_path)
+    search_path = sql.session.search_path
+
+    def work(rows: RowTransaction) -> Result:
+        catalog = rows.catalog
+        result = _perform(sql, statement, parameters, variables, mismatches, reworded, search_path, rows)
+        sql.note_definition(catalog, rows.catalog)
+        return result
+
     sql.session.defines_concurrently = _is_concurrent(statement)
     try:
         while True:

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from copy import deepcopy
 from functools import partial
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
@@ -250,10 +250,10 @@ class EmbeddedStatement(StatementRuns):
         planned.is_volatile = bool(traits_of(planned.bound.statement) & VOLATILE)
         if isinstance(tree, plan.Query):
             planned.row = record(tree.names, [column.type for column in tree.columns])
-            if not (queries.opened_frames or frame.session.engine.store.is_sharded):
-                planned.dependencies = frame.sql.dependencies(queries.names, cast(plan.Query, planned.bound.statement))
         elif not isinstance(tree, plan.Merge) and tree.returning is not None:
             planned.row = record(tree.returning.names, [item.column.type for item in tree.returning.items])
+        if not (queries.opened_frames or frame.session.engine.store.is_sharded):
+            planned.dependencies = frame.sql.dependencies(queries.names, planned.bound.statement)
 
 
 def paused(frame: Frame, bound: BoundStatement, values: Sequence[object]) -> LazyRows | Result | None:

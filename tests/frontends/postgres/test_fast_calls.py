@@ -112,6 +112,9 @@ def test_known_statements_take_no_thread(db: phantomdb.Database, client: Wire, w
     if not db.stats()["shortcuts"]:
         pytest.skip("fast paths are off")
     until(lambda: run_all() == {"fast": 11})  # a request may come while the last thread still tidies up
+    for definition in ("CREATE TABLE spare (a int)", "ALTER TABLE t ADD more int"):
+        db.sql(definition)
+        until(lambda: run_all() == {"fast": 11})
 
 
 def threads_taken(admission: Admission, call: Callable[[], object]) -> int:
@@ -130,7 +133,9 @@ def threads_taken(admission: Admission, call: Callable[[], object]) -> int:
     [
         ("SELECT a.n + b.id FROM t a JOIN t b ON b.id > a.id WHERE a.id < {} ORDER BY b.n DESC LIMIT 5", True),
         ("SELECT count(*) FROM t WHERE EXISTS (SELECT FROM t b WHERE b.id = t.id AND b.id < {})", True),
-        ("SELECT id FROM t WHERE id::text LIKE '%_' AND id < {}", False),
+        ("SELECT id FROM t WHERE id::text LIKE '%_' AND id < {}", True),
+        ("SELECT id FROM t WHERE id::text ILIKE '" + 40 * "%_" + "' AND id < {}", False),
+        ("SELECT id FROM t WHERE id::text NOT LIKE '" + 40 * "%_" + "' AND id < {}", False),
         ("SELECT length(btrim(n::text, id::text)) FROM t WHERE id < {}", False),
         ("SELECT sum(id) OVER (ROWS 1 PRECEDING) FROM t WHERE id < {}", False),
         ("SELECT length(repeat('x', n)) FROM t WHERE id < {}", False),

@@ -1,4 +1,4 @@
-"""A query's plan outlives the definitions of other tables, and no others. So do those inside a function."""
+"""A statement's plan outlives the definitions of other tables, and no others. So do those inside a function."""
 
 from __future__ import annotations
 
@@ -177,6 +177,60 @@ def test_the_definition_of_another_table_leaves_the_plan(sql: SqlSession, text: 
     assert all(
         (one is other) is sql.session.engine.shortcuts.are_on for one, other in zip(before, plans(), strict=True)
     )
+
+
+CHANGES = [
+    "INSERT INTO other VALUES (8, 2) RETURNING *",
+    "INSERT INTO seen VALUES (8, 2) RETURNING *",
+    "INSERT INTO item (id, n) VALUES (9, (SELECT max(n) FROM other)) RETURNING *",
+    "INSERT INTO other VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET n = counted() RETURNING *",
+    "INSERT INTO spare DEFAULT VALUES RETURNING *",
+    "UPDATE other SET id = 11 WHERE id = 1 RETURNING *, to_jsonb(ROW(1)::shape)",
+    "UPDATE item SET n = 'spare'::regclass::int FROM seen WHERE seen.id = item.id RETURNING item.n",
+    "DELETE FROM other WHERE id = 1 RETURNING *",
+    "DELETE FROM other WHERE id IN (SELECT id FROM other FOR UPDATE) RETURNING *",
+    "WITH gone AS (DELETE FROM other RETURNING id) SELECT count(*) FROM gone",
+    "MERGE INTO other USING item ON item.id = other.id WHEN MATCHED THEN DELETE",
+]
+OF_CHILDREN = [
+    "GRANT ALL ON item, other, seen TO clerk",
+    "CREATE TABLE child (id int PRIMARY KEY REFERENCES other ON DELETE CASCADE); INSERT INTO child VALUES (1)",
+    "CREATE TABLE grandchild (id int REFERENCES child); INSERT INTO grandchild VALUES (1)",
+    "DROP TABLE grandchild, child",
+]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("role", ["NONE", "clerk"])
+def test_a_repeated_change_does_what_a_new_one_does_after_each_definition(sql: SqlSession, role: str) -> None:
+    texts = CHANGES.copy()
+    for number, change in enumerate(CHANGES[:-1]):
+        body = f"DECLARE r record; BEGIN FOR r IN {change} LOOP RETURN NEXT to_jsonb(r); END LOOP; END"
+        sql.execute(f"CREATE FUNCTION public.change_{number}() RETURNS SETOF text LANGUAGE plpgsql AS $${body}$$")
+        texts.append(f"SELECT * FROM change_{number}()")
+
+    def undone(text: str) -> Sequence[object]:
+        sql.execute("BEGIN")
+        found = outcome(sql, text)
+        sql.execute("ROLLBACK")
+        return found
+
+    # Those of temporary objects come last, since the session then keeps no plans of its own.
+    for definition in sorted(OF_CHILDREN + DEFINITIONS, key=lambda text: "TEMP" in text):
+        sql.execute(definition)
+        sql.execute(f"SET ROLE {role}; SET search_path = early, public, missing{next(_numbers)}")
+        expected = {text: undone(text) for text in texts}
+        sql.execute("SET search_path = early, public")
+        assert {text: undone(text) for text in texts} == expected, definition
+        sql.execute("RESET ROLE")
+
+
+@pytest.mark.parametrize("text", [CHANGES[0], CHANGES[5], CHANGES[9]])
+def test_the_definition_of_another_table_leaves_the_binding_of_a_change(sql: SqlSession, text: str) -> None:
+    statement = sql._plans.statements(text)[0]
+    before = sql.bind(statement).statement
+    sql.execute("CREATE TABLE spare (id serial PRIMARY KEY)")
+    assert (sql.bind(statement).statement is before) is sql.session.engine.shortcuts.are_on
 
 
 def test_a_function_that_creates_a_temporary_table_keeps_its_other_plans(

@@ -207,6 +207,26 @@ def test_a_partial_index_is_used_for_its_own_value(sql: SqlSession) -> None:
         assert sql.execute("SELECT id FROM item WHERE n = 3 AND name = 'open'").fetchall() == []
 
 
+@pytest.mark.parametrize(
+    ("definition", "is_kept"),
+    [
+        ("CREATE TABLE spare (id serial PRIMARY KEY); TRUNCATE spare; CREATE VIEW seen AS TABLE spare", True),
+        ("CREATE INDEX ON item (id) WHERE n = 3", False),
+        ("CREATE INDEX CONCURRENTLY ON item (id) WHERE n = 3", False),
+        ("DO 'BEGIN CREATE INDEX ON item (id) WHERE n = 3; END'", False),
+        ("CREATE FUNCTION one() RETURNS int RETURN 1", False),
+    ],
+)
+def test_constants_are_lifted_anew_only_after_a_definition_that_may_need_them(
+    sql: SqlSession, definition: str, is_kept: bool
+) -> None:
+    for value in range(3):
+        sql.execute(f"SELECT id FROM item WHERE n = {value}")
+    sql.execute(definition)
+    general = sql.generalized("SELECT id FROM item WHERE n = 3")
+    assert (general is not None) is (is_kept and sql.session.engine.shortcuts.are_on)
+
+
 def test_errors_have_their_place_in_the_text(sql: SqlSession) -> None:
     for value in (10, 200, 3000):
         text = f"SELECT id FROM item WHERE id = {value} AND name = 'ä' AND nosuch = {value}"
