@@ -187,6 +187,7 @@ class FastCalls(FastQueries):
         elif lifted is not None:
             known.constants, known.free = lifted[1], shortcut.places
             self.shapes[lifted[0]] = known
+            self.texts.pop(text, None)  # it has given up, and would hide its shape
 
     def learn_empty(self, text: str) -> None:
         """Called for a Query without a statement, by which pools test a connection."""

@@ -214,6 +214,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         parameters = [constants[index] for index in template.free]
         general = template.text(text, constants)
         before, self.sent = self.sent, text
+        self._fast.pop(text, None)  # the plan of its own, which would never be renewed
         try:
             return run(general, parameters)
         except QueryError as error:

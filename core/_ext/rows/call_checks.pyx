@@ -11,12 +11,13 @@ from ..values.giving_up import GiveUp
 
 cdef extern from *:
     """
-    typedef struct { uint64_t checked_ms; double deadline_s; } CallChecks;
+    typedef struct { uint64_t checked_ms; double deadline_s; void *session; } CallChecks;
     static __thread CallChecks phantomdb_call_checks;
     """
     ctypedef struct CallChecks:
         uint64_t checked_ms
         double deadline_s            # of a fast statement, which has no Cancellation; 0: none
+        void *session                # of such a statement; NULL: none
     CallChecks checks "phantomdb_call_checks"
 
 cdef object _running = None
@@ -33,6 +34,8 @@ cdef object after_call(object result):
         checks.checked_ms = now_ms
         if checks.deadline_s and monotonic_ns() * 1e-9 > checks.deadline_s:
             raise GiveUp("its time is over")
+        if checks.session != NULL and (request := (<object> checks.session).within) and request.is_cancelled:
+            raise GiveUp("its request is cancelled")
         if _running is not None and (context := _running()) is not None and context.cancellation is not None:
             context.cancellation.check_unless_caught()
     return result
@@ -42,3 +45,9 @@ cdef double give_up_at(double deadline_s) noexcept:
     cdef double before_s = checks.deadline_s
     checks.deadline_s = deadline_s
     return before_s
+
+
+cdef void *watch_request(void *session) noexcept:
+    cdef void *before = checks.session
+    checks.session = session
+    return before

@@ -20,6 +20,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from phantomdb.core import context
+from phantomdb.core._ext.rows.work_limit import give_up_if_limited
 from phantomdb.core.errors.statements import InvalidRegularExpression, StatementTooComplex
 
 if TYPE_CHECKING:
@@ -142,6 +143,7 @@ class Expression:
         return limit
 
     def _longer(self, text: str, limit: TimeLimit | None, match: Callable[..., _Found]) -> _Found:
+        give_up_if_limited()
         limit, seconds = self._check(limit), _seconds(text)
         deadline = None if limit is None else limit.deadline
         left = math.inf if deadline is None else deadline - time.monotonic()

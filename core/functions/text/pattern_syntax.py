@@ -23,8 +23,11 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions.text.expressions import Expression
 from phantomdb.core.functions.text.greediness import extent_and_division, is_lazy
+from phantomdb.core.functions.text.strings import folded
 
 # -------------------------------------------------------------------- LIKE
+
+LINEAR_PATTERN = 64  # characters; a match may compare each of them with each of the text
 
 
 @lru_cache(maxsize=1024)
@@ -34,27 +37,24 @@ def like_test(pattern: str, escape: str, is_case_blind: bool) -> Callable[[str],
     if len(escape) > 1:
         raise InvalidEscapeSequence("invalid escape string: it must be empty or one character")
     parts, letters = [list[str | None]()], iter(pattern)  # the characters between the % signs; None: any
+    fold = folded if is_case_blind else str
     for letter in letters:
         if letter == escape:
             kept = next(letters, None)
             if kept is None:
                 raise InvalidEscapeSequence("LIKE pattern must not end with escape character")
-            parts[-1].append(kept)
+            parts[-1].append(fold(kept))
         elif letter == "%":
             parts.append([])
         else:
-            parts[-1].append(None if letter == "_" else letter)
-    if not is_case_blind:
-        return _plain_test(parts, str) or _general_test(parts, re.NOFLAG)
-    general = _general_test(parts, re.IGNORECASE)
-    if not pattern.isascii() or (plain := _plain_test(parts, str.lower)) is None:
-        return general
-    return lambda text: plain(text.lower()) if text.isascii() else general(text)
+            parts[-1].append(None if letter == "_" else fold(letter))
+    test = _plain_test(parts) or _general_test(parts, pattern)
+    return (lambda text: test(text.lower() if text.isascii() else folded(text))) if is_case_blind else test
 
 
-def _plain_test(parts: list[list[str | None]], fold: Callable[[str], str]) -> Callable[[str], bool] | None:
+def _plain_test(parts: list[list[str | None]]) -> Callable[[str], bool] | None:
     """The test for the usual patterns, which need no regular expression. That takes many times as long."""
-    match [None if None in part else fold("".join(filter(None, part))) for part in parts]:
+    match [None if None in part else "".join(filter(None, part)) for part in parts]:
         case [str(whole)]:
             return lambda text: text == whole
         case [str(start), ""]:
@@ -66,14 +66,20 @@ def _plain_test(parts: list[list[str | None]], fold: Callable[[str], str]) -> Ca
     return None
 
 
-def _general_test(parts: list[list[str | None]], flags: int) -> Callable[[str], object]:
+def _general_test(parts: list[list[str | None]], pattern: str) -> Callable[[str], object]:
+    """A long pattern has a time limit, and lets other threads run."""
+
+    def compiled(source: str) -> re.Pattern[str] | Expression:
+        is_long = len(pattern) > LINEAR_PATTERN
+        return Expression(source, re.DOTALL, pattern) if is_long else re.compile(source, re.DOTALL)
+
     first, *others = ["".join(["." if letter is None else re.escape(letter) for letter in part]) for part in parts]
     if len(others) == 2 and not first and not others[1]:
-        return re.compile(others[0], re.DOTALL | flags).search
+        return compiled(others[0]).search
     # If the first position of a part does not lead to a match, no later one does. Atomic groups say so, which keeps a
     # failing match from trying them all.
     rest = "".join(f"(?>.*?{part})" for part in others[:-1] if part) + ".*" + others[-1] if others else ""
-    return re.compile(first + rest, re.DOTALL | flags).fullmatch
+    return compiled(first + rest).fullmatch
 
 
 # -------------------------------------------------------------------- SIMILAR TO

@@ -12,7 +12,7 @@ from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import scalar
 from phantomdb.core.functions.text.duckdb_patterns import like_sql, match_sql, replace_sql, similar_sql, substring_sql
-from phantomdb.core.functions.text.pattern_syntax import like_test, regular_expression, similar_pattern
+from phantomdb.core.functions.text.pattern_syntax import LINEAR_PATTERN, like_test, regular_expression, similar_pattern
 from phantomdb.core.values import BOOL, INT, TEXT, array
 from phantomdb.core.values.lengths import limited
 
@@ -22,8 +22,6 @@ if TYPE_CHECKING:
     Match = regex.Match[str]
 
 # -------------------------------------------------------------------- LIKE
-
-LINEAR_PATTERN = 64  # characters; a match may compare each of them with each of the text
 
 
 def _like(text: str, pattern: str, escape: str = "\\") -> bool:

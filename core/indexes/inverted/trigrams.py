@@ -3,8 +3,8 @@
     LIKE '%ower of%'     needs  "owe", "wer", "er ", "  o", " of"      a word ends only where the pattern says so
     text % 'tower'       needs  2 of its 6 trigrams                    at a threshold of 0.3
 
-ILIKE takes more letters for equal than lower case does, such as the two forms of sigma. So a text also has the trigrams
-of its case-folded form, and patterns search for those.
+A match without case may take more letters for equal than lower case does, such as the two forms of sigma. So a text
+also has the trigrams of its case-folded form, and patterns search for those.
 """
 
 from __future__ import annotations

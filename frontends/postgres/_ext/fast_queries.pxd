@@ -61,5 +61,6 @@ cdef class FastQueries:
     cdef Known known_of(self, prepared, const Bind *bind)
     cdef Request by_shape(self, bytes parse, const Bind *bind)
     cdef bint run(self, Request request, bint waits) except -1
+    cdef object change_at_once(self, Known known, list values)
     cdef bint may_open(self, Request request, bint waits) except -1
     cdef bint write_rows(self, Request request, ResultFields result, bint may_send) except -1

@@ -18,6 +18,7 @@ import re
 from functools import partial
 
 from phantomdb.core._ext.rows.result_fields cimport recycle
+from phantomdb.core._ext.rows.work_limit cimport limit_work
 from phantomdb.core._ext.rows.work_limit import limited
 
 from .fields cimport Span, bytes_of, digits_of, grown, load, parse_bind, store
@@ -401,8 +402,8 @@ cdef class FastQueries:
                 values = [values[place] for place in known.places]
             if waits:
                 result = None
-            elif known.is_change and not is_inside(self.session):
-                result = self.commit_after(partial(known.run_at_once, self.session, values))
+            elif known.is_change:
+                result = self.change_at_once(known, values)
             else:
                 result = known.run_at_once(self.session, values)
         except self.refusals:                                # as above
@@ -437,6 +438,15 @@ cdef class FastQueries:
         self.unnamed = request.unnamed
         recycle(<PyObject *> result)
         return True
+
+    cdef object change_at_once(self, Known known, list values):
+        cdef bint was_limited = limit_work(True)
+        try:
+            if is_inside(self.session):
+                return known.run_at_once(self.session, values)
+            return self.commit_after(partial(known.run_at_once, self.session, values))
+        finally:
+            limit_work(was_limited)
 
     cdef bint may_open(self, Request request, bint waits) except -1:
         """Whether a named portal can do without a cursor that stores its rows. A query in a thread may have more of

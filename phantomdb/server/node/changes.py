@@ -15,6 +15,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core._ext.rows.work_limit import limited
 from phantomdb.core._ext.storage.transactions.transaction import finish_commits
 from phantomdb.core.support.events import Waker
 from phantomdb.protocol._ext.commit_waiter import CommitWaiter
@@ -53,7 +54,7 @@ def run_deferred(session: Session, change: FastChange, parameters: list[object])
     use the general path; nothing has happened."""
     session.commits = commits = DeferredCommit()
     try:
-        result = change.counted(session, parameters)
+        result = limited(change.counted, session, parameters)
     finally:
         session.commits = None
     if result is None or commits.transaction is None:

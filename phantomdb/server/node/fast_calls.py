@@ -14,6 +14,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core._ext.rows.documents.rows import STALE
+from phantomdb.core._ext.rows.work_limit import limited
 from phantomdb.core.errors import CommitUnknown, PhantomError
 from phantomdb.core.instance import KV_PREFIX
 from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
@@ -116,7 +117,7 @@ class FastCalls:
         session = self._calls.inner or self._calls.session
         if self._store.term.is_remote and session.transaction_state.takes_lasting_snapshot:
             return None
-        result = fast.counted(session, parameters)
+        result = limited(fast.counted, session, parameters)
         if result is None:
             return None
         rows = result.fetchall() if result.has_rows else None

@@ -55,6 +55,20 @@ def test_cancelling_stops_a_backtracking_pattern(monkeypatch: pytest.MonkeyPatch
     timer.join()
 
 
+@pytest.mark.parametrize("name", ["like", "ilike"])
+def test_the_deadline_stops_a_long_pattern_of_like(name: str) -> None:
+    pattern = "%" + "a_" * 1000 + "b%"
+    assert call(name, "a" * 2001 + "b", pattern) and not call(name, "a" * 1999 + "b", pattern)
+    with context.use(context.StatementContext(cancellation=Cancellation(0.1))), pytest.raises(StatementTimeout):
+        call(name, ("a" * 1998 + "bb") * 50_000, pattern)
+
+
+@pytest.mark.parametrize("shape", ["x{}", "%{}%", "_{}"])
+def test_ilike_takes_letters_for_equal_that_have_the_same_lower_case(shape: str) -> None:
+    pairs = {"Ää": True, "äÄ": True, "\u0130i": True, "\u03a3\u03c3": True, "\u0131i": False, "\u03c2\u03c3": False}
+    assert {pair: call("ilike", "X" + pair[0], shape.format(pair[1])) for pair in pairs} == pairs
+
+
 def test_harmless_patterns_match() -> None:
     assert call("~", "a" * 60, "^(a+)+$")
     assert call("regexp_replace", "1 22 333", "[0-9]+", "<\\&>") == "<1> 22 333"

@@ -62,6 +62,7 @@ USES: dict[str, Callable[[int], list[bytes]]] = {
         run("WITH w AS (SELECT id FROM t WHERE id <= $1) SELECT count(*) OVER () FROM w a JOIN w USING (id)", n),
         run("SELECT n FROM t JOIN unnest(ARRAY[$1::int]) given ON id = given", n),
     ],
+    "constants": lambda n: [query(f"SELECT n FROM t WHERE id = {n}"), query(f"UPDATE t SET n = 0 WHERE id = {n}")],
     "time limit": lambda n: [
         query("SET statement_timeout = '1min'"),
         run("SELECT sum(n) FROM t WHERE id < $1", n),
@@ -187,6 +188,21 @@ def test_a_repeated_use_takes_no_thread(wire: Wire, admission: Admission, name: 
         return len(requests) - (fast_count(admission) - before)
 
     until(lambda: threads_taken(1) + threads_taken(2) == 0)
+    wire.ask(query("CREATE TABLE spare (a int)"))
+    until(lambda: threads_taken(1) + threads_taken(2) == 0)
+
+
+@pytest.mark.usefixtures("shortcuts")
+def test_a_change_takes_a_thread_for_a_call_that_may_take_long(wire: Wire, admission: Admission) -> None:
+    wire.ask(query(SETUP + "; UPDATE t SET name = repeat('long', 50000) WHERE id = 2"))
+
+    def is_fast(number: int) -> bool:
+        before = fast_count(admission)
+        assert "D" in [answer.letter for answer in wire.ask(run(ADD.replace("$1", "$1 AND name !~ 'x'"), number))]
+        return fast_count(admission) > before
+
+    until(lambda: is_fast(1))
+    assert not any(is_fast(2) for _ in range(5))
 
 
 @pytest.mark.slow

@@ -1,12 +1,13 @@
-"""statement_timeout holds for slow functions over few rows."""
+"""statement_timeout and cancellation hold for slow functions over few rows."""
 
 import time
 
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import StatementTimeout
+from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
 from phantomdb.core.functions.registry import scalar
+from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.values import BIGINT
 from tests.support.registries import without_traces
 
@@ -43,6 +44,24 @@ def test_a_statement_ends_after_the_call_that_outlasts_its_timeout(session, text
     session.sql("RESET statement_timeout")
     assert session.sql("SELECT n FROM t").fetchall() == [(0,), (0,)]
     session.sql(text, [1])
+
+
+@pytest.mark.parametrize("earlier_runs", [0, 3])
+@pytest.mark.parametrize("text", ["SELECT cancels(n + ?) FROM t", "DELETE FROM t WHERE cancels(n + ?) > 0"])
+def test_a_statement_ends_after_the_call_during_which_its_request_is_cancelled(session, text, earlier_runs):
+    def cancels(time_ms):
+        if time_ms:
+            session.within.cancel()
+        return outlast(time_ms)
+
+    scalar("cancels", (BIGINT,), BIGINT, cancels, None, "cancels the request")
+    for _ in range(earlier_runs):
+        session.sql(text, [0])
+    session.within = Cancellation()
+    with pytest.raises(StatementCancelled):
+        session.sql(text, [1])
+    session.within = None
+    assert session.sql("SELECT count(*) FROM t").scalar() == 2
 
 
 @pytest.mark.slow

@@ -18,7 +18,7 @@ from functools import partial
 from ...storage.platform cimport load_u64
 from ...storage.transactions.transaction cimport TRANSACTION_OPEN, TransactionCore, is_holding, is_pessimistic
 from ...storage.transactions.write_set cimport write_set_mark
-from ..call_checks cimport give_up_at
+from ..call_checks cimport give_up_at, watch_request
 from .change_counts cimport ChangeCount, ChangeCounts
 from ..result_fields cimport ResultFields, TextRuns, are_plain, new_result
 from ..row_expressions cimport RowExpression
@@ -259,6 +259,7 @@ cdef class QueryRun(StatementRun):
             return None
         if session.must_wait_for(self.used) if rows is None else not may_run_in(self, session, rows, None):
             return None
+        cdef void *watched = watch_request(<void *> session)
         try:
             if rows is None:
                 found = self.prepared.rows(None, values, None, self.version_row)
@@ -269,6 +270,8 @@ cdef class QueryRun(StatementRun):
                     return None
         except _refusals:
             return None
+        finally:
+            watch_request(watched)
         if found is None or found is _stale:
             return None
         if rows is not None and not session.call_stack.is_enclosed:
@@ -332,6 +335,13 @@ cdef class ChangeRun(StatementRun):
         return self.applied(session, apply, parameters)
 
     cdef object applied(self, SessionFields session, apply, parameters):
+        cdef void *watched = watch_request(<void *> session)
+        try:
+            return self.applied_in_time(session, apply, parameters)
+        finally:
+            watch_request(watched)
+
+    cdef object applied_in_time(self, SessionFields session, apply, parameters):
         """Gives up if its functions outlast statement_timeout, which only the general path can report."""
         cdef double deadline_s, before_s
         if session.settings.statement_timeout_s is None:
