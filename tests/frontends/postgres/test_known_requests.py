@@ -194,11 +194,11 @@ def test_a_repeated_use_takes_no_thread(wire: Wire, admission: Admission, name: 
 
 @pytest.mark.usefixtures("shortcuts")
 def test_a_change_takes_a_thread_for_a_call_that_may_take_long(wire: Wire, admission: Admission) -> None:
-    wire.ask(query(SETUP + "; UPDATE t SET name = repeat('long', 50000) WHERE id = 2"))
+    wire.ask(query(SETUP + "; UPDATE t SET name = repeat('%_', 50) WHERE id = 2"))
 
     def is_fast(number: int) -> bool:
         before = fast_count(admission)
-        assert "D" in [answer.letter for answer in wire.ask(run(ADD.replace("$1", "$1 AND name !~ 'x'"), number))]
+        assert "D" in [answer.letter for answer in wire.ask(run(ADD.replace("$1", "$1 AND '' !~~ name"), number))]
         return fast_count(admission) > before
 
     until(lambda: is_fast(1))
