@@ -42,6 +42,8 @@ from ..status cimport INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_
 cdef enum:
     SLOT_RATIO_BYTES = 128           # bytes of arena per hash slot
     MIN_SLOTS = 64
+    LINE_BYTES = 64                  # of the processor's caches
+    VALUE_LINES = 6                  # that a point read prefetches, before it knows the size of the value
     SMALL_ARENA_BYTES = 262144       # not worth a mapping of its own
     LARGEST_ARENA_GIB = 24           # so that a version's depth fits its 30 bits
     PREFETCHERS = 4                  # of a long scan: see _prefetch_step()
@@ -190,6 +192,8 @@ cdef inline Node *_find(const Memtable *memtable, uint64_t chain, const char *ke
     if chain & _tag(hash_value):
         while link:
             node = node_at(memtable.arena, link)
+            prefetch(<const char *> node + LINE_BYTES)       # the rest of its key, and its first version
+            prefetch(version_at(memtable.arena, relaxed_u32(&node.newest)))
             if node_has_key(node, key, key_size):
                 return node
             link = load_u32(&node.hash_next)
@@ -360,10 +364,13 @@ cdef int memtable_get(Memtable *memtable, const char *key, size_t key_size, uint
                       uint64_t snapshot, VersionRef *out) noexcept nogil:
     cdef const Node *node = _find(memtable, load_u64(_slot(memtable, hash_value)), key, key_size, hash_value)
     cdef const Version *version
-    cdef uint32_t link
+    cdef uint32_t link, line
     if node == NULL:
         return 0
-    link = version_visible(memtable.arena, load_u32(&node.newest), snapshot)
+    link = load_u32(&node.newest)
+    for line in range(1, VALUE_LINES):
+        prefetch(<const char *> version_at(memtable.arena, link) + line * LINE_BYTES)
+    link = version_visible(memtable.arena, link, snapshot)
     if link == 0:
         return 0
     version = version_at(memtable.arena, link)
