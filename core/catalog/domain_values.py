@@ -18,8 +18,7 @@ from phantomdb.core.catalog.objects import VALUE_ID, Domain
 from phantomdb.core.errors.statements import CheckViolation, NotNullViolation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import Evaluator, compile_expression
-from phantomdb.core.values import INT, Composite, Type
-from phantomdb.core.values.arrays import dimensions_of
+from phantomdb.core.values import INT, Composite, Type, dimensions_of
 
 if TYPE_CHECKING:
     from phantomdb.core.values import Value

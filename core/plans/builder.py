@@ -52,6 +52,7 @@ from phantomdb.core.values import (
     array,
     coercion,
     decimal,
+    dimensions_of,
     with_documents,
 )
 from phantomdb.core.values.coercion import Context
@@ -104,10 +105,6 @@ def _require_one_enumeration(operator: str, left: Type, right: Type, position: i
 
 def _is_cut_silently(type_: Type) -> bool:
     return type_.name != type_.family and type_.data_type.is_cut_silently
-
-
-def _dimensions(type_: Type) -> int:
-    return 0 if type_.element is None else 1 + _dimensions(type_.element)
 
 
 def _as_deep(target: Type, text: str) -> Type:
@@ -242,7 +239,7 @@ class Builder:
         if _is_list(expression, target):
             return plan.Cast(target, expression, is_explicit)
         if is_explicit and target.element is not None:  # ARRAY[ARRAY[1]]::int[] keeps its dimensions
-            target = _as_deep(target, "{" * _dimensions(source))
+            target = _as_deep(target, "{" * dimensions_of(source))
         if source == target or (coercion.same_shape(source, target) and coercion.without_parameters(target) == target):
             collation = target.innermost.collation if is_explicit else None  # of a domain, or of a row's field
             return expression if collation is None else under(expression, collation)

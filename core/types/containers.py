@@ -18,8 +18,8 @@ from phantomdb.core.errors.statements import ArraySubscriptError, DatatypeMismat
 from phantomdb.core.types import Cast, Composite, Context, DataType, Kind, Type
 from phantomdb.core.types.keys import Key, joined, key_format, key_of, part_key
 from phantomdb.core.types.registry import register, with_oid
-from phantomdb.core.values import TEXT, array, casts
-from phantomdb.core.values.arrays import dimensions_of, read_array, write_array
+from phantomdb.core.values import TEXT, array, casts, dimensions_of
+from phantomdb.core.values.arrays import read_array, write_array
 
 if TYPE_CHECKING:
     from phantomdb.core.values.styles import Styles

@@ -234,6 +234,11 @@ def array(element: Type) -> Type:
     return Type(Kind.ARRAY, element=element)
 
 
+def dimensions_of(type_: Type) -> int:
+    """0 for a type that is no array."""
+    return 0 if type_.element is None else 1 + dimensions_of(type_.element)
+
+
 def with_documents(type_: Type) -> Type:
     """The type with documents in place of the texts of json, also in arrays; any other type itself."""
     if type_.innermost.name != JSON_TEXT.name:

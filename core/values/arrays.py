@@ -16,11 +16,6 @@ _NUMBERS = (Kind.INT, Kind.FLOAT, Kind.DECIMAL)
 _MUST_QUOTE = pattern(r'[\s{},"\\]|^$|^null$', re.IGNORECASE | re.ASCII)
 
 
-def dimensions_of(type_: Type) -> int:
-    """0 for a type that is no array."""
-    return 0 if type_.element is None else 1 + dimensions_of(type_.element)
-
-
 def read_array(text: str, target: Type, reader: Callable[[Type], Callable[[str], object]]) -> list[object]:
     def bad() -> InvalidTextRepresentation:
         return InvalidTextRepresentation(f'malformed array literal: "{text}"')
