@@ -5,16 +5,17 @@ A text may be cut off or wrong, so no parser reads it, and a quotation that does
 
 from __future__ import annotations
 
-import itertools
 import re
 
 import mmh3
 
 _NUMBER = r"(?<![\w$])\.?\d(?:[eE][+-]|[\w.])*"
+# Names, punctuation and single blanks. They are matched in runs, since each match costs a call.
+_KEPT = r"""(?:[A-Za-z_](?<!\w.)\w*(?![\w'&])|[ ](?![\s/-])|[(),=<>*:]|\.(?!\d)|"[^"]*")+"""
 _TOKENS = {
     "sql": re.compile(
         rf"""
-        (?P<name>"[^"]*") | (?P<blank>(?:\s|--[^\n]*|/\*.*?(?:\*/|\Z))+)
+        (?P<kept>{_KEPT}) | (?P<blank>(?:\s|--[^\n]*|/\*.*?(?:\*/|\Z))+)
         | (?<!\w)[eE]'(?:[^'\\]|\\.?|'')*(?:'|\Z) | (?:(?<!\w)(?:[bBnNxX]|[uU]&))?'(?:[^']|'')*(?:'|\Z)
         | (?<![\w$])\$(?P<tag>(?:[^\W\d]\w*)?)\$.*?(?:\$(?P=tag)\$|\Z) | (?<![\w$])\$\d+ | \? | {_NUMBER}""",
         re.VERBOSE | re.DOTALL,
@@ -43,11 +44,14 @@ def normalized(language: str, text: str) -> str:
     if (tokens := _TOKENS.get(language)) is None:
         return text
     text = tokens.sub(
-        lambda token: " " if token.lastgroup == "blank" else token[0] if token.lastgroup == "name" else _VALUE, text
+        lambda token: " " if token.lastgroup == "blank" else token[0] if token.lastgroup == "kept" else _VALUE, text
     )
-    text = _SIGN.sub(r"\1", text)
-    numbers = itertools.count(1)
-    return re.sub(_VALUE, lambda _: f"${next(numbers)}", _ROWS.sub(r"\1", _LIST.sub(r"\1", text))).strip(" ;")
+    if "-" + _VALUE in text:
+        text = _SIGN.sub(r"\1", text)
+    if "(" + _VALUE in text:
+        text = _ROWS.sub(r"\1", _LIST.sub(r"\1", text))
+    first, *others = text.split(_VALUE)
+    return (first + "".join([f"${number}{rest}" for number, rest in enumerate(others, 1)])).strip(" ;")
 
 
 def query_id(text: str) -> int:
