@@ -22,7 +22,7 @@ from ..values.key_tuple cimport KEY_NULL_FIRST, KeyCodec, KeyColumn, key_read
 from ..values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
 from .row_expressions cimport RowExpression
 from .row_operators cimport Execution, Operator, fill, passes, values_of
-from .row_reader cimport ROW_STACK_BYTES, ROWS_PREFIX, RowReader, _RowKeys, _Rows, items_of
+from .row_reader cimport GROUP_ROWS, ROW_STACK_BYTES, ROWS_PREFIX, RowReader, _RowKeys, _Rows, items_of
 
 cdef enum:
     STACK_BYTES = 256
@@ -161,27 +161,43 @@ cdef class KeyedRead(Operator):
     cdef Py_ssize_t base
     cdef list pending
     cdef Py_ssize_t key_next
+    cdef _RowKeys group              # the whole keys of the pending ones that are being read
 
     def __init__(self, RowReader reader not None, RowExpression keys not None, tests, Py_ssize_t base):
         self.reader, self.keys, self.tests, self.base = reader, keys, tuple(tests), base
 
     cdef int start(self, Execution execution) except -1:
         self.pending, self.key_next = self.keys.value(execution.frame) or [], 0
+        self.group = _RowKeys.__new__(_RowKeys)
         return 0
 
     cdef int next(self, Execution execution) except -1:
-        cdef bytes key
+        cdef _RowKeys group = self.group
+        cdef Py_ssize_t at
         cdef tuple row
         while self.key_next < len(self.pending):
-            key = self.reader.prefix + <bytes?> self.pending[self.key_next]
+            if (at := self.key_next % GROUP_ROWS) == 0:
+                self.gather(group)
             self.key_next += 1
             execution.count_row()
-            row = self.read(execution, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key))
+            row = self.read(execution, group.bytes.data + group.ends[at], group.ends[at + 1] - group.ends[at])
             if row is None:
                 continue
             fill(execution.frame, self.base, row)
             if passes(self.tests, execution.frame):
                 return 1
+        return 0
+
+    cdef int gather(self, _RowKeys group) except -1:
+        """Takes the next pending keys, and prefetches their rows."""
+        cdef bytes prefix = self.reader.prefix, key
+        group.bytes.size = group.ends[0] = group.count = 0
+        for key in self.pending[self.key_next:self.key_next + GROUP_ROWS]:
+            checked(buffer_append(&group.bytes, prefix, len(prefix)))
+            checked(buffer_append(&group.bytes, key, len(key)))
+            group.count += 1
+            group.ends[group.count] = group.bytes.size
+        group.prefetch(self.reader.engine)
         return 0
 
     cdef tuple read(self, Execution execution, const char *key, size_t size):
@@ -199,7 +215,7 @@ cdef class KeyedRead(Operator):
             buffer_free(&record)
 
     cdef int finish(self) except -1:
-        self.pending = None
+        self.pending, self.group = None, None
         return 0
 
 

@@ -34,6 +34,7 @@ from .node cimport (HEIGHT_BITS, LINKS_BYTES, MAX_NODE_KEY_BYTES, Node, Version,
                     node_height, node_key, node_key_size, node_precedes, version_above, version_at, version_bytes,
                     version_depth, version_jump_from_above, version_kind, version_links, version_older, version_oldest,
                     version_visible)
+from .slots cimport LINE_BYTES, slot_of, tag_of
 from .sort cimport sort_nodes
 from ..platform cimport (add_u32, load_ptr, load_u32, load_u64, prefetch, relaxed_u32, relaxed_u64, set_relaxed_u32,
                          store_ptr, store_u32, store_u64, sub_u32)
@@ -42,7 +43,6 @@ from ..status cimport INVALID, NO_MEMORY, NO_OFFSET, OK, TOO_LARGE, fail, raise_
 cdef enum:
     SLOT_RATIO_BYTES = 128           # bytes of arena per hash slot
     MIN_SLOTS = 64
-    LINE_BYTES = 64                  # of the processor's caches
     VALUE_LINES = 6                  # that a point read prefetches, before it knows the size of the value
     SMALL_ARENA_BYTES = 262144       # not worth a mapping of its own
     LARGEST_ARENA_GIB = 24           # so that a version's depth fits its 30 bits
@@ -176,20 +176,12 @@ cdef inline uint32_t _random_height(Memtable *memtable) noexcept nogil:
     return height
 
 
-cdef inline uint64_t _tag(uint64_t hash_value) noexcept nogil:       # the key's bit in a slot
-    return (<uint64_t> 1) << (32 + ((hash_value >> 32) & 31))
-
-
-cdef inline uint64_t *_slot(const Memtable *memtable, uint64_t hash_value) noexcept nogil:
-    return &memtable.slots[<uint32_t> hash_value & memtable.slot_mask]
-
-
 # The node of a key, or NULL. `chain` is the content of the key's slot.
 cdef inline Node *_find(const Memtable *memtable, uint64_t chain, const char *key, size_t key_size,
                         uint64_t hash_value) noexcept nogil:
     cdef uint32_t link = <uint32_t> chain
     cdef Node *node
-    if chain & _tag(hash_value):
+    if chain & tag_of(hash_value):
         while link:
             node = node_at(memtable.arena, link)
             prefetch(<const char *> node + LINE_BYTES)       # the rest of its key, and its first version
@@ -278,7 +270,7 @@ cdef int _fail_full() noexcept nogil:
 
 cdef int memtable_insert(Memtable *memtable, const char *key, size_t key_size, uint64_t hash_value, uint64_t ts,
                          int kind, const char *value, size_t value_size) noexcept nogil:
-    cdef uint64_t *slot = _slot(memtable, hash_value)
+    cdef uint64_t *slot = slot_of(memtable, hash_value)
     cdef uint64_t chain = relaxed_u64(slot)
     cdef uint32_t link = <uint32_t> (memtable.used >> 3), height
     cdef size_t size
@@ -305,7 +297,7 @@ cdef int memtable_insert(Memtable *memtable, const char *key, size_t key_size, u
     else:
         _link(memtable, node, link)
     set_relaxed_u32(&node.hash_next, <uint32_t> chain)
-    store_u64(slot, (chain & ~(<uint64_t> UINT32_MAX)) | _tag(hash_value) | link)
+    store_u64(slot, (chain & ~(<uint64_t> UINT32_MAX)) | tag_of(hash_value) | link)
     return OK
 
 
@@ -357,12 +349,12 @@ cdef int memtable_add_tombstone(Memtable *memtable, const char *start, size_t st
 # ---- point reads
 
 cdef void memtable_prefetch(Memtable *memtable, uint64_t hash_value) noexcept nogil:
-    prefetch(_slot(memtable, hash_value))
+    prefetch(slot_of(memtable, hash_value))
 
 
 cdef int memtable_get(Memtable *memtable, const char *key, size_t key_size, uint64_t hash_value,
                       uint64_t snapshot, VersionRef *out) noexcept nogil:
-    cdef const Node *node = _find(memtable, load_u64(_slot(memtable, hash_value)), key, key_size, hash_value)
+    cdef const Node *node = _find(memtable, load_u64(slot_of(memtable, hash_value)), key, key_size, hash_value)
     cdef const Version *version
     cdef uint32_t link, line
     if node == NULL:

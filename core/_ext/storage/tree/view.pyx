@@ -15,6 +15,7 @@ from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef, compare_keys
 from ..limits cimport MAX_LEVELS
 from ..memtable.memtable cimport (Memtable, memtable_cursor, memtable_get, memtable_prefetch, memtable_release,
                                   memtable_retain)
+from ..memtable.slots cimport prefetch_entry
 from ..platform cimport add_u32, load_u32, relaxed_u64, sub_u32
 from ..cursors.read_cursor cimport covering_tombstone
 from ..status cimport NO_MEMORY, NO_OFFSET, fail
@@ -225,9 +226,11 @@ cdef void view_prefetch(View *view, uint32_t partition_index, const char *key, s
     cdef uint32_t i
     if partition_index == view.partition_count:
         return
-    if step == 0:
-        for i in range(partition.memtable_count):
+    for i in range(partition.memtable_count):
+        if step == 0:
             memtable_prefetch(partition.memtables[i], hash_value)
+        else:
+            prefetch_entry(partition.memtables[i], hash_value, step == 2)
     for i in range(partition.level0_count):
         _prefetch_table(partition.level0[i], hash_value, step)
     for i in range(partition.level_count):
