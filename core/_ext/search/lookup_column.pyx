@@ -1,7 +1,8 @@
 """The values of one column with the keys of their rows, in memory, for lookups without an index.
 
 They stay in the order of the rows. Sorting would make the first lookup several times as dear, and spare each later one
-only a pass over an array of numbers.
+only a pass over an array of numbers. That pass skips the zones, runs of adjacent rows, whose values are all too small
+or all too large.
 """
 cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -18,6 +19,13 @@ from ..values.key_tuple cimport KeyCodec, key_append, key_append_null
 from ..values.record cimport ValueBytes
 from ..values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
 
+cdef enum:
+    ZONE_ROWS = 128
+
+cdef struct Zone:                    # the bounds of its rows' orders
+    uint64_t least
+    uint64_t greatest
+
 cdef struct Place:                   # of a row in the bytes: its value in the form of keys, then its row key
     uint32_t value_start
     uint32_t key_start
@@ -29,21 +37,24 @@ cdef class LookupColumn:
     cdef Buffer bytes
     cdef Buffer orders               # key_order() of each value
     cdef Buffer places
+    cdef Buffer zones
     cdef readonly size_t count
 
     def __cinit__(self):
         buffer_init(&self.bytes, NULL, 0)
         buffer_init(&self.orders, NULL, 0)
         buffer_init(&self.places, NULL, 0)
+        buffer_init(&self.zones, NULL, 0)
 
     def __dealloc__(self):
         buffer_free(&self.bytes)
         buffer_free(&self.orders)
         buffer_free(&self.places)
+        buffer_free(&self.zones)
 
     @property
     def size(self):
-        return self.bytes.size + self.orders.size + self.places.size
+        return self.bytes.size + self.orders.size + self.places.size + self.zones.size
 
     def fill(self, Scan scan not None, RowFormat form not None, uint32_t position, KeyCodec codec not None,
              int most_bytes, check):
@@ -87,7 +98,17 @@ cdef class LookupColumn:
         checked(buffer_append(&self.bytes, key, key_size))
         checked(buffer_append(&self.orders, <const char *> &order, sizeof(order)))
         checked(buffer_append(&self.places, <const char *> &place, sizeof(place)))
+        self.widen_zone(order)
         self.count += 1
+        return 0
+
+    cdef inline int widen_zone(self, uint64_t order) except -1:
+        """Notes the order of the next row."""
+        cdef Zone new = Zone(order, order)
+        if self.count % ZONE_ROWS == 0:
+            checked(buffer_append(&self.zones, <const char *> &new, sizeof(new)))
+        cdef Zone *zone = <Zone *> self.zones.data + self.count // ZONE_ROWS
+        zone.least, zone.greatest = min(zone.least, order), max(zone.greatest, order)
         return 0
 
     def keys_in(self, edges, Py_ssize_t most):
@@ -95,13 +116,18 @@ cdef class LookupColumn:
         cdef const uint64_t *orders = <const uint64_t *> self.orders.data
         cdef const Place *place
         cdef list keys = []
-        cdef size_t i
+        cdef const Zone *zones = <const Zone *> self.zones.data
+        cdef size_t zone, i
         if not sorted_edges:
             return keys
         cdef uint64_t least = order_of(sorted_edges[0])
         cdef uint64_t width = order_of(sorted_edges[len(sorted_edges) - 1]) - least
-        for i in range(self.count):
-            if orders[i] - least <= width:
+        for zone in range(self.zones.size // sizeof(Zone)):
+            if zones[zone].greatest < least or zones[zone].least > least + width:
+                continue
+            for i in range(zone * ZONE_ROWS, min((zone + 1) * ZONE_ROWS, self.count)):
+                if orders[i] - least > width:
+                    continue
                 place = <const Place *> self.places.data + i
                 if edges_up_to(sorted_edges, self.bytes.data + place.value_start,
                                place.key_start - place.value_start) & 1:

@@ -46,6 +46,7 @@ class _Kept(Struct):
 
     timestamp: int
     column: LookupColumn
+    values: OrderedKeys  # the form in which it has them
     is_whole: bool  # False: it did not fit, and `column` is empty
     used_s: float = field(default_factory=time.monotonic)
     changed_count: int = 0  # of the changed rows that all its lookups have read
@@ -74,17 +75,17 @@ class LookupColumns:
         """The keys, in order, of the existing rows that may pass all comparisons of a stored column. None: there are
         too many, or the column does not fit into memory."""
         core = rows.transaction.core
-        values = OrderedKeys(0, [layout.table.column_by_id(column).type], [False], [True])
         own = own_keys(core, *layout.range(), MOST_MATCHES) if core.write_count else []
-        found = None if own is None else self._column(layout, column, values, core.snapshot_timestamp)
+        found = None if own is None else self._column(layout, column, core.snapshot_timestamp)
         if own is None or found is None:
             return None
-        edges = [edge[ID_BYTES:] for edge in chain.from_iterable(_ranges(values, comparisons))]
-        if (matches := found[0].keys_in(edges, MOST_MATCHES)) is None:
+        kept, differing = found
+        edges = [edge[ID_BYTES:] for edge in chain.from_iterable(_ranges(kept.values, comparisons))]
+        if (matches := kept.column.keys_in(edges, MOST_MATCHES)) is None:
             return None
         self._changes.unused = 0
         rows.space.cover(*layout.range())
-        if not (changed := list(found[1].union(own))):
+        if not (changed := list(differing.union(own))):
             return matches
         keys = set(matches)
         for whole, record in zip(changed, rows.space.multi_get(changed), strict=True):
@@ -94,9 +95,7 @@ class LookupColumns:
                 keys.add(whole[ID_BYTES:])
         return sorted(keys)
 
-    def _column(
-        self, layout: TableLayout, column: int, values: OrderedKeys, timestamp: int
-    ) -> tuple[LookupColumn, set[bytes]] | None:
+    def _column(self, layout: TableLayout, column: int, timestamp: int) -> tuple[_Kept, set[bytes]] | None:
         """Returns the column as of some timestamp, and the whole keys of the rows that differ at `timestamp`. It is
         read again once changed rows have cost its lookups as much as that does."""
         table, column_key = layout.table, key_of(layout.table, column)
@@ -109,15 +108,16 @@ class LookupColumns:
             if changed is not None and kept.changed_count + len(changed) <= kept.most_changes:
                 kept.changed_count += len(changed)
                 kept.used_s = time.monotonic()
-                return kept.column, changed
+                return kept, changed
         self._follow(table.id, timestamp)
-        fresh = self._read(layout, column, values, timestamp, 0 if kept is None else kept.column.size)
+        fresh = self._read(layout, column, timestamp, 0 if kept is None else kept.column.size)
         if kept is None or timestamp >= kept.timestamp:
             self._kept[key] = fresh
-        return (fresh.column, set()) if fresh.is_whole else None
+        return (fresh, set()) if fresh.is_whole else None
 
-    def _read(self, layout: TableLayout, column: int, values: OrderedKeys, timestamp: int, freed_bytes: int) -> _Kept:
+    def _read(self, layout: TableLayout, column: int, timestamp: int, freed_bytes: int) -> _Kept:
         store, read = self._store, LookupColumn()
+        values = OrderedKeys(0, [layout.table.column_by_id(column).type], [False], [True])
         room_bytes = min(store.options.column_cache_bytes, store.options.query_memory_bytes // MEMORY_SHARE)
         most_bytes = min(MOST_BYTES, room_bytes - self.size + freed_bytes)
         cancellation = context.current().cancellation
@@ -125,7 +125,7 @@ class LookupColumns:
         with charged_to(None), KeySpace(store.engine, ROWS_PREFIX).snapshot_at(timestamp) as snapshot:
             scan = snapshot.scan(*layout.range())
             is_whole = read.fill(scan, layout.format, layout.positions[column], values.codec, most_bytes, check)
-        return _Kept(timestamp, read if is_whole else LookupColumn(), is_whole)
+        return _Kept(timestamp, read if is_whole else LookupColumn(), values, is_whole)
 
     def most_changes(self, table: int) -> int | None:
         """The number of changed rows beyond which no column of the table is of use; None: it has no columns here."""
