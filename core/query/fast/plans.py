@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import SCANS, facts, only_reads
+from phantomdb.core.plans.facts import AGGREGATE, SCANS, facts, only_reads
 from phantomdb.core.query.fast import queries
 
 if TYPE_CHECKING:
@@ -67,10 +67,12 @@ def _of_tables(
         from phantomdb.core.query.fast import changes  # imported here since they load the modules for tables
 
         return changes.prepare(statement, prepared, catalog)
+    query = prepared.of(statement, catalog)
+    if facts(query.query.plan).traits & AGGREGATE:  # more than the row reader does
+        return queries.prepare(query, catalog, tag)
     from phantomdb.core.query.fast.parts import NotFast
     from phantomdb.core.query.fast.reads import ReadPreparer
 
-    query = prepared.of(statement, catalog)
     reads = ReadPreparer(prepared.engine, catalog, tag)
     try:
         return reads.query(query.query)
