@@ -9,5 +9,8 @@ def names_of(nodes: Iterable[Mapping[str, object]]) -> list[str]:
 def location_of(node: object) -> int | None:
     """Where a node, or a list of nodes, begins in the parser's text; None: nothing in it says so."""
 
+def are_alike(one: object, other: object) -> bool:
+    """Whether two trees differ at most in their locations."""
+
 def column_references(statement: Mapping[str, object] | None) -> list[tuple[list[Any], bool]]:
     """The parts of each name of a column in the statement, and whether that name is an item of a SELECT list."""

@@ -41,6 +41,28 @@ cdef inline Py_ssize_t earlier(Py_ssize_t one, Py_ssize_t other) noexcept:
     return one if other < 0 or 0 <= one <= other else other
 
 
+cpdef bint are_alike(one, other) except -1:
+    if type(one) is not type(other):
+        return False
+    if not isinstance(one, (dict, list)):
+        return one == other
+    if len(one) != len(other):
+        return False
+    Py_EnterRecursiveCall(" in a statement")
+    try:
+        if isinstance(one, list):
+            for position in range(len(one)):
+                if not are_alike(one[position], other[position]):
+                    return False
+        else:
+            for name, value in (<dict> one).items():
+                if not (name in other and (name == "location" or are_alike(value, other[name]))):
+                    return False
+    finally:
+        Py_LeaveRecursiveCall()
+    return True
+
+
 def column_references(statement):
     cdef list found = [], waiting = [(statement, False)]
     cdef bint is_output

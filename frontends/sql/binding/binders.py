@@ -9,11 +9,12 @@ modules.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, NamedTuple, Self
 
 from msgspec.structs import replace
 
+from phantomdb.core._ext.text.parse_trees import are_alike
 from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedFunction
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder, is_untyped
@@ -218,13 +219,13 @@ class ValuesColumn:
 
     def _from_above(self, node: pg.Node, above: pg.Node, cell: plan.Expression) -> plan.Expression | None:
         while "TypeCast" in node and "TypeCast" in above:
-            if not _are_alike(node["TypeCast"]["typeName"], above["TypeCast"]["typeName"]):
+            if not are_alike(node["TypeCast"]["typeName"], above["TypeCast"]["typeName"]):
                 return None
             node, above = node["TypeCast"]["arg"], above["TypeCast"]["arg"]
         if "ParamRef" in node and "ParamRef" in above:
             return self._builder.with_other_parameter(cell, node["ParamRef"].get("number", 0) - 1, self._asked)
         if "A_Const" in node and "A_Const" in above:
-            return cell if _are_alike(node["A_Const"], above["A_Const"]) else None
+            return cell if are_alike(node["A_Const"], above["A_Const"]) else None
         return cell if "SetToDefault" in node and "SetToDefault" in above else None
 
 
@@ -232,8 +233,3 @@ def _without_casts(expression: plan.Expression) -> plan.Expression:
     while isinstance(expression, plan.Cast):
         expression = expression.argument
     return expression
-
-
-def _are_alike(one: Mapping[str, object], other: Mapping[str, object]) -> bool:
-    """Whether the fields of two nodes differ at most in their own location."""
-    return {**one, "location": 0} == {**other, "location": 0}
