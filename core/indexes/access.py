@@ -110,12 +110,14 @@ class Access(Struct):
     @property
     def arguments(self) -> list[plan.Expression]:
         """The expressions whose values decide which rows are read."""
-        bounds = [bound.expression for bound in (self.low, self.high) if bound is not None]
-        return [*self.equal, *bounds, *[value for condition in self.searched for value in condition.arguments]]
+        arguments = self.equal + [bound.expression for bound in (self.low, self.high) if bound is not None]
+        for condition in self.searched:
+            arguments += condition.arguments
+        return arguments
 
     @property
     def choices(self) -> list[Choice]:
-        return [value for value in self.equal if isinstance(value, Choice)]
+        return [value for value in self.equal if isinstance(value, Choice)] if self.equal else []
 
     @property
     def cost(self) -> float:

@@ -9,7 +9,6 @@ Both are compared in stored form (terms.py).
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import cached_property
 from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
@@ -21,6 +20,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts, rejects_nulls
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import facts
+from phantomdb.core.support.cached import cached_property
 from phantomdb.core.values import Kind, Type
 
 _TOLD_BY_EQUALITY = frozenset({Kind.BOOL, Kind.INT, Kind.TEXT, Kind.UUID, Kind.DATE})
@@ -54,10 +54,16 @@ class Premises:
         sources = self._sources
         return [(one, stored_expression(one, sources)) for one in self._conditions if is_stored(one, sources)]
 
+    @cached_property
+    def _columns(self) -> set[int]:
+        """The stored columns that the conditions read."""
+        return {number for _, stored in self._stored_conditions for number in facts(stored).columns}
+
     def _decision(self, part: plan.Expression) -> plan.Expression | bool:
         """The condition that is the same as the part; else whether one implies it."""
+        if (columns := facts(part).columns).isdisjoint(self._columns):
+            return False
         if (decision := self._decided.get(part)) is None:
-            columns = facts(part).columns
             related = [
                 (one, stored)
                 for one, stored in self._stored_conditions

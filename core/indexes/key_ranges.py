@@ -16,7 +16,7 @@ from phantomdb.core.indexes.selectivity import FEW_ROWS, fraction_between, fract
 from phantomdb.core.indexes.terms import Choice, KeyTerm
 from phantomdb.core.plans import plan
 from phantomdb.core.types.keys import key_format
-from phantomdb.core.values import ANY, Kind, Type
+from phantomdb.core.values import ANY, BIGINT, Kind, Type
 
 
 def key_type(part: IndexColumn, table: Table, is_multi_key: bool) -> Type:
@@ -47,14 +47,11 @@ def range_access(
             access.equal.append(plan.Literal(part.type_in(table), None))
             continue
         about = [term for term in key_terms if term.is_about(part, is_multi_key, table)]
-        if about:
-            about = _answered(about, key_type(part, table, is_multi_key), format_at(formats, position))
-        same = min(
-            (term for term in about if term.operator == "="),
-            key=lambda term: (isinstance(term.value, Choice), not term.exact),
-            default=None,
-        )
-        if same is not None:
+        if not about:
+            break
+        about = _answered(about, key_type(part, table, is_multi_key), format_at(formats, position))
+        if equal := [term for term in about if term.operator == "="]:
+            same = equal[0] if len(equal) == 1 else min(equal, key=_vagueness)
             access.equal.append(same.value)
             used.append(same)
             fraction *= fraction_of(same, statistics.column)
@@ -84,8 +81,7 @@ def range_access(
         elif bounds:
             fraction *= fraction_of(bounds[0], statistics.column)
         break
-    exact = [id(term.condition) for term in used if term.exact]
-    access.rest = [condition for condition in conditions if id(condition) not in exact]
+    access.rest, left = _remaining(conditions, key_terms, used)
     whole = len(access.equal) == len(parts) > 0
     has_unique_keys = not table.has_hidden_key if index is None else index.is_unique and not is_multi_key
     access.is_unique = whole and skipped is None and has_unique_keys
@@ -96,20 +92,17 @@ def range_access(
     access.read_rows = (
         count if access.is_unique else max(count, rows * fraction) if access.equal else max(1.0, rows * fraction)
     )
-    access.is_guessed = any(is_guessed(term, statistics.column) for term in used)
+    for term in used:
+        access.is_guessed = access.is_guessed or is_guessed(term, statistics.column)
     if access.is_guessed and request.is_optimistic:
         access.read_rows = min(access.read_rows, FEW_ROWS * count)
-    served = [id(term.condition) for term in used]  # inexact terms are tested again, but mostly hold
-    fixed = [(term.side, term.path) for term in used if _is_one_value(term)]  # a second value is mostly the same
-    served += [id(term.condition) for term in key_terms if _is_one_value(term) and (term.side, term.path) in fixed]
-    left = [condition for condition in access.rest if id(condition) not in served]
     access.estimated_rows = max(
         min(access.read_rows, 1.0), access.read_rows * fraction_of_rest(left, key_terms, statistics.column)
     )
     if is_multi_key:
         access.is_once = whole and not access.choices
         access.may_have_arrays = not access.equal and len(parts) == 1 and bool(parts[0].path)
-    else:
+    elif access.equal:
         access.fixed = tuple(
             [
                 part.column
@@ -137,6 +130,27 @@ def skip_access(
     range_count = math.prod([len(choice.items) for choice in access.choices], start=statistics.distinct_count + 1)
     access.search_cost = SKIP_COST * range_count
     return access
+
+
+def _vagueness(equality: KeyTerm) -> tuple[bool, bool]:
+    """Orders the equalities of one part: a single value comes before a list, and an exact term before another."""
+    return isinstance(equality.value, Choice), not equality.exact
+
+
+def _remaining(
+    conditions: Sequence[plan.Expression], terms: Sequence[KeyTerm], used: Sequence[KeyTerm]
+) -> tuple[list[plan.Expression], list[plan.Expression]]:
+    """Returns the conditions that are still tested in a range of the `used` terms, and those of them that are expected
+    to drop rows."""
+    if not used:
+        return list(conditions), list(conditions)
+    exact = [id(term.condition) for term in used if term.exact]
+    if not (rest := [condition for condition in conditions if id(condition) not in exact]):
+        return [], []
+    served = [id(term.condition) for term in used]  # inexact terms are tested again, but mostly hold
+    fixed = [(term.side, term.path) for term in used if _is_one_value(term)]  # a second value is mostly the same
+    served += [id(term.condition) for term in terms if _is_one_value(term) and (term.side, term.path) in fixed]
+    return rest, [condition for condition in rest if id(condition) not in served]
 
 
 def _is_one_value(term: KeyTerm) -> bool:
@@ -190,15 +204,16 @@ def _order(table: Table, index: Index | None, access: Access) -> tuple[KeyOrder,
         if place.path:
             break
         number = place.column
-        if number and not _is_in_order(table.column_by_id(number).type, format_at(table.key_formats, position)):
+        type_ = table.column_by_id(number).type if number else BIGINT  # that of a hidden key
+        if number and not _is_in_order(type_, format_at(table.key_formats, position)):
             break
-        if number and table.column_by_id(number).type.innermost.kind is Kind.JSON:  # keys have the order of documents
+        if type_.innermost.kind is Kind.JSON:  # keys have the order of documents
             break
         has_nulls = number not in table.primary_key and table.column_by_id(number).is_nullable  # of a shard prefix
         is_bounded = len(parts) + position == len(access.equal) and bool(
             access.low or access.high or access.is_not_null
         )
         order.append((number or plan.ROW_KEY, False, False if has_nulls and not is_bounded else None))
-        if number and table.column_by_id(number).type.kind is Kind.INTERVAL:
+        if type_.kind is Kind.INTERVAL:
             break
     return tuple(order)

@@ -25,7 +25,7 @@ from phantomdb.core.indexes.terms import Choice, KeyTerm, elements_of
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import PARAMETER, facts
 from phantomdb.core.values import Interval
-from phantomdb.core.values.ordering import Key, sort_key
+from phantomdb.core.values.ordering import Key, same, sort_key
 
 # (column, path) -> the statistics of a stored column, or of a field of the documents in it.
 StatisticsOfColumn = Callable[[int, tuple[str | int, ...]], ColumnStatistics | None]
@@ -39,6 +39,7 @@ DOMINANT_FRACTION = 0.8
 FEW_ROWS = 20.0  # that an optimistic plan assumes to meet a guessed term
 ARRAY_ITEMS = 8  # assumed for an array with an unknown value
 _SIGNS = {Operation.ADD: 1, Operation.LATER: 1, Operation.SUBTRACT: -1, Operation.EARLIER: -1}
+_FRACTION: Callable[[tuple[object, float]], float] = operator.itemgetter(1)
 _ORDERS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 
 
@@ -141,11 +142,16 @@ def _equal(value: plan.Expression | None, statistics: ColumnStatistics | None) -
             if common == value.value:
                 return fraction
         others = statistics.distinct_count - len(statistics.most_common)
-        rest = there - sum(fraction for _, fraction in statistics.most_common)
+        rest = there - _common_fraction(statistics)
         if others >= 1:
             return max(0.0, rest) / others
         return 0.0 if statistics.most_common else there / max(1.0, statistics.distinct_count)
     return there / max(1.0, statistics.distinct_count)
+
+
+def _common_fraction(statistics: ColumnStatistics) -> float:
+    """The fraction of the rows that have one of the most common values."""
+    return sum(map(_FRACTION, statistics.most_common), 0.0)
 
 
 def _below(term: KeyTerm, statistics: ColumnStatistics | None) -> float:
@@ -157,7 +163,7 @@ def _below(term: KeyTerm, statistics: ColumnStatistics | None) -> float:
         is_below = term.operator in ("<", "<=")
         common = sum(fraction for value, fraction in statistics.most_common if _ORDERS[term.operator](key(value), at))
         slices = len(statistics.histogram) - 1
-        rest = max(0.0, 1 - statistics.null_fraction - sum(fraction for _, fraction in statistics.most_common))
+        rest = max(0.0, 1 - statistics.null_fraction - _common_fraction(statistics))
         if slices < 1:
             return min(1.0, common + (0.0 if statistics.most_common else rest * BOUND_FRACTION))
         below = min(1.0, max(0.0, _slices_below(statistics.histogram, key, term.value.value) / slices))
@@ -169,8 +175,9 @@ def _below(term: KeyTerm, statistics: ColumnStatistics | None) -> float:
 def _slices_below(histogram: Sequence[Any], key: Key, value: Any) -> float:
     """The number of histogram slices below a value, with a fraction for the slice that contains it."""
     at = key(value)
-    first = bisect_left(histogram, at, key=key)
-    last = bisect_right(histogram, at, first, key=key)
+    order = None if key is same else key
+    first = bisect_left(histogram, at, key=order)
+    last = bisect_right(histogram, at, first, key=order)
     if first < last or not 0 < first < len(histogram) or isinstance(value, str | bytes):
         return (first + last - 1) / 2
     low, high = histogram[first - 1], histogram[first]
@@ -183,6 +190,8 @@ def _slices_below(histogram: Sequence[Any], key: Key, value: Any) -> float:
 
 def fraction_of_rest(conditions: list[plan.Expression], terms: list[KeyTerm], columns: StatisticsOfColumn) -> float:
     """The fraction of the rows read that meet all `conditions`. `terms` has the terms of some of these."""
+    if not conditions:
+        return 1.0
     by_condition: Mapping[int, KeyTerm] = {id(term.condition): term for term in terms}
     left = [by_condition[id(condition)] for condition in conditions if id(condition) in by_condition]
     fraction = CONDITION_FRACTION ** (len(conditions) - len(left))

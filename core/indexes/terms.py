@@ -63,6 +63,7 @@ _OF_A_SCALAR = pattern(r"\d+[:-]\d\d[:-]|[\da-f]{8}-|\\x|-?[iI]nfinity$|NaN$")
 _ANCHORED = pattern(r"(?![^|]*\|)\^([\w /@:,=-]+)(?![*?{(])")
 _LOCAL_TIMES = ((Kind.TIMESTAMP, TIMESTAMPTZ), (Kind.DATE, TIMESTAMPTZ), (Kind.DATE, TIMESTAMP))  # (from, to)
 _UNORDERED = (Kind.JSON, Kind.ARRAY, Kind.ANY)
+_WITHOUT_PLAIN_TERMS = frozenset({*_UNORDERED, Kind.INTERVAL})
 _NULL_NEGATORS = {Operation.IS_NULL: "is not null", Operation.IS_NOT_NULL: "is null"}
 
 
@@ -281,12 +282,17 @@ def _field(side: plan.Expression, sources: Sources) -> plan.Column | None:
 def _comparison(
     condition: plan.Expression, side: plan.Expression, operator: str, value: plan.Expression, sources: Sources
 ) -> Iterator[KeyTerm]:
+    type_ = side.type
+    if value.type is not type_ and value.type.kind is type_.kind and not have_same_keys(type_, value.type):
+        return
+    source = sources.get(side.id) if side.__class__ is plan.Column else None
+    if isinstance(source, int) and source != plan.ROW_KEY and type_.kind not in _WITHOUT_PLAIN_TERMS:
+        yield KeyTerm(condition, plan.Column(type_, source), operator, value)
+        return
     if sources.keys().isdisjoint(facts(side).columns) or not is_stored(side, sources):
         return
-    if value.type.kind is side.type.kind and not have_same_keys(side.type, value.type):
-        return
     field = _field(side, sources)
-    if field is not None and field.type.kind not in (*_UNORDERED, Kind.INTERVAL) and not field.type.has_key:
+    if field is not None and field.type.kind not in _WITHOUT_PLAIN_TERMS and not field.type.has_key:
         yield _column_term(condition, field, operator, value, sources)
         return
     if side.type.kind is Kind.INTERVAL:
