@@ -20,6 +20,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import StrEnum
 from functools import cache, partial
 from importlib import import_module
+from operator import attrgetter
 from typing import Any, Protocol
 
 from msgspec.structs import replace
@@ -183,6 +184,7 @@ SOLE_OVERLOADS: dict[str, Overload] = {}  # of the names that have been called a
 _UNKNOWN = Overload("", FunctionKind.SCALAR, (), Like.ANY, lambda: None, is_strict=False, takes_types=True)
 CACHED_RESOLUTIONS = 4096
 _Key = tuple[str, tuple[Type, ...], tuple[bool, ...], tuple[str, ...], frozenset[str] | None]
+_FULL_NAME = attrgetter("full_name")
 _RESOLUTIONS: Bounded[_Key, tuple[Sequence[Overload] | None, Resolved | None]] = Bounded(CACHED_RESOLUTIONS)
 
 
@@ -313,15 +315,15 @@ def resolve(
     text parameter, which takes the type that the overload needs. `extensions`: those whose overloads count; None
     for all. Raises UndefinedFunction if no overload fits."""
     free = tuple(untyped) if untyped is not None else tuple(type_.kind is Kind.NULL for type_ in types)
+    key = (name, tuple(types), free, tuple(map(_FULL_NAME, types)), extensions)
+    # the cached result holds as long as no overload has been added since
+    cached_candidates, resolved = _RESOLUTIONS.get(key, (None, None))
+    if resolved is not None and cached_candidates is overloads(name):
+        return resolved
     for type_ in types:
         if not type_.innermost.is_primitive:
             _ = type_.innermost.data_type  # its module registers the type's overloads
     candidates = overloads(name)
-    key = (name, tuple(types), free, tuple([type_.full_name for type_ in types]), extensions)
-    # the cached result holds as long as no overload has been added since
-    cached_candidates, resolved = _RESOLUTIONS.get(key, (None, None))
-    if cached_candidates is candidates and resolved is not None:
-        return resolved
     best = _best_fit(candidates, types, free, extensions)
     if best is None or all(free):  # an untyped literal may stand for a type whose module nothing has loaded yet
         _import_modules(name, FOR_OWN_TYPES)

@@ -60,7 +60,7 @@ from phantomdb.core.plans.plan import (
     SubqueryKind,
 )
 from phantomdb.core.plans.rewrite import chain
-from phantomdb.core.values import TIMESTAMP, Kind, Type, Value, coercion
+from phantomdb.core.values import BIGINT, INT, TIMESTAMP, Kind, Type, Value, coercion
 from phantomdb.core.values.ordering import float_key, is_plain, sort_key
 
 MAX_NESTING = 200  # levels of an expression; a level takes three Python frames while it is compiled
@@ -301,9 +301,11 @@ class _Compiler:
         return self.computed_once(FunctionValue(sort_key(type_), [argument], True), [argument])
 
     def cast(self, cast: Cast, depth: int) -> RowExpression:
+        argument, source = self.compile(cast.argument, depth), cast.argument.type
+        if cast.type is BIGINT and source is INT:  # as in each LIMIT
+            return argument
         from phantomdb.core.values.casts import caster, keeps_values  # it loads the code of every type
 
-        argument = self.compile(cast.argument, depth)
         function = caster(cast.argument.type, cast.type, cast.is_explicit)
         if keeps_values(function):
             return argument

@@ -15,7 +15,6 @@ A RowPlan is cached as long as its catalog and its estimates are valid, so repea
 from __future__ import annotations
 
 import math
-from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import cache, cached_property
@@ -133,6 +132,7 @@ class RowPlan(PlanRun):
         if assembly.kept_rows:
             root = WithRows(root, assembly.kept_rows)
         self.needs_rows = self.needs_rows or assembly.needs_rows
+        assembly.context.subquery = None  # or a cycle would leave a dropped plan to the garbage collector
         outputs = [assembly.slots[column.id] for column in preparer.query.columns]
         return (
             RowProgram(
@@ -285,7 +285,7 @@ class _Preparer:
         self._is_beside_writes = bool(traits & WRITES)
         self._has_effects = bool(traits & (EFFECTS | LOCKS | MODIFIES))
         self._may_delegate = self._has_effects and not self._is_beside_writes
-        self._uses: Counter[int] = Counter()
+        self._uses: dict[int, int] = {}
         self._users: set[int] = set()  # ids of the expressions counted in _uses
         # values include the node and the conditions, so that their ids are not reused
         self._under: dict[tuple[object, ...], tuple[PhysicalNode | None, object]] = {}
@@ -316,14 +316,16 @@ class _Preparer:
         if not self._users:
             self._count_uses(self.query)
         # conditions that planning created were not counted
-        return self._uses[column.id] > sum(
+        return self._uses.get(column.id, 0) > sum(
             1 for part in answered if column.id in facts(part).columns and id(part) in self._users
         )
 
     def _count_uses(self, query: plan.Query) -> None:
         parts = [*_expressions(query.plan), *query.columns]
         self._users.update(map(id, parts))
-        self._uses.update([number for part in parts for number in facts(part).columns])
+        for part in parts:
+            for number in facts(part).columns:
+                self._uses[number] = self._uses.get(number, 0) + 1
 
     def nested(self, query: plan.Query, *, is_repeated: bool) -> PhysicalNode:
         """The plan of a query that a change has been compiled to, in the frame of the statement."""
@@ -514,9 +516,7 @@ class _Preparer:
         self, node: plan.Node, conditions: list[plan.Expression], wanted: Preference | None
     ) -> PhysicalNode:
         if isinstance(node, plan.Scan):
-            from phantomdb.core.query.rows.scans import scan
-
-            return scan(self, node, conditions, wanted)
+            return _scan_planner()(self, node, conditions, wanted)
         if isinstance(node, plan.VirtualTable):
             from phantomdb.core.query.rows import functions
 
@@ -649,13 +649,19 @@ class _Preparer:
 
 
 @cache
+def _scan_planner() -> Callable[[_Preparer, plan.Scan, Sequence[plan.Expression], Preference | None], PhysicalNode]:
+    """Loads the modules for tables when the first scan comes."""
+    from phantomdb.core.query.rows.scans import scan
+
+    return scan
+
+
+@cache
 def _planner_of(cls: type[plan.Node]) -> Callable[[_Preparer, Any, Preference | None], PhysicalNode]:
     """What plans the nodes of a class. Its module is loaded when the first of them comes. Raises NotForRows if there is
     no such thing."""
     if cls is plan.Scan:
-        from phantomdb.core.query.rows import scans
-
-        return lambda preparer, node, wanted: scans.scan(preparer, node, (), wanted)
+        return lambda preparer, node, wanted: _scan_planner()(preparer, node, (), wanted)
     if cls is plan.Filter:
         return _Preparer.filter
     if cls is plan.Project:

@@ -14,7 +14,7 @@ from phantomdb.core._ext.rows.row_reads import KeyedRead
 from phantomdb.core.indexes.selectivity import FEW_ROWS, fraction_of_rest, is_guessed
 from phantomdb.core.indexes.terms import Choice, KeyTerm, terms
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, facts
+from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, facts, traits_of
 from phantomdb.core.query.planning.access import is_any_keyed
 from phantomdb.core.query.rows.parts import Assembly, Detail, PhysicalNode, Preference, Preparer
 from phantomdb.core.values import Kind
@@ -41,7 +41,7 @@ def lookup(
     if not FEWEST_ROWS <= statistics.row_count <= MOST_ROWS or not preparer.may_look_up or preparer.is_repeated:
         return None
     layout = engine.tables.layouts.of(table)
-    if layout.expiry is not None or any(facts(condition).traits & (ROUTINE | SUBQUERY) for condition in conditions):
+    if layout.expiry is not None or traits_of(tuple(conditions)) & (ROUTINE | SUBQUERY):
         return None
     by_column: dict[int, list[KeyTerm]] = {}
     for term in terms(conditions, {item.column.id: item.source for item in node.columns}):

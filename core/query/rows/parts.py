@@ -335,6 +335,8 @@ class Assembly:
 
     def expression(self, expression: plan.Expression) -> RowExpression:
         """The compiled expression. Raises NotForRows if it reads a missing column, or cannot be computed for a row."""
+        if expression.__class__ is plan.Column and not self._undecoded and expression.id in self.slots:
+            return ColumnValue(self.slots[expression.id])
         self._has_constant_containers = self._has_constant_containers or may_share(expression)
         try:
             return compile_expression(

@@ -46,7 +46,7 @@ from phantomdb.core.indexes.terms import (
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import Conditions, conjuncts, filtered
-from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts, traits_of
 from phantomdb.core.query.planning.access import candidates, key_column, order_match, search_candidates
 from phantomdb.core.query.planning.alternatives import alternatives, cases_of, is_list_of_values, leading_bounds
 from phantomdb.core.query.planning.barriers import is_leakproof
@@ -88,6 +88,7 @@ _SAME_IN_KEYS = frozenset(
     {Kind.BOOL, Kind.INT, Kind.TEXT, Kind.BYTES, Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.UUID}
 )
 _OWN_KEY = plan.Column(BYTES, 0)  # the key of a row that several reads may return; other columns have ids from 1
+NO_COLUMNS: frozenset[int] = frozenset()
 _Pairs = dict[plan.Expression, tuple[plan.Expression, plan.Expression]]
 
 
@@ -493,7 +494,7 @@ class _Scan:
                 for condition in self.conditions
                 if condition not in access.rest
             )
-        physical.is_plain_scan = not any(facts(one).traits & (ROUTINE | VOLATILE) for one in self._tested)
+        physical.is_plain_scan = not traits_of(tuple(self._tested)) & (ROUTINE | VOLATILE)
         return physical
 
     def pair_cost(self, each: float) -> float:
@@ -551,8 +552,9 @@ class _Scan:
         ]
 
     def _fixed_columns(self, access: Access) -> frozenset[int]:
-        fixed = (*access.fixed, *self._equated)
-        return frozenset([item.column.id for item in self.node.columns if fixed and key_column(item.source) in fixed])
+        if not (fixed := (*access.fixed, *self._equated)):
+            return NO_COLUMNS
+        return frozenset([item.column.id for item in self.node.columns if key_column(item.source) in fixed])
 
     def _known_order(self, access: Access, is_reverse: bool) -> RowOrder:
         """The order of the rows, as far as the scan has its columns."""

@@ -58,7 +58,7 @@ def _calls_last(node: plan.Node) -> plan.Project | None:
     if isinstance(node, plan.Sort):
         late = after_sort(node, ROUTINE) if facts(node.input).traits & ROUTINE else node
         return late if isinstance(late, plan.Project) else None
-    if isinstance(node, plan.Lock | plan.Limit) and isinstance(node.input, plan.Lock | plan.Sort):
+    if isinstance(node, (plan.Lock, plan.Limit)) and isinstance(node.input, (plan.Lock, plan.Sort)):
         below = _calls_last(node.input)
         return None if below is None else replace(below, input=replace(node, input=below.input))
     return None
@@ -89,7 +89,8 @@ def _without_constants(preparer: Preparer, node: plan.Sort) -> plan.Sort:
     Programs with fixed texts choose an order so: `ORDER BY CASE WHEN $1 THEN name END, CASE WHEN $2 THEN day END`."""
     if not isinstance(source := node.input, plan.Project):
         return node
-    items, keys = {item.column.id: item for item in source.items}, list[plan.SortKey]()
+    items = {item.column.id: item for item in source.items}
+    keys: list[plan.SortKey] = []
     for key in node.keys:
         item = items.get(key.expression.id) if isinstance(key.expression, plan.Column) else None
         meaning = key.expression if item is None else item.expression

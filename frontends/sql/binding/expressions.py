@@ -72,6 +72,7 @@ class ExpressionBinder(BaseExpressionBinder):
             if method is None:  # a statement without calls does not load their code
                 from phantomdb.frontends.sql.binding.calls import CALLS
 
+                _METHODS.update(CALLS)
                 method = CALLS.get(kind)
             if method is None:
                 raise FeatureNotSupported(f"{_UNSUPPORTED.get(kind, kind)} is not supported")

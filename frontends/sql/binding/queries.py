@@ -27,7 +27,7 @@ from phantomdb.core.plans.builder import is_untyped, type_of_all
 from phantomdb.core.plans.facts import SET_CALL, facts, traits_of
 from phantomdb.core.plans.locks import locked
 from phantomdb.core.plans.rewrite import outputs, walk
-from phantomdb.core.values import BIGINT, NUMERIC, Kind, Type
+from phantomdb.core.values import BIGINT, INT, NUMERIC, Kind, Type
 from phantomdb.core.values.coercion import common_type, without_parameters
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, ValuesColumn
@@ -453,12 +453,10 @@ class QueryBinder(BaseQueryBinder):
         """Binds LIMIT or OFFSET. Returns None for LIMIT ALL, and without the clause."""
         if node is None or "isnull" in node.get("A_Const", ()):
             return None
-        return self.builder.cast(
-            ExpressionBinder(self, scope, c.LIMIT).bind(node),
-            BIGINT,
-            is_explicit=False,
-            position=location_of(node),
-        )
+        count = ExpressionBinder(self, scope, c.LIMIT).bind(node)
+        if count.type is INT and count.__class__ is plan.Literal:
+            return plan.Cast(BIGINT, count)
+        return self.builder.cast(count, BIGINT, is_explicit=False, position=location_of(node))
 
 
 def _require_leading(order: Sequence[plan.SortKey], distinct_on: Sequence[plan.Expression]) -> None:

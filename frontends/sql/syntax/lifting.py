@@ -28,6 +28,7 @@ Constant = int | Decimal | str | bool | None  # as sql_text reads it from a text
 TEXTS_MAX = 100  # of one template, by its fixed values
 LONG_LIST = 1000  # constants in a list that goes as one parameter
 DIFFERENT_TEXTS = 8  # of one shape, from which on its nested constants are lifted
+_NONE: frozenset[int] = frozenset()
 _ARRAY_OF_ARRAYS = re.compile(r"\s*\{\s*\{")
 
 
@@ -66,7 +67,7 @@ class Template:
         self._first, self._liftable, self.free = first, liftable, tuple(sorted(free))
         self._seen: set[frozenset[tuple[int, int]]] = set()  # of each text, the nested constants that have changed
         self.parameter_count = 0 if liftable is None else liftable.parameter_count
-        self.arrays = frozenset[int]() if liftable is None else liftable.arrays.intersection(free)
+        self.arrays = _NONE if liftable is None else liftable.arrays.intersection(free)
         self._fixed: Sequence[int] = range(len(first))
         self._watched: Sequence[int] = self._fixed
         if liftable is not None:

@@ -15,7 +15,6 @@ import re
 from bisect import bisect_right
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
-from functools import cached_property
 from itertools import chain
 from typing import TYPE_CHECKING, TypeGuard, TypeVar
 
@@ -32,6 +31,7 @@ from phantomdb.core.errors.statements import (
     SyntaxFailure,
     UndefinedColumn,
 )
+from phantomdb.core.support.cached import cached_property
 from phantomdb.frontends.sql.syntax import long_sums
 from phantomdb.frontends.sql.syntax.extensions import MARK, ParserText, without_ours
 from phantomdb.frontends.sql.syntax.hints import instead
@@ -275,7 +275,8 @@ class Statement(Struct, dict=True):
     def asks_system_columns(self) -> bool:
         """Whether it may name ctid, xmax or tableoid."""
         text = self.text.lower()
-        return any(name in text and re.search(rf"\b{name}\b", text) for name in _SYSTEM_COLUMNS)
+        named = filter(text.__contains__, _SYSTEM_COLUMNS)
+        return any(re.search(rf"\b{name}\b", text) for name in named)
 
     @cached_property
     def parameters(self) -> tuple[int | str, ...]:
