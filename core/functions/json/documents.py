@@ -7,11 +7,13 @@ None that stands for null inside a document.
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from decimal import Decimal
+from functools import partial
 from typing import Literal, TypeGuard, TypeVar
 
 from phantomdb.core._ext.text.json_text import keys_in_order
+from phantomdb.core._ext.values import json_operators
 from phantomdb.core.errors.statements import InvalidParameterValue, InvalidTextRepresentation, NullValueNotAllowed
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import JSON_NULL, JsonNull
@@ -35,11 +37,14 @@ def outer(value: T | None) -> T | JsonNull:
     return JSON_NULL if value is None else value
 
 
-def text_of(value: object) -> str | None:
+def _text_of(value: object) -> str | None:
     """The result of ->>: a string without quotes; None for JSON null."""
     if isinstance(value, str):
         return value
     return None if value is None or isinstance(value, JsonNull) else write_json(value)
+
+
+text_of: Callable[[object], str | None] = partial(json_operators.text_of, _text_of)
 
 
 def kind_of(value: object) -> str:
@@ -62,11 +67,14 @@ def _is_container(value: object) -> TypeGuard[dict[str, object] | list[object]]:
     return isinstance(value, _CONTAINERS)
 
 
-def contains(document: object, part: object) -> bool:
+def _contains_whole(document: object, part: object) -> bool:
     """Whether `document` contains `part`. An array contains a scalar among its elements, but only at the top level."""
     if isinstance(document, list) and not _is_container(part):
         return _has_element(document, inner(part))
     return _contains(inner(document), inner(part))
+
+
+contains: Callable[[object, object], bool] = partial(json_operators.contains, _contains_whole)
 
 
 def _contains(document: object, part: object) -> bool:
