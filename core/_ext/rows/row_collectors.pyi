@@ -26,6 +26,9 @@ class SortRows(Collector):
     def __init__(
         self, source: Operator, keys: Iterable[tuple[RowExpression, _Compared, bool, bool]], saved: Iterable[int]
     ) -> None: ...
+    def keep_first(self, count: RowExpression, offset: RowExpression | None) -> None:
+        """Promises that no more rows are read than this LIMIT and OFFSET need, so that others may be left out. Both
+        are computed once more for each start."""
 
 class WindowRows(Operator):
     """Rows with window function values. compute(inputs, is_all) gets the values of `expressions` for each row, and

@@ -62,6 +62,15 @@ cdef class Collector(Operator):
 
 # -------------------------------------------------------------------- order
 
+cdef enum:
+    MOST_FIRST_ROWS = 10_000         # of a LIMIT and OFFSET for which a sort drops rows early
+    SPARE_ROWS = 32                  # that it collects beyond twice as many before it first does so
+
+
+cdef list items_at(list items, list positions):
+    return [items[<Py_ssize_t> position] for position in positions]
+
+
 @cython.final
 cdef class SortRows(Collector):
     """Rows in the order of `keys`: (expression, sort key function or None, is_descending, nulls_first)."""
@@ -69,6 +78,7 @@ cdef class SortRows(Collector):
     cdef tuple expressions
     cdef tuple functions
     cdef list directions             # (is_descending, nulls_first)
+    cdef RowExpression count, offset
 
     def __init__(self, Operator source not None, keys, saved):
         items = list(keys)
@@ -77,21 +87,46 @@ cdef class SortRows(Collector):
         self.functions = tuple([item[1] for item in items])
         self.directions = [(item[2], item[3]) for item in items]
 
+    def keep_first(self, RowExpression count not None, RowExpression offset):
+        self.count, self.offset = count, offset
+
+    cdef Py_ssize_t needed_rows(self, list frame) except -1:
+        """0: all are kept."""
+        if self.count is None or not self.expressions or (count := self.count.value(frame)) is None:
+            return 0
+        count += 0 if self.offset is None else self.offset.value(frame) or 0
+        return count if 0 < count <= MOST_FIRST_ROWS else 0
+
     cdef list collected(self, Execution execution):
-        """Sorts the rows' numbers by one list of values for each key: a list for each row would keep the garbage
-        collector busy."""
-        cdef list rows = [], columns = [[] for _ in self.expressions], frame = execution.frame, values, order, nulls
-        cdef object value, function
-        cdef Py_ssize_t count = PyTuple_GET_SIZE(self.expressions), i
+        """Keeps one list of values for each key: a list for each row would keep the garbage collector busy.
+
+        If only the first rows are needed, it drops the others from time to time. The first key of the last row that it
+        has kept then rejects most of the later rows."""
+        cdef list rows = [], columns = [[] for _ in self.expressions], frame = execution.frame, order
+        cdef list key = [None] * len(columns)
+        cdef object value, function, last = None
+        cdef Py_ssize_t count = len(columns), needed = self.needed_rows(frame), most = 2 * needed + SPARE_ROWS, i
+        cdef bint is_descending = count and self.directions[0][0]
         while pull(self.source, execution):
             for i in range(count):
                 value = (<RowExpression> PyTuple_GET_ITEM(self.expressions, i)).value(frame)
                 function = <object> PyTuple_GET_ITEM(self.functions, i)
-                (<list> columns[i]).append(value if value is None or function is None else function(value))
+                key[i] = value if value is None or function is None else function(value)
+            if last is not None and key[0] is not None and (key[0] < last if is_descending else last < key[0]):
+                continue
+            for i in range(count):
+                (<list> columns[i]).append(key[i])
             rows.append(pick(frame, self.saved))
-        if len(rows) < 2:
-            return rows
-        order = [i for i in range(len(rows))]
+            if needed and len(rows) == most:
+                order = self.order_of(columns, most)[:needed]
+                rows, columns = items_at(rows, order), [items_at(values, order) for values in columns]
+                last, most = columns[0][needed - 1], 2 * most        # rows that keep coming are sorted ever more seldom
+        return rows if len(rows) < 2 else items_at(rows, self.order_of(columns, len(rows)))
+
+    cdef list order_of(self, list columns, Py_ssize_t row_count):
+        """The sorted numbers of the rows. Those with equal keys keep their order."""
+        cdef Py_ssize_t count = len(columns), i
+        cdef list order = [i for i in range(row_count)], values, nulls
         for i in range(count - 1, -1, -1):
             is_descending, nulls_first = self.directions[i]
             values = columns[i]
@@ -101,7 +136,7 @@ cdef class SortRows(Collector):
             order.sort(key=values.__getitem__, reverse=is_descending)
             if nulls:
                 order = nulls + order if nulls_first else order + nulls
-        return [rows[i] for i in order]
+        return order
 
 
 # -------------------------------------------------------------------- windows

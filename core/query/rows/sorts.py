@@ -17,7 +17,7 @@ from phantomdb.core._ext.rows.row_expressions import Constant, RowFunction
 from phantomdb.core._ext.rows.row_operators import LimitRows, Operator
 from phantomdb.core.errors.statements import InvalidLimit, InvalidOffset
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.facts import LOCKS, PARAMETER, ROUTINE, SUBQUERY, VOLATILE, facts, traits_of
 from phantomdb.core.query.planning.optimizer.constants import fold_case
 from phantomdb.core.query.planning.optimizer.effects import after_sort
 from phantomdb.core.query.rows.common import once_for_a_run
@@ -186,6 +186,8 @@ def limit(preparer: Preparer, node: plan.Limit) -> PhysicalNode:
         operator = assembly.lazy_operator(below)
         count = None if node.count is None else assembly.expression(node.count)
         offset = None if node.offset is None else assembly.expression(node.offset)
+        if isinstance(operator, SortRows) and count is not None and _has_fixed_length(node):
+            operator.keep_first(count, offset)
         return LimitRows(operator, count, offset, checked_number, _ties(assembly, node))
 
     rows = below.rows if most is None else min(below.rows, most)
@@ -205,6 +207,11 @@ def limit(preparer: Preparer, node: plan.Limit) -> PhysicalNode:
         start_cost=start_cost,
     )
     return once_for_a_run(node, physical) if facts(node.input).traits & LOCKS and not facts(node).columns else physical
+
+
+def _has_fixed_length(node: plan.Limit) -> bool:
+    """Whether the number of rows that it reads can be computed twice, with one result and no effect."""
+    return not (node.with_ties or traits_of((node.count, node.offset)) & ~PARAMETER)
 
 
 def _ties(assembly: Assembly, node: plan.Limit) -> RowFunction | None:
