@@ -33,6 +33,7 @@ def db(tmp_path: Path) -> Iterator[phantomdb.Database]:
         ("sql", "INSERT INTO t VALUES (1, 'a'), (2, 'b')", "INSERT INTO t VALUES ($1, $2)"),
         ("sql", "SELECT a IN (1, 2, 3), '\ud800'", "SELECT a IN ($1), $2"),
         ("sql", "SELECT x'ff', a -1 WHERE a = -1 AND b IN (-2, 3)", "SELECT $1, a -$2 WHERE a = $3 AND b IN ($4)"),
+        ("sql", "SELECT a.b  , .5,U&'x', date'x' /* y */ ,e'x' --z", "SELECT a.b , $1,$2, date$3 ,$4"),
         ("graphql", '{ a1(b: "x\\"y", c: 3, d: """z"z""", e: $e) # why\n}', "{ a1(b: $1, c: $2, d: $3, e: $e) }"),
     ],
 )

@@ -50,3 +50,10 @@ def test_a_statement_that_comes_again_is_planned_at_most_twice(
         run_others(sql, name)
         assert sql.execute(text).scalar() == 5
     assert planned.count(("again",)) == plan_count
+
+
+def test_a_cached_plan_does_not_keep_what_assembled_it(sql: SqlSession) -> None:
+    run_others(sql, "first")
+    gc.collect()
+    assemblies = [one for one in gc.get_objects() if type(one) is executor.Assembly]
+    assert not [one for one in assemblies if one._subplan.__self__.engine is sql.session.engine]
