@@ -9,6 +9,7 @@ Both are compared in stored form (terms.py).
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import cached_property
 from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
@@ -20,7 +21,6 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts, rejects_nulls
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import facts
-from phantomdb.core.support.cached import cached_property
 from phantomdb.core.values import Kind, Type
 
 _TOLD_BY_EQUALITY = frozenset({Kind.BOOL, Kind.INT, Kind.TEXT, Kind.UUID, Kind.DATE})

@@ -15,6 +15,7 @@ import re
 from bisect import bisect_right
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
+from functools import cached_property
 from itertools import chain
 from typing import TYPE_CHECKING, TypeGuard, TypeVar
 
@@ -31,7 +32,6 @@ from phantomdb.core.errors.statements import (
     SyntaxFailure,
     UndefinedColumn,
 )
-from phantomdb.core.support.cached import cached_property
 from phantomdb.frontends.sql.syntax import long_sums
 from phantomdb.frontends.sql.syntax.extensions import MARK, ParserText, without_ours
 from phantomdb.frontends.sql.syntax.hints import instead
@@ -275,8 +275,7 @@ class Statement(Struct, dict=True):
     def asks_system_columns(self) -> bool:
         """Whether it may name ctid, xmax or tableoid."""
         text = self.text.lower()
-        named = filter(text.__contains__, _SYSTEM_COLUMNS)
-        return any(re.search(rf"\b{name}\b", text) for name in named)
+        return any(name in text and re.search(rf"\b{name}\b", text) for name in _SYSTEM_COLUMNS)
 
     @cached_property
     def parameters(self) -> tuple[int | str, ...]:
