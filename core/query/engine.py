@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import os
 import threading
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 from weakref import WeakMethod
@@ -40,6 +41,14 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.upkeep import Upkeep
 
 T = TypeVar("T")
+
+
+class SharedCache(ABC):
+    """An object for QueryEngine.shared() that is emptied when the database closes. Its plans refer to the engine, so
+    they would otherwise stay until a full collection of garbage, which then stops the program for long."""
+
+    @abstractmethod
+    def clear(self) -> None: ...
 
 
 class _Part(Generic[T]):
@@ -259,3 +268,6 @@ class QueryEngine:
             if self._temporary is not None:
                 self._temporary.cleanup()
                 self._temporary = None
+        for shared in list(self._shared.values()):
+            if isinstance(shared, SharedCache):
+                shared.clear()

@@ -13,6 +13,7 @@ from phantomdb.core._ext.rows.runs.statements import ParameterOrder
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.plans import plan
+from phantomdb.core.query.engine import SharedCache
 from phantomdb.core.query.fast.statements import FastStatement
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.sql.syntax import parse
@@ -56,7 +57,7 @@ class BoundStatement(Struct, frozen=True):
         return self.version == catalog.version or (self.dependencies is not None and self.dependencies.hold_in(catalog))
 
 
-class PlanCache:
+class PlanCache(SharedCache):
     """The plans of one database, which all sessions share. Without shortcuts it has no room for fast statements and
     templates, so none is ever found."""
 
@@ -75,6 +76,13 @@ class PlanCache:
         # Those that a protocol's Parse has found, by the text, the declared types and the scope; with their plan.
         self.parameter_types: Bounded[Hashable, tuple[tuple[Type, ...], BoundStatement]] = Bounded(self._room)
         self.orders: Bounded[str, ParameterOrder] = Bounded(self._room)  # by text
+
+    def clear(self) -> None:
+        for statements in list(self._fast.values()):  # sessions refer to these
+            statements.clear()
+        for cache in (self._texts, self._newest, self.bound, self.queries, self.templates, self.latest):
+            cache.clear()
+        self.parameter_types.clear()
 
     def order(self, text: str, keys: tuple[int | str, ...]) -> ParameterOrder:
         """Returns the same object for all runs of a text whose parameters are `keys`."""

@@ -40,6 +40,7 @@ from phantomdb.core.plans.facts import (
     facts,
     traits_of,
 )
+from phantomdb.core.query.engine import SharedCache
 from phantomdb.core.query.fast.dependencies import Dependencies
 from phantomdb.core.query.planning.optimizer import optimize
 from phantomdb.core.query.planning.optimizer.keys import use_keys
@@ -363,7 +364,7 @@ class PreparedQuery(PreparedRun):
         self._to_pass = self._passed = min(2 * self._passed + 1, MOST_PASSED)
 
 
-class PreparedQueries:
+class PreparedQueries(SharedCache):
     """The cache of one database, which all sessions share. Another plan object makes a new entry, and so does
     another catalog unless the query's dependencies hold in it."""
 
@@ -372,6 +373,10 @@ class PreparedQueries:
         # (id of the source object, kind of entry) -> (source object, entry)
         self._cache: Bounded[tuple[int, Hashable], tuple[object, Any]] = Bounded(PREPARED_QUERIES)
         self._newest: deque[PreparedQuery] = deque()
+
+    def clear(self) -> None:
+        self._cache.clear()
+        self._newest = deque()
 
     def of(self, query: plan.Query, catalog: Catalog) -> PreparedQuery:
         """The prepared query, from the cache if the same `query` object came before."""
@@ -383,8 +388,8 @@ class PreparedQueries:
             prepared.confine()
         self._store(query, "query", prepared)
         self._newest.append(prepared)
-        if len(self._newest) > NEWEST_QUERIES:
-            self._newest.popleft().drop_unrepeated_plan()
+        if len(newest := self._newest) > NEWEST_QUERIES:
+            newest.popleft().drop_unrepeated_plan()
         return prepared
 
     def brief(self, query: plan.Query, catalog: Catalog, rows_max: int) -> BriefQuery | None:

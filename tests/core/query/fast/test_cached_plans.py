@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
+import phantomdb
 from phantomdb.core.query.rows import executor
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
@@ -57,3 +58,11 @@ def test_a_cached_plan_does_not_keep_what_assembled_it(sql: SqlSession) -> None:
     gc.collect()
     assemblies = [one for one in gc.get_objects() if type(one) is executor.Assembly]
     assert not [one for one in assemblies if one._subplan.__self__.engine is sql.session.engine]
+
+
+def test_closing_a_database_frees_its_plans() -> None:
+    with phantomdb.open(":memory:") as db:
+        for _ in range(3):
+            db.sql("SELECT 1 AS until_closed")
+    plans = [one for one in gc.get_objects() if type(one) is executor.RowPlan]
+    assert ("until_closed",) not in [one._preparer.query.names for one in plans]
