@@ -54,10 +54,16 @@ class Premises:
         sources = self._sources
         return [(one, stored_expression(one, sources)) for one in self._conditions if is_stored(one, sources)]
 
+    @cached_property
+    def _columns(self) -> set[int]:
+        """The stored columns that the conditions read."""
+        return {number for _, stored in self._stored_conditions for number in facts(stored).columns}
+
     def _decision(self, part: plan.Expression) -> plan.Expression | bool:
         """The condition that is the same as the part; else whether one implies it."""
+        if (columns := facts(part).columns).isdisjoint(self._columns):
+            return False
         if (decision := self._decided.get(part)) is None:
-            columns = facts(part).columns
             related = [
                 (one, stored)
                 for one, stored in self._stored_conditions
