@@ -25,7 +25,7 @@ from phantomdb.server.interpreter import tune_for_serving
 from phantomdb.server.listening import listen, reserve, take_all_files
 from phantomdb.server.options import NO_CLUSTER_WITH_WORKERS, ServerOptions
 from phantomdb.server.parts import application
-from phantomdb.server.warming import warm_up
+from phantomdb.server.warming import start_duckdb, warm_up
 from phantomdb.server.wires import scheme_of, wire_frontend
 
 
@@ -152,6 +152,8 @@ def serve(
                 from phantomdb.server.node.loop import NodeServer
                 from phantomdb.server.node.shared import listening, removed_at_end
 
+                if options.warm_up:
+                    start_duckdb(database)
                 socket_path = os.path.join(directory, SOCKET_NAME)
                 listeners = [] if node_listener is None else [node_listener]
                 with suppress(StorageError):  # there are file systems without sockets

@@ -10,6 +10,10 @@ import gc
 import pkgutil
 from contextlib import suppress
 from importlib import import_module
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from phantomdb.core.database import Database
 
 _PACKAGES = ("phantomdb.core", "phantomdb.frontends", "phantomdb.server.node", "pgparse")
 # Of these, the parts that they load themselves will do. Arrow and DuckDB load pandas, if it is installed, with the
@@ -36,6 +40,18 @@ def warm_up() -> None:
     # All this stays to the end, so no later collection needs to visit it.
     gc.collect()
     gc.freeze()
+
+
+def start_duckdb(database: Database) -> None:
+    """Starts the database's instance of DuckDB, and has it read an Arrow table once. A query over a sharded table would
+    otherwise wait for that on each node that has run none yet."""
+    import duckdb
+    import pyarrow as pa
+
+    # What fails here, such as a limit on memory, must stop only the statements that need DuckDB.
+    with suppress(duckdb.Error), database.queries.vector.work() as connection:
+        table = connection.put(0, pa.table({"n": [1]}))
+        connection.run(f"FROM {table}", (), is_streamed=False).read_all()
 
 
 def _import_all(name: str) -> None:

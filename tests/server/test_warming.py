@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
+
+from tests.support.server.served import serving
 
 PROGRAM = """
 import io
@@ -54,3 +57,15 @@ def test_indexes_get_their_types_operator_classes_after_the_warm_up() -> None:
     """It loads the modules of the classes in another order than a program does."""
     done = subprocess.run([sys.executable, "-c", SEARCHES], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("flag", "is_started"), [("--warm-up", True), ("--no-warm-up", False)])
+def test_a_warm_server_has_started_duckdb_when_it_is_ready(tmp_path: Path, flag: str, is_started: bool) -> None:
+    mark = tmp_path / "started"
+    noting = f"""
+import duckdb, pathlib
+connect = duckdb.connect
+duckdb.connect = lambda *given, **named: pathlib.Path({str(mark)!r}).touch() or connect(*given, **named)"""
+    with serving(tmp_path / "db", flag, before=noting):
+        assert mark.exists() == is_started

@@ -30,7 +30,7 @@ from phantomdb.server.node.loop import NodeServer
 from phantomdb.server.node.workers import Workers
 from phantomdb.server.options import ServerOptions
 from phantomdb.server.parts import application
-from phantomdb.server.warming import warm_up
+from phantomdb.server.warming import start_duckdb, warm_up
 from phantomdb.server.workers.allowances import SharedAllowances
 from phantomdb.server.workers.forwarding import Forwarding
 from phantomdb.server.workers.metrics import METRICS, samples_of
@@ -74,6 +74,8 @@ def _serve(settings: Settings, options: ServerOptions, ending: Ending) -> None:
         admission = Admission.of_folder(database.path, options, requires_key=settings.requires_key)
         stack.callback(admission.close)
         _share_cancellations(database)
+        if options.warm_up:
+            start_duckdb(database)
         http = ports.pop(HTTP)
         if NODE in ports:
             node = NodeServer(database, [ports.pop(NODE)], None, settings.secret, None, tls, admission=admission)
