@@ -153,6 +153,7 @@ cdef class Holding:
     prepared; `is_optimistic` then says that it had no intents before."""
     cdef Engine engine
     cdef Intents *intents
+    cdef uint64_t term               # in which it was made; 0: none
 
     def __cinit__(self, Engine engine not None, uint64_t number, bint locks_reads, bint is_optimistic=False):
         self.engine, self.intents = engine, intents_new(number or PREPARED)
@@ -160,8 +161,13 @@ cdef class Holding:
             raise MemoryError()
         self.intents.locks_reads, self.intents.is_optimistic = locks_reads, is_optimistic
         self.intents.is_committing = number == 0
+        self.term = load_u64(&engine.quorum.term) if engine.quorum != NULL else 0
 
     def __dealloc__(self):
+        # The end of a term has emptied the list, and leaves its holdings to the garbage collector. That may run under
+        # the commit lock, in a file system of Python.
+        if self.term and self.term != load_u64(&self.engine.quorum.term):
+            self.intents.is_listed = False
         if self.intents != NULL and not self.intents.is_listed:
             self.engine.release(self.intents)
         elif self.intents != NULL and not is_inherited(self.engine):
