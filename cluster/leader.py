@@ -3,7 +3,8 @@
 A *thrifty* leader sends new entries at once only to as many followers as a majority needs. The others, its *spares*,
 get them in batches: with each round of heartbeats, or when much has been written. If a commit takes much longer than
 usual they get them at once, too, and whoever answers first is no spare from then on. So a commit of three replicas
-costs two messages and two syncs. What counts as committed is not affected.
+costs two messages and two syncs. What counts as committed is not affected. While commits follow each other closely,
+their entries take the place of its heartbeats.
 """
 
 from __future__ import annotations
@@ -56,6 +57,7 @@ class Leader:
         self._released_before = 0  # ... as of the last round
         self.overdue_at = inf  # when they get the rest, unless that is committed; the leader then needs a turn
         self._usual_s = 0.0  # how long recent commits took
+        self._confirmed_at = -inf  # a majority has acknowledged entries that a thrifty leader had not sent by then
         self.synced, self.hangs_s = self.log.synced, 0.0  # how long its own disk has made no progress
         self.ticked = now
         self.transferee = 0  # the replica that is to take over
@@ -113,8 +115,13 @@ class Leader:
                 reached = min(reached, self.peers[replica].match if replica in self.peers else 0)
         if reached >= self.first and reached > self.raft.committed:
             self.raft.commit(reached)
-            if self.raft.settings.is_thrifty:
+            settings = self.raft.settings
+            if settings.is_thrifty:
                 self._learn_from_commit(now - self.uncommitted[0][2])
+                self._confirmed_at = self.uncommitted[0][2]
+                self.rounds.extend_lease(self._confirmed_at)
+            elif settings.announce_s:
+                self.next_round = min(self.next_round, _next_multiple(now, settings.announce_s))
             while self.uncommitted and self.uncommitted[0][0] <= reached:
                 self.committed_written = self.uncommitted.popleft()[1]
 
@@ -256,12 +263,24 @@ class Leader:
         )
         # The groups of a node begin their rounds together, so that they share passes of its loop, and frames.
         interval_s = settings.quiet_s if self.is_quiet else settings.heartbeat_s
-        self.next_round = (now // interval_s + 1) * interval_s if settings.quiet_s else now + interval_s
+        self.next_round = _next_multiple(now, interval_s) if settings.quiet_s else now + interval_s
         if settings.is_thrifty and not self.is_quiet:
+            has_entries_instead = self._entries_replace_heartbeats(now)
             self._choose_spares()
+            if has_entries_instead:
+                return
         number = self.rounds.begin(now)
         for peer in self.peers.values():
             self.raft.send(self.heartbeat(peer, number))
+
+    def _entries_replace_heartbeats(self, now: float) -> bool:
+        """Return whether a round needs no heartbeats: a commit has just extended the lease, no read waits for a round,
+        and all followers take their entries. One whose log went back does not, and learns that from a heartbeat."""
+        if now > self._confirmed_at + self.raft.settings.heartbeat_s / 2 or self.rounds.waiting:
+            return False
+        return all(
+            peer.streaming and peer.match >= self._released_before and not peer.is_lost for peer in self.peers.values()
+        )
 
     def stay_awake(self, now: float) -> None:
         """Keep sending frequent heartbeats, and so keep the lease, for another `quiet_s`."""
@@ -453,3 +472,7 @@ class Leader:
             return not peer.is_lost and self.raft.is_fit(peer.replica), peer.match, peer.answered
 
         return max(others, key=rank).replica if others else 0
+
+
+def _next_multiple(now: float, interval_s: float) -> float:
+    return (now // interval_s + 1) * interval_s

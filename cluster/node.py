@@ -167,8 +167,9 @@ class Node(NodePasses):
 
     def prefer_followers(self, nodes: Mapping[int, frozenset[int]]) -> None:
         """Set for each group the nodes that should make its majority, beside the leader's (leader.py)."""
-        self._preferred = nodes
-        self.post(self._tell_replicas)
+        if nodes != self._preferred:
+            self._preferred = nodes
+            self.post(self._tell_replicas)
 
     def _tell_replicas(self) -> None:
         for replica in self.replicas.values():

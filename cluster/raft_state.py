@@ -29,6 +29,7 @@ class Settings(Struct, frozen=True):
     lease_reads: bool = True  # else every read waits for a round of heartbeats
     held_up_s: float = 0.0  # how long to wait for a silent replica that is not lost; 0: lost() is never called
     quiet_s: float = 0.0  # between the heartbeats of an idle leader; 0: it never slows down
+    announce_s: float = 0.0  # a heartbeat follows a commit within this time; 0: at its usual time
     is_thrifty: bool = False  # only the followers that make a majority get entries at once (leader.py)
 
     def __post_init__(self) -> None:

@@ -6,6 +6,8 @@ answered round n,
 - at the moment when n was sent this leader was the only one: reads that were waiting for n are strict (read-index);
 - no other leader comes within that timeout, counted from when n was *sent*: until then reads need no round (lease).
 
+A replica that acknowledges entries makes the same promise, so a commit may extend the lease, too.
+
 Only clock rates matter, not what the clocks show. The lease ends at three quarters of the timeout, which leaves room
 for a clock that runs a third too fast beside the leader's.
 """
@@ -36,8 +38,12 @@ class Rounds:
         """Record that a majority has answered this round, and extend the lease."""
         while self._sent and self._sent[0][0] <= newest:
             self.answered, sent = self._sent.popleft()
-            if self.leased:
-                self.lease_until = sent + self._lease_s
+            self.extend_lease(sent)
+
+    def extend_lease(self, sent: float) -> None:
+        """Record that a majority has answered something that was sent at this time or later."""
+        if self.leased:
+            self.lease_until = max(self.lease_until, sent + self._lease_s)
 
     def give_up_lease(self) -> None:
         self.leased = False

@@ -29,7 +29,8 @@ from phantomdb.cluster.groups.view import GroupState, View
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.members import node_of
-from phantomdb.cluster.node import QUIET_S, Node, begin_group
+from phantomdb.cluster.node import GROUP_HEARTBEAT_S, QUIET_S, Node, begin_group
+from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.replica import ROOT, LocalReplica
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core.errors import CorruptionError, FileMissing, NotLeader, PhantomError
@@ -127,7 +128,6 @@ class GroupManager:
                 with self._mutex:
                     if found.version > self.map.version:
                         self.map, self._stored = found, data
-                        self.node.prefer_followers(placement.even_followers(found.groups))
                         if any(group.is_splitting or group.is_new for group in found.groups):
                             self._hurry_until = time.monotonic() + HURRY_S
                 self._is_due.set()
@@ -269,9 +269,12 @@ class GroupManager:
         return True
 
     def _let_root_be_quiet(self) -> None:
-        """Let the root slow down its heartbeats while it is idle. The first call after a pause then waits for a round
-        trip, as most calls to sharded tables do anyway."""
-        self.node.raft.settings = replace(self.node.raft.settings, quiet_s=QUIET_S)
+        """Let the root slow down its heartbeats: to those of a group while it commits nothing, and further while it is
+        idle. The first call after a pause then waits for a round trip, as most calls to sharded tables do anyway."""
+        raft = self.node.raft
+        raft.settings = replace(
+            raft.settings, heartbeat_s=GROUP_HEARTBEAT_S, announce_s=Settings().heartbeat_s, quiet_s=QUIET_S
+        )
 
     def _report(self) -> None:
         held = {replica.group: replica for replica in self.held()}
@@ -331,6 +334,7 @@ class GroupManager:
         soon."""
         group_map, problem = self.refresh(), ""
         self._close_ended()
+        self.node.prefer_followers(placement.even_followers(group_map, self.leader(ROOT)))
         for group in group_map.groups:
             try:
                 self._reconcile(group)

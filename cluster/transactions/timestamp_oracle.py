@@ -81,6 +81,7 @@ class _OracleTerm:
         self._tasks, self.leadership, self._grants = tasks, leadership, grants
         self.bound = bound  # the newest bound that is committed
         self._ahead = AHEAD
+        self._asked = 0  # the timestamp of the last request
         self._next: Future[TimestampGrant] | None = None
         self._extension: Future[None] | None = None
 
@@ -96,7 +97,10 @@ class _OracleTerm:
         while True:
             leadership.require()
             ts, index = participant.reserve_range(self.bound)
-            if ts + self._ahead // 2 > self.bound and (self._extension is None or self._extension.is_done):
+            # Grants wait for the commit of a new bound. So it pays to log one early only between rare requests.
+            margin, self._asked = min(2 * (ts - self._asked), self._ahead // 2), ts
+            is_near = index is None or ts + margin > self.bound
+            if is_near and (self._extension is None or self._extension.is_done):
                 self._extension = self._tasks.start(self._extend(ts + self._ahead))
             if index is not None:
                 break

@@ -80,7 +80,7 @@ class SimulatedReplica:
         )
 
     def start(self, settings: Settings) -> None:
-        settings = replace(settings, is_thrifty=self.group != ROOT)
+        settings = replace(settings, is_thrifty=self.group != ROOT, announce_s=settings.heartbeat_s / 2)
         self.raft = Raft(self._process.replica, self.log, self._process.now(), settings)
         self.visible = 0
         self.is_leading = self._is_syncing = False

@@ -8,7 +8,7 @@ from math import inf
 import pytest
 
 from phantomdb.cluster.leader import SPARE_BYTES
-from phantomdb.cluster.messages import Append
+from phantomdb.cluster.messages import Append, Heartbeat
 from tests.support.cluster.steps import Group
 
 
@@ -111,6 +111,69 @@ def test_a_preferred_follower_whose_disk_hangs_is_not_waited_for() -> None:
         waited += group[1].committed < index
         group.beat()
     assert waited <= 2
+
+
+def heartbeats_under_load(group: Group, rounds: int) -> int:
+    """Commit four entries in each round, and return how many heartbeats arrived."""
+    group.passed.clear()
+    for _ in range(4 * rounds):
+        group.wait(group.settings.heartbeat_s / 4)
+        group.commit(1, b"entry")
+        group.exchange()
+    return sum(isinstance(message, Heartbeat) for message in group.passed)
+
+
+@pytest.mark.parametrize(("count", "prompt"), [(3, (2,)), (5, (2, 5))])
+def test_frequent_commits_keep_the_lease_and_the_followers_without_heartbeats(
+    count: int, prompt: tuple[int, ...]
+) -> None:
+    group = thrifty(count, prompt)
+    assert heartbeats_under_load(group, 30) == 0
+    for raft in group.rafts.values():
+        raft.tick(group.now)
+    assert [raft.leader for raft in group.rafts.values()] == [1] * count and group[1].lease_until > group.now
+    group.beat()
+    assert all(group.data(replica, committed=True) == group.data(1) for replica in group.rafts)
+
+
+def test_the_lease_of_a_commit_counts_from_before_its_entries_were_sent() -> None:
+    group = thrifty(3, (2,))
+    group.wait(0.01)
+    group.hanging, sent = {2, 3}, group.now
+    group.commit(1, b"slow")
+    group.exchange()
+    assert group[1].lease_until < sent + 0.445
+    group.wait(0.05)
+    group.hanging = set()
+    group.exchange()
+    assert group[1].lease_until == pytest.approx(sent + 0.45)
+
+
+def test_a_spare_that_takes_no_entries_gets_heartbeats_under_load() -> None:
+    group = thrifty(3, (2,))
+    group.hanging = {3}
+    assert heartbeats_under_load(group, 10) >= 10
+
+
+def test_a_read_without_a_lease_gets_its_heartbeats_under_load() -> None:
+    group = Group(is_thrifty=True, lease_reads=False)
+    assert group.campaign(1)
+    heartbeats_under_load(group, 3)
+    group[1].read(7, group.now)
+    group.exchange()
+    assert len(group.reads) == 1
+
+
+@pytest.mark.parametrize("announce_s", [0, 0.02])
+def test_followers_hear_of_a_commit_before_the_usual_heartbeat_only_if_it_is_announced(announce_s: float) -> None:
+    group = Group(announce_s=announce_s)
+    assert group.campaign(1)
+    group.beat()
+    index = group.commit(1, b"entry")
+    group.exchange()
+    group.wait(0.021)
+    group.exchange()
+    assert (group[2].committed == index) == (announce_s > 0)
 
 
 def test_little_is_held_back_from_a_spare() -> None:

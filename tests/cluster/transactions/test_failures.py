@@ -21,6 +21,7 @@ from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
 from phantomdb.cluster.transactions.timestamp_oracle import TimestampOracle, _OracleTerm
 from phantomdb.core.errors import CommitUnknown, GroupUnavailable, RetryableConflict, SnapshotTooOld
+from phantomdb.core.storage.memory_disk import MemoryFile
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.sharding.router import Step
 from phantomdb.testing.invariants import Violation
@@ -237,11 +238,18 @@ def test_a_read_at_the_very_timestamp_of_a_commit_waits_for_its_resolution() -> 
 # -------------------------------------------------------------------- the root
 
 
+def renew_bound(scene: Script) -> None:
+    """The root logs a bound now, and so none during the next steps, where it would hide a mistake."""
+    scene.wait(1)
+    scene.look(R1, node=1)
+    scene.wait(0.1)
+
+
 def test_timestamps_grow_when_the_root_fails_over_to_a_slow_clock() -> None:
     with script() as scene:
         for node in scene.running[1:]:
             node.clock_error_s = -3600
-        scene.wait(0.1)
+        renew_bound(scene)
         before = scene.change([], [B1])
         scene.machines[1].crash()
         scene.until(lambda: scene.leader_of(ROOT))
@@ -264,6 +272,16 @@ def test_grants_are_given_although_the_clock_passes_a_bound_while_it_is_committe
         assert seen == [1] * 6
 
 
+def test_frequent_grants_use_up_each_bound() -> None:
+    with script() as scene:
+        entries, until = set(), scene.world.now + 4
+        while scene.world.now < until:
+            scene.look(R1, node=2)
+            entries.add(scene.machines[2].agent.grants.newest.index)
+            scene.wait(0.01)
+        assert 8 <= len(entries) <= 11
+
+
 def test_the_roots_leader_sees_what_groups_have_committed() -> None:
     with script() as scene:
         for _ in range(3):  # a new bound in the root would hide a mistake
@@ -273,6 +291,7 @@ def test_the_roots_leader_sees_what_groups_have_committed() -> None:
 
 def test_a_call_does_not_take_a_grant_that_was_asked_for_before_it() -> None:
     with script() as scene:
+        renew_bound(scene)
         scene.network.slow[1, 5] = 0.3
         scene.start_change([], [])
         scene.wait(0.02)
@@ -450,6 +469,25 @@ def test_outcomes_are_swept_and_then_nothing_is_written() -> None:
         assert [scene.participant(group).last for group in (A, B, ROOT)] == before
 
 
+def test_intents_of_an_ended_term_may_be_freed_under_the_commit_lock(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The garbage collector may do that during a write to a disk in memory. It hung there."""
+    with script() as scene:
+        scene.hold("finish")
+        scene.change([], [A1, B1])
+        prepared, write = scene.participant(B).prepared, MemoryFile.pwrite
+        assert prepared
+        for node in (3, 4):
+            scene.lead(B, node)
+
+        def freeing(file: MemoryFile, data: bytes, offset: int) -> None:
+            if file._file_system is scene.machines[4].replicas[B]._disk:
+                prepared.clear()
+            write(file, data, offset)
+
+        monkeypatch.setattr(MemoryFile, "pwrite", freeing)
+        assert scene.change([], [B2], node=3).outcome == "committed" and not prepared
+
+
 def test_an_outcome_stays_while_a_group_is_prepared() -> None:
     with script() as scene:
         scene.hold("finish")
@@ -461,6 +499,7 @@ def test_an_outcome_stays_while_a_group_is_prepared() -> None:
         scene.wait(SWEPT_S)
         scene.held.clear()
         scene.let_go()
+        scene.until(lambda: not scene.is_prepared(B))
         assert scene.look(A1, B1) == [record.number] * 2
 
 

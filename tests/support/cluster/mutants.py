@@ -72,9 +72,11 @@ MUTANTS = {
     "followers keep no leader lease": Mutant(
         Raft, "_answer_vote_request", "now < self._heard + self.settings.election_min_s", "False", "lease", 326
     ),
-    "leases last too long": Mutant(Rounds, "answer", "sent + self._lease_s", "sent + 3 * self._lease_s", "lease", 57),
+    "leases last too long": Mutant(
+        Rounds, "extend_lease", "sent + self._lease_s", "sent + 3 * self._lease_s", "lease", 57
+    ),
     "keeps the lease while handing over": Mutant(
-        Leader, "_hand_over", "self.rounds.give_up_lease()", "pass", "lease", 182
+        Leader, "_hand_over", "self.rounds.give_up_lease()", "pass", "lease", 372
     ),
     "changes voters in one step": Mutant(
         Leader, "change", "() if {*voters} == {*members.voters} else members.voters", "()", "joint majority", 76
@@ -99,6 +101,6 @@ MUTANTS = {
         Leader, "went_back", "number > peer.reset_round", "False", "has not recovered|without end", 4
     ),
     "a removed leader goes on": Mutant(
-        Leader, "turn", "raft.replica not in newest.members.voters", "False", "has not recovered", 43
+        Leader, "turn", "raft.replica not in newest.members.voters", "False", "has not recovered", 76
     ),
 }
