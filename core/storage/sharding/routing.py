@@ -71,6 +71,7 @@ class Routing:
 
     def __init__(self, store: LocalStore, router: Router) -> None:
         self.router, self.now = router, router.now
+        self.thread = thread  # for compiled code, which imports nothing of `support`
         self.rules = Rules(store.engine)
         self.piece_bytes = store.transaction_bytes // PIECES
         self._engine, self._store = store.engine, weakref.proxy(store)

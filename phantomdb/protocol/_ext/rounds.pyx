@@ -76,7 +76,7 @@ cdef class Rounds:
         finally:
             if changes.begun:
                 changes.hand_over(self.alone_count >= ALONE_ROUNDS)
-            if (across_nodes := self.across_nodes) is not None:
+            if (across_nodes := self.across_nodes) is not None and across_nodes.has_work:
                 across_nodes.hand_over()
         while tasks:
             tasks.popleft()()

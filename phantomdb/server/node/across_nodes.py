@@ -36,17 +36,19 @@ class AcrossNodes:
         self._waker = Waker()
         self.woken = self._waker.read_fd
         self._closing = threading.Lock()  # the node's loop outlives this one
+        self.has_work = False  # for hand_over()
         self._arrived: list[Resume] = []  # in this round of the loop, as the next
         self._commits: list[tuple[WorkByGroup, bool, Callable[[Future[int]], None]]] = []  # for a coordinator
         self._local_commits = LocalCommits(member.transactions.agent, member.transactions.submit)
         self._granted: deque[tuple[list[Resume], bool]] = deque()
 
     def await_tick(self, resume: Resume) -> None:
+        self.has_work = True
         self._arrived.append(resume)
 
     def hand_over(self) -> None:
-        """Called at the end of each round."""
-        transactions = self._member.transactions
+        """Called at the end of each round that has set `has_work`."""
+        transactions, self.has_work = self._member.transactions, False
         self._local_commits.hand_over()
         if self._commits:
             commits, self._commits = self._commits, []
@@ -79,6 +81,7 @@ class AcrossNodes:
         way."""
         routing = core.engine.routing
         assert routing is not None
+        self.has_work = True
         if (small := routing.small_commit(core)) and self._local_commits.add(small, done, needs_grant):
             core.rollback()
             return True
@@ -95,6 +98,7 @@ class AcrossNodes:
 
     def commit_local(self, commit: SmallCommit, done: Done, needs_grant: bool) -> None:
         """Begins to commit as commit() does. The transaction stays open, and keeps its locks."""
+        self.has_work = True
         if not self._local_commits.add(commit, done, needs_grant):
             done(NotLeader())
 

@@ -24,6 +24,11 @@ cdef bint is_sharded(RowWriter writer) except -1:
                       PyBytes_GET_SIZE(writer.format.prefix))
 
 
+cdef bint may_fetch(RowWriter writer) except -1:
+    """Whether there are groups, and this thread may ask other nodes. A server's loop may not."""
+    return writer.core.engine.has_rules and routing_of(writer.core.engine).thread.may_wait
+
+
 cdef inline int add_key(RowWriter writer, const char *key, size_t size, list keys) except -1:
     if routes_key(writer.core.engine, key, size):
         keys.append(key[:size])
@@ -106,7 +111,7 @@ cdef bint prepare_for(RowWriter writer, Operation operation, list rows, bint ups
     if has_serials or (operation.event == "INSERT" and writer.rules.shard_defaults):
         rows = writer.rules.take_ahead(writer.core, serials_ahead(writer), operation.positions, rows)
         operation = writer.rules.inserting(tuple(range(writer.format.count)))
-    return (writer.core.engine.has_rules and fetch_for(writer, operation, rows, upserts)) or has_serials
+    return (may_fetch(writer) and fetch_for(writer, operation, rows, upserts)) or has_serials
 
 
 cdef bint fetch_for(RowWriter real, Operation operation, list rows, bint upserts) except -1:
@@ -167,7 +172,7 @@ cpdef object with_keys_ahead(RowWriter writer, Operation operation, object sourc
         return source
     if type(source) is not list or len(<list> source) > BATCH_ROWS:
         return _batch_by_batch(writer, operation, iter(source), upserts)
-    if len(<list> source) > 1 or (operation.event == "INSERT" and writer.core.engine.has_rules
-                                  and is_sharded(writer) and (operation.parents or operation.indexes)):
+    if len(<list> source) > 1 or (operation.event == "INSERT" and (operation.parents or operation.indexes)
+                                  and may_fetch(writer) and is_sharded(writer)):
         prepare_for(writer, operation, source, upserts)
     return source
