@@ -499,7 +499,7 @@ class Background:
     def set_pressure(self) -> None:
         """Slows writers down while compaction lags behind."""
         delay, stopped = 0.0, False
-        for levels in self.store.tree.partitions:
+        for levels in filter(any, self.store.tree.partitions):  # most partitions of a group are empty
             slowdown = picker.write_delay(len(levels[0]), picker.pending_bytes(levels, self.options), self.options)
             if slowdown == "stop":
                 stopped = True

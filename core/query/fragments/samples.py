@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
+from functools import lru_cache
 from random import Random
 from typing import TYPE_CHECKING, Any
 
@@ -41,6 +42,7 @@ SLACK = 1.5  # a group is asked for so many times its share, so that chance seld
 MOST_BYTES = 4 << 20  # of a group's answer
 MOST_COUNTED_BYTES = 256 << 20  # that a group reads, well within the time limit of a request
 PROBED_ROWS = 16  # tell the size of the rows
+KEPT_LAYOUTS = 64
 _decode_sampled = msgpack.Decoder(Sampled).decode
 
 
@@ -114,12 +116,18 @@ def answer_sample(engine: Engine, snapshot: int, request: Sample) -> bytes:
         core = TransactionCore(engine, False, snapshot, WRITES_BYTES)  # it is never committed
         try:
             TransactionKeySpace(core, ROWS_PREFIX).write([(key[1:], value) for key, value, _ in decode(request.writes)])
-            answer = _sampled(core, TableLayout(codec.decode(request.table, Table)), request)
+            answer = _sampled(core, _layout_of(request.table), request)
         finally:
             core.rollback()
     except (Declined, PhantomError, TypeError, ValueError, OverflowError):  # a plain read finds what is wrong
         return b""
     return msgpack.encode(answer) if len(answer.rows) <= MOST_BYTES else b""
+
+
+@lru_cache(KEPT_LAYOUTS)
+def _layout_of(definition: bytes) -> TableLayout:
+    """Every node asks every group about a table that changes, and its definition costs as much as a small sample."""
+    return TableLayout(codec.decode(definition, Table))
 
 
 def _sampled(core: TransactionCore, layout: TableLayout, request: Sample) -> Sampled:
