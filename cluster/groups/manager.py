@@ -334,7 +334,7 @@ class GroupManager:
         soon."""
         group_map, problem = self.refresh(), ""
         self._close_ended()
-        self.node.prefer_followers(placement.even_followers(group_map, self.leader(ROOT)))
+        self.node.prefer_followers(placement.even_followers(group_map.groups, self.leader(ROOT)))
         for group in group_map.groups:
             try:
                 self._reconcile(group)

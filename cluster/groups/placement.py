@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
-from functools import lru_cache
 
 from msgspec.structs import replace
 
@@ -15,7 +14,7 @@ from phantomdb.cluster.members import SERIAL_STEP, Members, node_of
 
 COPIES = (3, 5)
 LEADING_COST = 8  # of a group, where following it costs 1
-GRANTING_COST = 0.45  # of a group's timestamp grants, for the root's leader
+GRANTING_COST = 0.5  # of a group's timestamp grants, for the root's leader
 
 
 def group_count(nodes: int) -> int:
@@ -24,70 +23,52 @@ def group_count(nodes: int) -> int:
 
 
 def first_map(nodes: Sequence[int], copies: int) -> GroupMap:
-    """Return the map with which sharding begins. The last of the nodes leads the root.
-
-    Leaders are dealt in turn. The replicas that make a majority with them go to the nodes with the least work, so that
-    even_followers() can choose these, and the others to the nodes that hold least."""
+    """Return the map with which sharding begins. Replicas are dealt to the nodes in turn, so the last nodes get the
+    fewest."""
     count = group_count(len(nodes))
-    leaders = [nodes[group % len(nodes)] for group in range(count)]
-    work, most_held = _work_of_leaders(leaders, nodes[-1]), -(-count * copies // len(nodes))
-    room = {node: most_held - leaders.count(node) for node in nodes}
-    prompt = _match([{*nodes} - {leader} for leader in leaders], copies // 2, work, room)
-    places = [{leader, *followers} for leader, followers in zip(leaders, prompt, strict=True)]
-    held = Counter(node for place in places for node in place)
-    spares = _match([{*nodes} - place for place in places], copies // 2, held)
-    groups, width = [], HASH_SLOT_COUNT // count
-    for index, leader in enumerate(leaders):
-        replicas = tuple(sorted(SERIAL_STEP + node for node in places[index] | spares[index]))
-        groups.append(Group(index * width, width, replicas, leader, founders=replicas))
+    places = [[nodes[(group * copies + copy) % len(nodes)] for copy in range(copies)] for group in range(count)]
+    groups = []
+    for index, (place, leader) in enumerate(zip(places, even_leaders(places, nodes), strict=True)):
+        replicas = tuple(sorted(SERIAL_STEP + node for node in place))
+        groups.append(
+            Group(index * (HASH_SLOT_COUNT // count), HASH_SLOT_COUNT // count, replicas, leader, founders=replicas)
+        )
     return GroupMap(copies=copies, groups=tuple(groups))
 
 
-@lru_cache(1)
-def even_followers(group_map: GroupMap, root_leader: int) -> Mapping[int, frozenset[int]]:
-    """Choose for each group the nodes that should make a majority with its leader.
+def even_leaders(places: Sequence[Collection[int]], nodes: Sequence[int]) -> list[int]:
+    """Choose a leader for each group among its `places`, so that no node leads more groups than it must.
 
-    The other followers get their entries in batches, which costs far less. So this evens out the work where leaders
-    cannot: some of five nodes lead two of eight groups, and one gives out all timestamp grants. Each node computes the
-    same from the same map."""
-    groups = group_map.groups
-    followers = [{*map(node_of, group.replicas)} - {group.leader} for group in groups]
-    chosen = _match(followers, group_map.copies // 2, _work_of_leaders([group.leader for group in groups], root_leader))
-    return {group.number: frozenset(nodes) for group, nodes in zip(groups, chosen, strict=True)}
-
-
-def _work_of_leaders(leaders: Sequence[int], root_leader: int) -> Counter[int]:
-    return Counter(LEADING_COST * [*leaders]) + Counter({root_leader: round(GRANTING_COST * len(leaders))})
-
-
-def _match(
-    candidates: Sequence[set[int]], count: int, loads: Counter[int], room: Mapping[int, int] | None = None
-) -> list[set[int]]:
-    """Choose `count` of each group's candidates, so that the nodes' loads become as even as they can. Each choice adds
-    1 to a node's load. `room` limits how often each node is chosen.
-
-    This is a bipartite matching: the node with the least load adds a group by an augmenting path."""
-    chosen, added = [set[int]() for _ in candidates], Counter[int]()
+    This is a bipartite matching: the nodes take turns in adding a group by an augmenting path."""
+    leaders = [0] * len(places)
 
     def takes_one(node: int, seen: set[int]) -> bool:
-        for group in sorted(range(len(chosen)), key=lambda group: len(chosen[group])):
-            if node in candidates[group] and node not in chosen[group] and group not in seen:
+        for group in sorted(range(len(places)), key=lambda group: leaders[group] != 0):
+            if node in places[group] and leaders[group] != node and group not in seen:
                 seen.add(group)
-                if len(chosen[group]) == count:
-                    if (other := next((one for one in sorted(chosen[group]) if takes_one(one, seen)), None)) is None:
-                        continue
-                    chosen[group].remove(other)
-                chosen[group].add(node)
-                return True
+                if not leaders[group] or takes_one(leaders[group], seen):
+                    leaders[group] = node
+                    return True
         return False
 
-    nodes = set[int]().union(*candidates)
-    while nodes and added.total() < count * len(chosen):
-        node = min(nodes, key=lambda node: (loads[node] + added[node], node))
-        if (room is None or added[node] < room[node]) and takes_one(node, set()):
-            added[node] += 1
-        else:
-            nodes.remove(node)
+    while nodes := [node for node in nodes if takes_one(node, set())]:
+        pass
+    return leaders
+
+
+def even_followers(groups: Sequence[Group], root_leader: int) -> dict[int, frozenset[int]]:
+    """Choose for each group the nodes that should make a majority with its leader.
+
+    The other followers get their entries in batches, which costs next to nothing. So this evens out the work where
+    leaders cannot: some of five nodes lead two of eight groups, and one gives out all timestamp grants. Each node
+    computes the same from the same map."""
+    work = Counter(group.leader for group in groups for _ in range(LEADING_COST))
+    work[root_leader] += round(GRANTING_COST * len(groups))
+    chosen = {}
+    for group in groups:
+        followers = sorted({*map(node_of, group.replicas)} - {group.leader}, key=lambda node: (work[node], node))
+        chosen[group.number] = frozenset(followers[: len(group.replicas) // 2])
+        work.update(chosen[group.number])
     return chosen
 
 

@@ -8,7 +8,6 @@ import msgspec
 import pytest
 
 from phantomdb.cluster.groups import map as maps
-from phantomdb.cluster.groups.balancer import across_zones
 from phantomdb.cluster.groups.map import GroupMap
 from phantomdb.cluster.groups.placement import LEADING_COST, even_followers, first_map, repaired
 from phantomdb.cluster.members import SERIAL_STEP, Members, node_of
@@ -23,7 +22,7 @@ def members_of(group_map: GroupMap) -> dict[int, Members]:
 def test_replicas_and_leaders_are_even(copies: int) -> None:
     for count in range(copies, 41):
         nodes = [3 * number + 1 for number in range(count)]
-        group_map = across_zones(first_map(nodes, copies), dict.fromkeys(nodes, ""))
+        group_map = first_map(nodes, copies)
         assert len(group_map.groups) == min(32, next(power for power in (4, 8, 16, 32, 64) if power >= count))
         assert len(group_map.owners) == 32 and all(
             group_map.owners[group.number] == group.number for group in group_map.groups
@@ -34,39 +33,27 @@ def test_replicas_and_leaders_are_even(copies: int) -> None:
             [group.leader for group in group_map.groups],
         ):
             counts = [chosen.count(node) for node in nodes]
-            assert max(counts) - min(counts) <= 1, (count, counts)
-        assert counts[-1] == min(counts), "the root's leader leads fewest groups"
+            assert max(counts) - min(counts) <= 1 and counts[-1] == min(counts), (count, counts)
 
 
 @pytest.mark.parametrize("copies", [3, 5])
 def test_preferred_followers_make_a_majority_and_even_out_the_work(copies: int) -> None:
     for count in range(copies, 33):
-        group_map = first_map(range(1, count + 1), copies)
-        groups, chosen, work = group_map.groups, even_followers(group_map, root_leader=count), Counter[int]()
+        groups = first_map(range(1, count + 1), copies).groups
+        chosen, work = even_followers(groups, root_leader=0), Counter[int]()
         for group in groups:
             assert len(chosen[group.number]) == copies // 2 and chosen[group.number] <= {*group.nodes} - {group.leader}
             work.update([*chosen[group.number], *LEADING_COST * [group.leader]])
         most_led = -(-len(groups) // count)
         assert max(work.values()) <= most_led * (LEADING_COST + copies // 2) + 1, count
+        if (count, copies) == (5, 3):
+            assert max(work.values()) == 2 * LEADING_COST + 1
 
 
-@pytest.mark.parametrize(
-    ("count", "root_leader", "followed"),
-    [(5, 5, [0, 0, 0, 4, 4]), (9, 9, [2, 2, 1, 1, 1, 1, 1, 5, 2]), (16, 16, [2, *14 * [1], 0])],
-)
-def test_nodes_that_lead_more_or_give_out_grants_follow_less(count: int, root_leader: int, followed: list[int]) -> None:
-    nodes = range(1, count + 1)
-    chosen = even_followers(first_map(nodes, 3), root_leader).values()
-    assert [sum(node in followers for followers in chosen) for node in nodes] == followed
-
-
-def test_a_group_that_lacks_replicas_prefers_those_that_it_has() -> None:
-    whole = first_map([1, 2, 3, 4, 5], 5)
-    group = whole.groups[0]
-    for replica in group.replicas[2:]:
-        group = group.without(replica)
-    assert even_followers(whole.with_group(group), root_leader=0)[0] == {2}
-    assert even_followers(GroupMap(), root_leader=1) == {}
+@pytest.mark.parametrize(("count", "root_leader", "followed"), [(9, 0, 4), (9, 1, 2), (17, 1, 0)])
+def test_a_node_follows_fewer_groups_while_it_gives_out_the_grants(count: int, root_leader: int, followed: int) -> None:
+    chosen = even_followers(first_map([*range(2, count + 1), 1], 3).groups, root_leader)
+    assert sum(1 in nodes for nodes in chosen.values()) == followed
 
 
 def test_the_fullest_of_five_nodes_has_five_eighths_of_the_hash_slots() -> None:

@@ -301,7 +301,7 @@ def test_a_commit_that_has_waited_for_a_grant_takes_no_other_and_waits_for_its_o
 
 def test_each_replica_knows_the_preferred_followers_of_its_group(cluster: Cluster) -> None:
     groups = cluster.groups(HOME)
-    expected = even_followers(groups.refresh(), groups.node.raft.leader)
+    expected = even_followers(groups.refresh().groups, groups.node.raft.leader)
     assert all(expected.values())
     eventually(lambda: {one.group: one.raft.preferred for one in groups.held()} == expected, PATIENCE_S)
 

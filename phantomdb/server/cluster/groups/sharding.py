@@ -87,7 +87,7 @@ class Sharding:
         others = [other for other in members.all if other != node.number]
         if silent := [str(other) for other in others if other not in node.connected]:
             raise InvalidArgument(f"these nodes do not answer: {', '.join(silent)}. Start them first, or remove them")
-        first = placement.first_map([*others, node.number], copies)
+        first = placement.first_map([*others, node.number], copies)  # the root's leader has other work
         zones = self._groups.view().zones
         return balancer.across_zones(first, {other: zones.get(other, "") for other in members.all})
 
