@@ -203,10 +203,11 @@ def test_a_message_beyond_the_limit_is_refused(serve: Serve, kind: type[Client])
     server = serve(body_bytes_max=2000)
     for size in (2000, 300_000):
         client = server.client(kind)
-        client.insert("item", "x" * 1500)
+        for _ in range(5):  # a known statement takes another way
+            client.insert("item", "x" * 1500)
         code = code_of(client.insert, "item", "x" * size)
         assert code in ("too_large", "limit_exceeded") or (code == CLOSED and kind in (Lines, WebSocket))
-    assert count(server) == 3
+    assert count(server) == 11
 
 
 @with_transactions

@@ -47,6 +47,8 @@ cdef class Answering(Sender):
         return 0
 
     cdef bint take_at_once(self, bytes data) except -1:
+        if self.limit is not None and len(data) > self.limit:                # a thread tells the size of each message
+            return False
         if (answer := self.answer(data, False)) is None:
             return self._host is not None and self._wait_in_loop(data)
         if self._end_commit is None:
