@@ -9,7 +9,7 @@ DOCS = Path(__file__).parent
 # The label and the peer; then the heading, first cell and column of the figure in benchmarks.md.
 PROGRAMS, TPC_H, CLICKBENCH = "Other people's programs", "SQL: TPC-H", "SQL: ClickBench"
 BARS = [
-    ("TypeORM, the best of 26", "PostgreSQL", PROGRAMS, "TypeORM", "ratio"),
+    ("Synapse, the best of 26", "PostgreSQL", PROGRAMS, "Synapse", "ratio"),
     ("Django's day", "PostgreSQL", PROGRAMS, "Django", "ratio"),
     ("pg-boss, the worst of 26", "PostgreSQL", PROGRAMS, "pg-boss", "ratio"),
     ("pgbench, reads, 8 clients", "PostgreSQL", "PostgreSQL's protocol", "`-S` | prepared | 8", "ratio"),
