@@ -9,9 +9,9 @@ DOCS = Path(__file__).parent
 # The label and the peer; then the heading, first cell and column of the figure in benchmarks.md.
 PROGRAMS, TPC_H, CLICKBENCH = "Other people's programs", "SQL: TPC-H", "SQL: ClickBench"
 BARS = [
-    ("Synapse, the best of 26", "PostgreSQL", PROGRAMS, "Synapse", "ratio"),
+    ("Synapse, the best of 27", "PostgreSQL", PROGRAMS, "Synapse", "ratio"),
     ("Django's day", "PostgreSQL", PROGRAMS, "Django", "ratio"),
-    ("pg-boss, the worst of 26", "PostgreSQL", PROGRAMS, "pg-boss", "ratio"),
+    ("pg-boss, the worst of 27", "PostgreSQL", PROGRAMS, "pg-boss", "ratio"),
     ("pgbench, reads, 8 clients", "PostgreSQL", "PostgreSQL's protocol", "`-S` | prepared | 8", "ratio"),
     ("pgbench, TPC-B, 8 clients", "PostgreSQL", "PostgreSQL's protocol", "TPC-B | prepared | 8", "ratio"),
     ("a list by GraphQL over HTTP", "PostGraphile", "GraphQL", "median of the runs' ratios", "answers a second"),
