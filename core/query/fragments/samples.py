@@ -9,7 +9,6 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
-from random import Random
 from typing import TYPE_CHECKING, Any
 
 from msgspec import DecodeError, msgpack
@@ -26,7 +25,7 @@ from phantomdb.core.plans.plan import ROW_KEY, ROW_RECORD
 from phantomdb.core.query.fragments.messages import WRITES_BYTES, Declined, Sample, Sampled
 from phantomdb.core.query.fragments.portable import table_for_groups
 from phantomdb.core.query.fragments.row_sets import RowCodec
-from phantomdb.core.query.planning.sampling import COUNTED_ROWS, SAMPLED_ROWS, sample_by_reading
+from phantomdb.core.query.planning.sampling import COUNTED_ROWS, SAMPLED_ROWS, sample_by_reading, some_of
 from phantomdb.core.storage.sharding.messages import Read
 from phantomdb.core.storage.sharding.pushdown import ShardedRanges, Share
 from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT, HashSlotsMoved
@@ -107,7 +106,7 @@ class _Sampling:
             self._found.update(zip(requests, map(_decode_sampled, answers), strict=True))
 
     def _rows(self, share: Share, most: int) -> Rows:
-        return _some(list(map(tuple, self._codec.decode(self._found[share].rows))), most)
+        return some_of(list(map(tuple, self._codec.decode(self._found[share].rows))), most)
 
 
 def answer_sample(engine: Engine, snapshot: int, request: Sample) -> bytes:
@@ -134,8 +133,10 @@ def _sampled(core: TransactionCore, layout: TableLayout, request: Sample) -> Sam
     count, size, _, _ = sample_rows(layout.reader(core.engine, ()), core, *layout.range(), PROBED_ROWS, 0)
     if size * request.counted_rows > MOST_COUNTED_BYTES * count:
         raise Declined
-    row_count, rows = sample_by_reading(core.engine, layout, request.columns, core, request.counted_rows)
-    return Sampled(row_count, _codec_of(layout.table, request.columns).encode(_some(rows, request.most_rows)))
+    row_count, rows = sample_by_reading(
+        core.engine, layout, request.columns, core, request.counted_rows, request.most_rows
+    )
+    return Sampled(row_count, _codec_of(layout.table, request.columns).encode(some_of(rows, request.most_rows)))
 
 
 def _codec_of(table: Table, numbers: Sequence[int]) -> RowCodec:
@@ -144,8 +145,3 @@ def _codec_of(table: Table, numbers: Sequence[int]) -> RowCodec:
 
 def _rows_for(part: float) -> int:
     return math.ceil(SAMPLED_ROWS * part)
-
-
-def _some(rows: Rows, most: int) -> Rows:
-    """Picks rows by chance, but always alike. Every n-th row would miss values that come in turns."""
-    return rows if len(rows) <= most else Random(0).sample(rows, most)

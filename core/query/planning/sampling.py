@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from itertools import pairwise
+from random import Random
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.rows.row_reads import sample_rows
@@ -24,12 +25,18 @@ INTERPOLATED_BYTES = 12
 
 
 def sample_by_reading(
-    engine: Engine, layout: TableLayout, numbers: Sequence[int], core: TransactionCore | None, counted_rows: int
+    engine: Engine,
+    layout: TableLayout,
+    numbers: Sequence[int],
+    core: TransactionCore | None,
+    counted_rows: int,
+    kept_rows: int = SAMPLED_ROWS,
 ) -> tuple[float, list[tuple[Any, ...]]]:
-    """Returns what statistics.sample_of() does, from the rows that this engine reads, counting up to `counted_rows`."""
+    """Returns what statistics.sample_of() does, from the rows that this engine reads, counting up to `counted_rows`.
+    The sample has about `kept_rows` rows."""
     start, stop = layout.range()
     reader = layout.reader(engine, numbers)
-    count, _, reached, sample = sample_rows(reader, core, start, stop, counted_rows, SAMPLED_ROWS)
+    count, _, reached, sample = sample_rows(reader, core, start, stop, counted_rows, kept_rows)
     if count < counted_rows:
         return float(count), sample
     between = _Interpolation(
@@ -57,7 +64,13 @@ def sample_by_reading(
     if not between.is_number:  # the bytes of near keys do not tell the density elsewhere
         rows = count * (min(between.length, MOST_FACTOR) - 1)
     # the counted rows get a share of the sample in proportion to their share of the table
+    more = some_of(more, len(more) * kept_rows // SAMPLED_ROWS)
     return count + rows, sample[:: max(1, round((count + rows) / count))] + more
+
+
+def some_of(rows: list[tuple[Any, ...]], most: int) -> list[tuple[Any, ...]]:
+    """Picks rows by chance, but always alike. Every n-th row would miss values that come in turns."""
+    return rows if len(rows) <= most else Random(0).sample(rows, most)
 
 
 def rows_in_pieces(row_count: float) -> int:
