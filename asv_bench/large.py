@@ -1,6 +1,6 @@
 """Large work on spread tables: a first GROUP BY, and a transaction whose coordinator gets kill -9.
 
-    python asv_bench/large.py group-by [--rows 1000000] [--nodes 3] [--folder DIR]
+    python asv_bench/large.py group-by [--rows 1000000] [--nodes 3] [--rounds 5] [--folder DIR]
     python asv_bench/large.py transaction [--megabytes 500] [--folder DIR]
 
 The first compares the processor time of all nodes with that of one server. The second kills the coordinator once while
@@ -14,6 +14,7 @@ import argparse
 import contextlib
 import os
 import re
+import statistics
 import subprocess
 import tempfile
 import time
@@ -54,14 +55,8 @@ def await_rest(cluster: Cluster) -> None:
         pass
 
 
-def start_duckdb(address: str) -> None:
-    """A node does that once, for its first large query."""
-    with phantomdb.connect(f"phantomdb://{address}?read=nearest") as db:
-        db.sql("SET phantomdb.executor = vector; SELECT 1")
-
-
-def first_group_by(folder: Path, nodes: int, rows: int) -> tuple[float, float, float]:
-    """The processor time of all nodes to start DuckDB, and for the query; and their use at rest in the query's time."""
+def first_group_by(folder: Path, nodes: int, rows: int) -> tuple[float, float]:
+    """The processor time of all nodes for their first query, and their use at rest in as much time."""
     with (
         started(folder, nodes, is_sharded=nodes > 1) as cluster,
         phantomdb.connect(f"phantomdb://{cluster.leader}") as db,
@@ -72,11 +67,24 @@ def first_group_by(folder: Path, nodes: int, rows: int) -> tuple[float, float, f
                 "INSERT INTO sale SELECT n, n % 50, n FROM generate_series(?, ?) n",
                 [first, min(rows, first + ROWS_A_COMMIT - 1)],
             )
-        _, start_s, _ = measured(cluster, lambda: [start_duckdb(address) for address in cluster.addresses])
+        await_rest(cluster)
         groups, first_s, at_rest_s = measured(cluster, lambda: db.sql(GROUP_BY).fetchall())
         if sum(total for _, _, total in groups) != rows * (rows + 1) // 2:
             raise RuntimeError("the sums are wrong")
-        return start_s, first_s, at_rest_s
+        return first_s, at_rest_s
+
+
+def compare_group_by(folder: str | None, nodes: int, rows: int, rounds: int) -> None:
+    """Prints the medians of one server and of a cluster, which take turns."""
+    results: dict[int, list[tuple[float, float]]] = {1: [], nodes: []}
+    for count in list(results) * rounds:
+        with tempfile.TemporaryDirectory(dir=folder) as data:
+            results[count].append(first_group_by(Path(data, "nodes"), count, rows))
+    alone = statistics.median(used for used, _ in results[1])
+    print("| nodes | the query | ratio | as long at rest |\n|---|---|---|---|")
+    for count, times in results.items():
+        used, at_rest = map(statistics.median, zip(*times, strict=True))
+        print(f"| {count} | {used:.3f} s | {used / alone:.2f} | {at_rest:.3f} s |")
 
 
 def figure_of(process: subprocess.Popen[str], file: str, name: str) -> int:
@@ -132,15 +140,12 @@ def main() -> None:
     parser.add_argument("what", choices=("group-by", "transaction"))
     parser.add_argument("--rows", type=int, default=1_000_000)
     parser.add_argument("--nodes", type=int, default=3)
+    parser.add_argument("--rounds", type=int, default=5, help="of the GROUP BY, each with new nodes")
     parser.add_argument("--megabytes", type=int, default=500)
     parser.add_argument("--folder", help="for the data; the folder of temporary files")
     options = parser.parse_args()
     if options.what == "group-by":
-        print("| nodes | start of DuckDB | the query | as long at rest |\n|---|---|---|---|")
-        for nodes in (1, options.nodes):
-            with tempfile.TemporaryDirectory(dir=options.folder) as folder:
-                start, used, at_rest = first_group_by(Path(folder, "nodes"), nodes, options.rows)
-            print(f"| {nodes} | {start:.2f} s | {used:.2f} s | {at_rest:.2f} s |", flush=True)
+        compare_group_by(options.folder, options.nodes, options.rows, options.rounds)
         return
     print("| killed | rows afterwards | memory of the coordinator | of the fullest other node |\n|---|---|---|---|")
     for when, is_decided in (("while it sends its pieces", False), ("after the decision", True)):
