@@ -46,6 +46,11 @@ cdef struct Log:
     size_t pin_count
     size_t pin_capacity
 
+cdef struct NewRecord:
+    const char *payload
+    size_t size
+    uint64_t commit_ts
+
 # Called for each record in order during recovery. A status < 0 stops the recovery with that status. 1 means that the
 # record's values are missing from the value log; it then counts as torn or corrupt, depending on its lsn.
 ctypedef int (*log_apply)(void *context, uint64_t segment, uint64_t lsn, uint64_t commit_ts, const char *payload,
@@ -60,6 +65,9 @@ cdef int log_open(FileSystemHandle *fs, const char *directory, uint64_t first_se
 # Appends one record; the caller holds the commit lock. `end_lsn` receives the position after it.
 # After a failure (NO_SPACE, IO_ERROR) nothing was appended and appending may be tried again.
 cdef int log_append(Log *log, const char *payload, size_t size, uint64_t commit_ts, uint64_t *end_lsn) noexcept nogil
+# Appends the first of these records, and with the same write some that follow it in its segment. Returns how many.
+# After a failure with several, nothing may be appended any more: some may be whole in the file, behind the log's end.
+cdef int log_append_some(Log *log, const NewRecord *records, int count) noexcept nogil
 # Returns when everything before `lsn` is on disk; concurrent callers share one fdatasync (group commit: the first
 # becomes leader, the others wait). No lock of the engine may be held. After a failed sync it is unknown what the disk
 # kept, so this and every later call fails with FAILED, unless `lsn` was already durable.

@@ -132,54 +132,69 @@ cdef size_t _filled_bytes(const Log *log, size_t record_bytes) noexcept nogil:
     return (end if end < log.current.size else log.current.size) - log.offset
 
 
-# One write for a whole record, so that a crash test sees records as steps.
-cdef int _write_buffered(Log *log, const char *header, const char *payload, size_t size,
-                         size_t record_bytes) noexcept nogil:
+cdef inline void _put_record(const Log *log, const NewRecord *record, char *target) noexcept nogil:
+    cdef char header[LOG_RECORD_HEADER_BYTES]
+    put_u32(header + 4, <uint32_t> record.size)
+    put_u64(header + 8, record.commit_ts)
+    put_u64(header + 16, load_u64(<uint64_t *> &log.durable_lsn))
+    put_u32(header, crc32c(crc32c(log.seed, header + 4, LOG_RECORD_HEADER_BYTES - 4), record.payload, record.size))
+    memcpy(target, header, LOG_RECORD_HEADER_BYTES)
+    if record.size:
+        memcpy(target + LOG_RECORD_HEADER_BYTES, record.payload, record.size)
+
+
+# One write for whole records, so that a crash test sees records as steps.
+cdef int _write_buffered(Log *log, const NewRecord *records, int count, size_t total_bytes) noexcept nogil:
     cdef char *buffer = log.buffer
-    cdef size_t written = _filled_bytes(log, record_bytes)
+    cdef size_t written = _filled_bytes(log, total_bytes), at = 0, end
+    cdef int i
     if written > log.buffer_bytes:
         buffer = <char *> realloc(log.buffer, written)
         if buffer == NULL:
             return fail(NO_MEMORY, NULL, log.pool.directory, <uint64_t> NO_OFFSET)
         log.buffer = buffer
         log.buffer_bytes = written
-    memcpy(buffer, header, LOG_RECORD_HEADER_BYTES)
-    if size:
-        memcpy(buffer + LOG_RECORD_HEADER_BYTES, payload, size)
-    memset(buffer + LOG_RECORD_HEADER_BYTES + size, 0, written - LOG_RECORD_HEADER_BYTES - size)
+    for i in range(count):
+        _put_record(log, &records[i], buffer + at)
+        end = at + LOG_RECORD_HEADER_BYTES + records[i].size
+        at = at + log_record_bytes(records[i].size) if i + 1 < count else written
+        memset(buffer + end, 0, at - end)
     return file_pwrite(log.current.file, buffer, written, log.offset)
 
 
-cdef int log_append(Log *log, const char *payload, size_t size, uint64_t commit_ts, uint64_t *end_lsn) noexcept nogil:
-    cdef char header[LOG_RECORD_HEADER_BYTES]
-    cdef uint64_t record_bytes = log_record_bytes(size)
-    cdef char *target
-    cdef int status = 0
+cdef int log_append_some(Log *log, const NewRecord *records, int count) noexcept nogil:
+    cdef uint64_t total_bytes = log_record_bytes(records[0].size), room
+    cdef int status = 0, taken = 1
     if load_u32(&log.failed):
         return _fail_stopped(log)
-    if size > <size_t> MAX_PAYLOAD_BYTES:
+    if records[0].size > <size_t> MAX_PAYLOAD_BYTES:
         return fail(TOO_LARGE, "the transaction is over 4 GiB", NULL, <uint64_t> NO_OFFSET)
-    if record_bytes > log.current.size - log.offset:
-        status = _switch_segment(log, record_bytes)
+    if total_bytes > log.current.size - log.offset:
+        status = _switch_segment(log, total_bytes)
         if status < 0:
             return status
-    put_u32(header + 4, <uint32_t> size)
-    put_u64(header + 8, commit_ts)
-    put_u64(header + 16, load_u64(&log.durable_lsn))
-    put_u32(header, crc32c(crc32c(log.seed, header + 4, LOG_RECORD_HEADER_BYTES - 4), payload, size))
     if log.current.file.map != NULL:
-        target = log.current.file.map + log.offset
-        memcpy(target, header, LOG_RECORD_HEADER_BYTES)
-        if size:
-            memcpy(target + LOG_RECORD_HEADER_BYTES, payload, size)
+        _put_record(log, records, log.current.file.map + log.offset)
     else:
-        status = _write_buffered(log, header, payload, size, record_bytes)
+        room = min(log.current.size - log.offset, <uint64_t> FILL_BYTES)
+        while taken < count and total_bytes + log_record_bytes(records[taken].size) <= room:
+            total_bytes += log_record_bytes(records[taken].size)
+            taken += 1
+        status = _write_buffered(log, records, taken, total_bytes)
         if status < 0:
             return status
-    log.offset += record_bytes
+    log.offset += total_bytes
     mutex_lock(&log.mutex)
-    store_u64(&log.end_lsn, log.end_lsn + record_bytes)
+    store_u64(&log.end_lsn, log.end_lsn + total_bytes)
     mutex_unlock(&log.mutex)
+    return taken
+
+
+cdef int log_append(Log *log, const char *payload, size_t size, uint64_t commit_ts, uint64_t *end_lsn) noexcept nogil:
+    cdef NewRecord record = NewRecord(payload, size, commit_ts)
+    cdef int status = log_append_some(log, &record, 1)
+    if status < 0:
+        return status
     end_lsn[0] = log.end_lsn
     return 0
 

@@ -17,9 +17,8 @@ cdef int replica_find(Engine engine, uint64_t after, LogCursor **out) noexcept n
 cdef int replica_check(Engine engine) noexcept nogil                   # 0, or why nothing can be written
 cdef uint64_t replica_last(Engine engine) noexcept nogil               # index of the newest entry
 cdef bint replica_is_behind(Engine engine) noexcept nogil              # flushes lag too far to accept more entries
-# Reserves log space for all these entries (entries.pyx), so that appending cannot run out of it halfway.
-cdef int replica_reserve(Engine engine, const char *entries, size_t size) noexcept nogil
-cdef int replica_append(Engine engine, const char *payload, size_t size, uint64_t index) noexcept nogil
+# Appends these entries (entries.pyx). After a failure either none was appended, or the engine has stopped writing.
+cdef int replica_append(Engine engine, const char *entries, size_t size) noexcept nogil
 # In the log a mark begins with the index of the entry before it.
 cdef int replica_append_mark(Engine engine, const char *mark, size_t size, uint64_t index) noexcept nogil
 

@@ -14,8 +14,8 @@ from .entries cimport ENTRY_HEADER_BYTES
 from ..guard cimport guard_enter, guard_exit
 from ..late cimport late_add_room
 from ..limits cimport MAX_MEMTABLES, MAX_PARTITIONS
-from ..log.writer cimport (LOG_HEADER_BYTES, Log, log_append, log_current_segment, log_end_lsn, log_oldest_segment,
-                           log_wait_durable)
+from ..log.writer cimport (LOG_HEADER_BYTES, Log, NewRecord, log_append, log_append_some, log_current_segment,
+                           log_end_lsn, log_oldest_segment, log_wait_durable)
 from ..log.cut cimport log_cut
 from ..log.reader cimport LogCursor, log_cursor_close, log_cursor_next, log_cursor_open, log_record_bytes
 from ..log.segments cimport segment_grain, segments_lock, segments_prepare, segments_unlock
@@ -26,6 +26,9 @@ from ..status cimport CLOSED, FAILED, FEED_LOST, INVALID, NO_OFFSET, NOT_LEADER,
 from ..sstable.format cimport Buffer, buffer_free, buffer_reserve
 from .take_back cimport take_back
 from ..tree.view cimport Partition
+
+cdef enum:
+    RECORDS_A_WRITE = 64
 
 cdef uint64_t ALL = 0xFFFFFFFFFFFFFFFF
 
@@ -105,7 +108,8 @@ cdef bint replica_is_behind(Engine engine) noexcept nogil:
     return False
 
 
-cdef int replica_reserve(Engine engine, const char *entries, size_t size) noexcept nogil:
+# Reserves log space for all these entries, so that appending cannot run out of it halfway.
+cdef int _reserve(Engine engine, const char *entries, size_t size) noexcept nogil:
     cdef Log *log = engine.log
     cdef const char *end = entries + size
     cdef uint64_t needed = 0
@@ -122,20 +126,44 @@ cdef int replica_reserve(Engine engine, const char *entries, size_t size) noexce
     return status
 
 
-cdef int replica_append(Engine engine, const char *payload, size_t size, uint64_t index) noexcept nogil:
-    cdef uint64_t end_lsn = 0
-    cdef int status = _make_room(engine, payload, size)
-    if status == 0:
-        status = log_append(engine.log, payload, size, index, &end_lsn)
+# Adds a record that is in the log's current segment to the memtables.
+cdef int _apply(Engine engine, const NewRecord *record) noexcept nogil:
+    cdef int status = _make_room(engine, record.payload, record.size)
     if status < 0:
         return status
+    engine.last_ts = record.commit_ts
+    return engine._apply(record.payload, record.size, record.commit_ts)
+
+
+# Appends up to `most` entries with one write, and moves `entries` past those that the log has taken.
+cdef int _append_some(Engine engine, const char **entries, const char *end, int most) noexcept nogil:
+    cdef NewRecord records[RECORDS_A_WRITE]
+    cdef const char *p = entries[0]
+    cdef int count = 0, status = 0, i
+    while p != end and count < most:
+        records[count] = NewRecord(p + ENTRY_HEADER_BYTES, get_u64(p + 8), get_u64(p))
+        p += ENTRY_HEADER_BYTES + records[count].size
+        count += 1
+    count = log_append_some(engine.log, records, count)
+    if count < 0:
+        return count
+    entries[0] = records[count - 1].payload + records[count - 1].size
     if engine.log.current.number != engine.log_segment:
         engine.log_segment = engine.log.current.number
         engine.wake(WORK_LOG)
-    engine.last_ts = index
-    status = engine._apply(payload, size, index)
-    if status < 0:
-        store_u32(&engine.failed, 1)                        # as in Engine.commit
+    for i in range(count):
+        status = status or _apply(engine, &records[i])
+    return status
+
+
+cdef int replica_append(Engine engine, const char *entries, size_t size) noexcept nogil:
+    cdef const char *p = entries
+    cdef int status = _reserve(engine, entries, size)
+    # The first entry has a write of its own: if the disk refuses that one, the log can still go on later.
+    while p != entries + size and status == 0:
+        status = _append_some(engine, &p, entries + size, 1 if p == entries else RECORDS_A_WRITE)
+    if status < 0 and p != entries:  # log and memtables may disagree; only reopening makes them agree again
+        store_u32(&engine.failed, 1)
     return status
 
 

@@ -20,16 +20,16 @@ cimport cython
 from cpython.bytes cimport PyBytes_FromStringAndSize
 
 from ..engine cimport DURABILITY_COMMIT, WORK_FLUSH, Engine
-from .entries cimport ENTRY_HEADER_BYTES, entry_get, entry_localise, entry_pack
+from .entries cimport entry_get, entry_localise, entry_pack
 from ..guard cimport guard_enter, guard_exit
 from ..keyspace cimport Payload, payload_add
 from ..log.writer cimport log_current_segment, log_durable_lsn, log_end_lsn, log_oldest_segment
 from ..log.reader cimport LogCursor, log_cursor_close
-from ..platform cimport (add_u32, condition_broadcast, condition_wait_ms, full_fence, get_u64, load_u32, load_u64,
+from ..platform cimport (add_u32, condition_broadcast, condition_wait_ms, full_fence, load_u32, load_u64,
                          monotonic_ns, mutex_lock, mutex_unlock, sleep_us, store_u32, store_u64, sub_u32)
 from .quorum cimport OPEN, quorum_new, quorum_resolve
 from .replica_log cimport (replica_append, replica_append_mark, replica_check, replica_cut, replica_enter,
-                           replica_find, replica_is_behind, replica_last, replica_next, replica_reserve, replica_sync)
+                           replica_find, replica_is_behind, replica_last, replica_next, replica_sync)
 from ..status cimport BUSY, COMMIT_UNKNOWN, FEED_LOST, INVALID, NO_OFFSET, NOT_LEADER, fail, raise_status
 from ..sstable.format cimport Buffer, buffer_free
 from ..value_log.values cimport value_log_sync
@@ -69,9 +69,6 @@ def newest_entry(Engine engine not None):
 @cython.final
 cdef class _Reader:
     """A cached read position in the log."""
-    cdef LogCursor *cursor
-    cdef uint64_t after              # all entries up to this one were read
-    cdef bint has_record             # the cursor is on the next entry
 
     def __dealloc__(self):
         log_cursor_close(self.cursor)
@@ -80,23 +77,6 @@ cdef class _Reader:
 @cython.final
 cdef class Replica:
     """The engine's side of consensus. Once it exists, commits are refused until lead(), and wait for commit()."""
-    cdef Engine engine
-    cdef readonly uint64_t start     # entries up to here cannot be read from the log
-    cdef list marks                  # (index, index of the entry before, bytes), ascending
-    cdef list readers
-    cdef uint64_t removed_bytes      # by all cuts
-    cdef uint64_t lease_until_ns     # atomic
-    cdef readonly uint64_t lease_uses        # calls of strict_ts()
-    cdef uint64_t term_count         # how often it has begun to lead
-    cdef uint64_t grace_until_ns     # of the commits that waited when it last stopped leading
-    cdef bint has_ended
-    cdef uint64_t end_at_end, durable_at_end
-    # Commits without a waiting thread. Guarded by the GIL.
-    cdef object expected             # (index, deadline, the caller's token), ascending
-    cdef list outcomes               # (the caller's token, error or None) for settled()
-    cdef uint64_t prolonged_until    # none of them times out before
-    cdef int answer_fd
-    cdef object answer_few
 
     def __init__(self, Engine engine not None, uint64_t start, uint64_t committed, uint64_t timeout_ms):
         if self.engine is not None or engine.quorum != NULL:
@@ -301,8 +281,7 @@ cdef class Replica:
         """Reports an unknown outcome for the commits that have waited too long for a majority, and for all of them soon
         after a step-down: only the next leader knows what became of them. Call it periodically."""
         if not self.engine.quorum.leads and self.grace_until_ns < monotonic_ns():
-            with nogil:
-                quorum_resolve(self.engine.quorum, 0, ALL, COMMIT_UNKNOWN)
+            quorum_resolve(self.engine.quorum, 0, ALL, COMMIT_UNKNOWN)
             self.settle(0, ALL, COMMIT_UNKNOWN)
         elif self.expected and max(self.expected[0][1], self.prolonged_until) < monotonic_ns():
             self.settle(0, self.expected[0][0], COMMIT_UNKNOWN)
@@ -348,7 +327,7 @@ cdef class Replica:
         cdef const char *end = p + len(data)
         cdef const char *payload = NULL
         cdef uint64_t index = 0, before = self.last, previous = before
-        cdef size_t size = 0, at = 0
+        cdef size_t size = 0
         cdef bint has_values = False
         cdef Buffer local
         cdef int status = 0
@@ -373,20 +352,13 @@ cdef class Replica:
                 if status == 0 and replica_is_behind(engine):
                     status = BUSY
                 if status == 0:
-                    status = replica_reserve(engine, local.data, local.size)
-                while at < local.size and status == 0:
-                    index, size = get_u64(local.data + at), <size_t> get_u64(local.data + at + 8)
-                    status = replica_append(engine, local.data + at + ENTRY_HEADER_BYTES, size, index)
-                    if status == 0:
-                        at += ENTRY_HEADER_BYTES + size
+                    status = replica_append(engine, local.data, local.size)
                 mutex_unlock(&engine.commit_mutex)
             engine.end_values(turn)
             buffer_free(&local)
         if status == BUSY:
             return False
         if status < 0:
-            if at:                                          # it failed halfway, although there was room
-                store_u32(&engine.failed, 1)
             raise_status(status)
         return True
 
@@ -514,6 +486,9 @@ cdef class Replica:
     def strict_ts(self):
         """The newest committed timestamp at some moment during this call, so that a local read at it is up to date. 0:
         the lease has expired, and consensus must be asked."""
+        return self.leased_ts()
+
+    cdef uint64_t leased_ts(self) noexcept:
         cdef uint64_t ts = load_u64(&self.engine.visible_ts)
         self.lease_uses += 1
         # Read the timestamp before the clock: the thread may be suspended for long in between.
