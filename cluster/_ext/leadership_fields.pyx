@@ -1,8 +1,13 @@
 """What each pass and each transaction asks of a leader's term. ../transactions/leadership.py has everything else."""
+from .tasks cimport Future
+from .turns cimport ReplicaFields
 
 
 cdef class LeadershipFields:
-    cdef public object replica, ready, _leader, _now, _visible
+    cdef public ReplicaFields replica
+    cdef public Future ready
+    cdef public object _leader, _now
+    cdef public unsigned long long _visible
 
     cdef bint has_ended(self) except -1:
         return self.replica.raft.leading is not self._leader or not self.replica.is_leading
@@ -20,10 +25,11 @@ cdef class LeadershipFields:
 
 def has_news(dict leaderships not None, dict replicas not None):
     cdef LeadershipFields leadership
+    cdef ReplicaFields replica
     for leadership in leaderships.values():
         if leadership.has_ended() or leadership.replica.visible > leadership._visible:
             return True
     for group, replica in replicas.items():
-        if group not in leaderships and replica.is_leading:
+        if replica.is_leading and group not in leaderships:
             return True
     return False

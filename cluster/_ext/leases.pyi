@@ -11,6 +11,10 @@ class _Served(Protocol):
     @property
     def failure(self) -> BaseException | None: ...
 
+class _Conditions(Protocol):
+    @property
+    def fault(self) -> object: ...
+
 class _Identity(Protocol):
     @property
     def differs(self) -> object: ...
@@ -45,11 +49,16 @@ class LockLease:
 
 @final
 class FollowerLeases:
-    """Checks both leases of a node, and that its data may be read. `takes_newcomers` says whether a transaction may
-    begin."""
+    """Checks both leases of a node, and that its data may be read. While the node has a fault, `is_sound` says
+    whether a transaction may begin."""
 
     def __new__(
-        cls, on_root: RootLease, served: _Served, identity: _Identity, takes_newcomers: Callable[[], bool]
+        cls,
+        on_root: RootLease,
+        served: _Served,
+        identity: _Identity,
+        conditions: _Conditions,
+        is_sound: Callable[[], bool],
     ) -> Self: ...
     def hold(self, term: Term | None, in_transaction: bool, has_grant: bool = False) -> bool:
         """Returns whether a call of a session in this term may run at this follower without a further timestamp grant,

@@ -4,13 +4,17 @@ Each statement checks them, so they are compiled. The stub says what they promis
 """
 cimport cython
 
+from phantomdb.core._ext.storage.platform cimport monotonic_ns
+from phantomdb.core._ext.storage.replicas.replica_log cimport replica_last
+from .turns cimport ReplicaTurns
+
 from time import monotonic
 
 
 @cython.final
 cdef class RootLease:
-    def __cinit__(self, root, clock):
-        self.root, self.raft, self.log, self.clock, self.term = root, root.raft, root.raft.log, clock, -1
+    def __cinit__(self, ReplicaFields root not None, clock):
+        self.root, self.raft, self.log, self.clock, self.term = root, root.raft, root.log, clock, -1
 
     def renew(self, term, double until):
         self.term, self.until = term, until
@@ -21,7 +25,7 @@ cdef class RootLease:
     cdef bint holds_at(self, double now, bint has_grant) except -1:
         if self.is_behind or self.term != self.raft.term or self.root.is_installing:
             return False
-        return has_grant or (now < self.until and self.log.replica.last <= self.root.visible)
+        return has_grant or (now < self.until and replica_last(self.log.replica.engine) <= self.root.visible)
 
 
 @cython.final
@@ -50,16 +54,22 @@ cdef class LockLease:
 @cython.final
 cdef class FollowerLeases:
     cdef RootLease on_root
-    cdef object served, identity, takes_newcomers
+    cdef ReplicaTurns root
+    cdef object served, identity, conditions, is_sound
 
-    def __cinit__(self, RootLease on_root not None, served, identity, takes_newcomers):
-        self.on_root, self.served, self.identity, self.takes_newcomers = on_root, served, identity, takes_newcomers
+    def __cinit__(self, RootLease on_root not None, served, identity, conditions, is_sound):
+        self.on_root, self.root = on_root, <ReplicaTurns?> on_root.root
+        self.served, self.identity, self.conditions, self.is_sound = served, identity, conditions, is_sound
 
     def hold(self, term, bint in_transaction, bint has_grant=False):
         cdef LockLease on_locks = getattr(term, "lease", None)
-        if on_locks is None:         # the term is not a follower's
+        if on_locks is None or term.number != self.on_root.term:             # no lease: the term is not a follower's
             return False
-        cdef double now = monotonic()
-        return (self.on_root.holds_at(now, has_grant) and term.number == self.on_root.term and not term.is_over
-                and on_locks.use_at(now) and self.served.failure is None and not self.identity.differs
-                and (in_transaction or self.takes_newcomers()))
+        cdef double now = monotonic_ns() / 1e9
+        return (self.on_root.holds_at(now, has_grant) and not term.is_over and on_locks.use_at(now)
+                and self.served.failure is None and not self.identity.differs
+                and (in_transaction or self.takes_newcomers(now)))
+
+    cdef bint takes_newcomers(self, double now) except -1:
+        return not (self.root.is_paused_at(now) or self.root._is_recovering) and (
+            self.conditions.fault is None or self.is_sound())

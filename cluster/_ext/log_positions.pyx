@@ -6,9 +6,6 @@ cdef enum:
 
 
 cdef class LogPositions:
-    cdef public object replica, _mutex, _unsaved_from
-    cdef public int64_t _written_before, _saves, _saves_synced
-
     @property
     def start(self):
         return self.replica.start

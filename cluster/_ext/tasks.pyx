@@ -19,9 +19,6 @@ cdef extern from "Python.h":
 
 cdef class Future:
     """A value or an error that comes later. Only the first call of set() or fail() counts."""
-    cdef readonly bint is_done
-    cdef readonly object value, error
-    cdef list waiters                # callbacks and tasks; None: there are none
 
     @classmethod
     def __class_getitem__(cls, item):

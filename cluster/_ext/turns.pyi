@@ -9,22 +9,26 @@ from phantomdb.cluster.syncs import LogSyncs
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.support.events import Waker
 
-class ReplicaTurns:
-    """The base of LocalReplica, which implements the private methods. Only NodePasses takes its turns."""
+class ReplicaFields:
+    """What transactions read of a replica, in a node or in the simulator."""
 
     group: int
     raft: Raft
     log: StoreLog
+    visible: int  # readers of the store see all entries up to this one
+    is_leading: bool  # it leads, and all that earlier leaders have committed is visible
+    is_due: bool  # whether it needs a turn
+    is_installing: bool
+
+class ReplicaTurns(ReplicaFields):
+    """The base of LocalReplica, which implements the private methods. Only NodePasses takes its turns."""
+
     syncs: LogSyncs
     commit_times: CommitTimes
     waker: Waker  # signalled by commits and syncs, from start() to close()
     failure: PhantomError | None  # of its store; the node then ends the replica
-    visible: int  # readers of the store see all entries up to this one
-    is_leading: bool  # it leads, and all that earlier leaders have committed is visible
-    is_due: bool  # whether it needs a turn
     alarm: float  # when it needs one, even between two ticks
     is_frozen: bool  # see freeze()
-    is_installing: bool
     _store_errors: tuple[type[PhantomError], ...]  # which become its `failure`
     _is_recovering: bool
     _paused_term: int

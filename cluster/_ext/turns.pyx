@@ -7,7 +7,11 @@ from libc.math cimport INFINITY
 from time import monotonic
 
 
-cdef class ReplicaTurns:
+cdef class ReplicaFields:
+    """What transactions read of a replica, in a node or in the simulator."""
+
+
+cdef class ReplicaTurns(ReplicaFields):
     def __cinit__(self):
         self.visible, self.is_due, self.alarm, self._ready, self._paused_until = 0, True, INFINITY, [], -INFINITY
 

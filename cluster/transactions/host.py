@@ -13,7 +13,7 @@ T = TypeVar("T")
 
 
 class Replica(Protocol):
-    """What the protocol needs of a LocalReplica."""
+    """What the protocol needs of a LocalReplica. It derives from ReplicaFields, which compiled code reads."""
 
     group: int
     raft: Raft

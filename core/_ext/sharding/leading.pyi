@@ -128,7 +128,6 @@ class LeadingEngine:
         prepares: bool = False,
         resolves: bool = False,
         ends_intents: bool = True,
-        wakes: bool = True,
     ) -> int:
         """Appends an entry with a stamp above `above`, and returns that. It does not wait for a majority.
 
@@ -137,5 +136,4 @@ class LeadingEngine:
         root_checks  reads that are validated in the engine `root`
         is_stamped   the stamp replaces the first eight bytes of the first value
         holding      also takes `to_lock`; readers wait for it if `prepares`, and it ends if `resolves`
-        wakes        False: the caller sees to it that consensus sends the entry
         """

@@ -25,8 +25,9 @@ from ..storage.hashing cimport key_hash
 from ..storage.keyspace cimport load_value
 from ..storage.memtable.memtable cimport memtable_entry_bytes
 from ..storage.platform cimport add_u32, load_ptr, load_u64, mutex_lock, mutex_trylock, mutex_unlock, put_u64
-from ..storage.transactions.read_set cimport (READ_EXISTS, READ_VALUE, ReadSet, read_set_begin_range, read_set_flag_key,
-                                              read_set_free, read_set_key, read_set_key_count, read_set_new)
+from ..storage.transactions.read_set cimport (READ_EXISTS, READ_VALUE, ReadSet, read_set_begin_range, read_set_clear,
+                                              read_set_flag_key, read_set_free, read_set_key, read_set_key_count,
+                                              read_set_new)
 from ..storage.transactions.row_locks cimport marks_of, return_to
 from ..storage.cursors.scan cimport Row, Scan, open_local_scan
 from ..storage.sharding cimport (INTENTS_LOST, MUST_WAIT, NEEDS_GRANT, TIMESTAMP_RANGE_SIZE, PREFIXES_PER_HASH_SLOT,
@@ -88,31 +89,31 @@ cdef class Checks:
     """What a transaction has read and written in one group, and how that is validated. `holder`: its number if it has
     intents here, which leave nothing to validate unless they are `only_locks`. `hash_slots`: a bit for each that it
     touches."""
-    cdef Validation validation
-    cdef ReadSet *locks              # the keys that its reads lock, with their modes; NULL: none
-    cdef bytes writes
-    cdef const char *data
-    cdef size_t size
-    cdef uint64_t holder
-    cdef uint64_t touched            # its hash slots, and RANGE_DELETES
-    cdef bint depends                # on its snapshot
-    cdef bint only_locks
 
     def __cinit__(self, uint64_t since, bytes reads not None, bytes writes not None, bint validates_writes,
                   uint64_t holder=0, uint32_t hash_slots=0, bint only_locks=False):
+        self.reset(since, reads, writes, validates_writes, holder, hash_slots)
+        self.only_locks = only_locks
+
+    cdef int reset(self, uint64_t since, bytes reads, bytes writes, bint validates_writes, uint64_t holder,
+                   uint32_t hash_slots) except -1:
         cdef const char *p = writes
         cdef const char *end = p + len(writes)
         cdef Operation operation
         cdef size_t index
         self.writes, self.data, self.size, self.holder = writes, writes, len(writes), holder
-        self.touched, self.only_locks = hash_slots, only_locks
+        self.touched, self.only_locks, self.validation.own = hash_slots, False, NULL
         while p != end:
             p = next_operation(p, end, &operation)
             if operation.kind == KIND_RANGE_DELETE:
                 self.touched |= RANGE_DELETES
         self.validation.since, self.validation.written_keys = since, validates_writes
         self.depends = len(reads) != 0 or validates_writes
-        self.validation.reads = read_set_new(NO_LIMIT, NO_LIMIT)
+        read_set_free(self.locks)
+        self.locks = NULL
+        if self.validation.reads == NULL or not read_set_clear(self.validation.reads):
+            read_set_free(self.validation.reads)
+            self.validation.reads = read_set_new(NO_LIMIT, NO_LIMIT)
         if self.validation.reads == NULL:
             raise MemoryError()
         p = reads
@@ -124,6 +125,7 @@ cdef class Checks:
                                              operation.value_size, &index))
             else:
                 self.add_key(&operation)
+        return 0
 
     cdef int add_key(self, const Operation *read) except -1:
         cdef uint64_t hash_value = key_hash(read.key, read.key_size)
@@ -262,29 +264,9 @@ cdef int add_page_row(Buffer *out, char prefix, const char *buffer, const Row *r
     return 0
 
 
-cdef struct Step:                    # the arguments of an append
-    const char *payload
-    size_t size
-    uint64_t above
-    char *stamp_at                   # where the entry has its own stamp; NULL: nowhere
-    Intents *held                     # of a prepared transaction, or NULL
-    bint prepares                    # readers wait for `held` from now on
-    bint resolves                    # `held` ends
-    bint ends_intents                 # those of `Checks.holder` end
-    bint may_block
-    uint64_t stamp
-    uint64_t end_lsn
-
-
 @cython.final
 cdef class LeadingEngine:
     """An engine in one term as leader. `lane`: the number of its group; -1 for the root."""
-    cdef Engine engine
-    cdef Sharding *sharding
-    cdef uint64_t term
-    cdef uint64_t closed             # what no entry or intent may touch, as Checks.touched; under the commit lock
-    cdef public uint64_t late_ts
-    cdef object is_leased
 
     def __cinit__(self, Engine engine not None, int lane, *, bint leads=True, is_leased=bool):
         self.is_leased = is_leased
@@ -417,30 +399,27 @@ cdef class LeadingEngine:
         try:
             while p != end:
                 p = next_operation(p, end, &key)
-                self.add_row(&key, snapshot, may_block, &out)
+                if (value := self.value_of(&key, snapshot, may_block)) is not None:
+                    checked(add_operation(&out, KIND_PUT, key.hash_prefix, key.key, key.key_size, value, len(value)))
             return take_bytes(&out, 0)
         finally:
             buffer_free(&out)
             engine.close_snapshot(snapshot)
 
-    def row(self, bytes key not None, uint32_t hash_prefix, uint64_t snapshot):
+    cpdef bytes row(self, bytes key, uint32_t hash_prefix, uint64_t snapshot):
         """close_past() and get() of one key: its value, or None."""
-        cdef Buffer out = Buffer(NULL, 0, 0)
+        cdef Buffer read = Buffer(NULL, 0, 0)
         cdef Operation wanted = Operation(KIND_DELETE, hash_prefix, key, len(key), NULL, 0)
-        cdef Operation found
         cdef uint64_t opened = NEWEST
         try:
-            checked(add_operation(&out, KIND_DELETE, hash_prefix, key, len(key), NULL, 0))
-            self.close_batch(out.data, out.data + out.size, snapshot)
-            out.size, opened = 0, self.open_snapshot(snapshot)
-            self.add_row(&wanted, opened, True, &out)
+            checked(add_operation(&read, KIND_DELETE, hash_prefix, key, len(key), NULL, 0))
+            self.close_batch(read.data, read.data + read.size, snapshot)
+            opened = self.open_snapshot(snapshot)
+            value = self.value_of(&wanted, opened, True)
             self.require_current(<uint32_t> 1 << hash_prefix // PREFIXES_PER_HASH_SLOT, snapshot)
-            if not out.size:
-                return None
-            operation_get(out.data, out.data + out.size, &found)
-            return found.value[:found.value_size]
+            return value
         finally:
-            buffer_free(&out)
+            buffer_free(&read)
             self.engine.close_snapshot(opened)
 
     def first_rows(self, bytes start not None, bytes stop not None, bint is_reverse, uint64_t snapshot,
@@ -463,13 +442,12 @@ cdef class LeadingEngine:
         if snapshot < self.late_ts and self.is_leased():
             checked(BUSY)
 
-    cdef int add_row(self, const Operation *key, uint64_t snapshot, bint may_block, Buffer *out) except -1:
+    cdef bytes value_of(self, const Operation *key, uint64_t snapshot, bint may_block):
         cdef Engine engine = self.engine
         cdef uint64_t hash_value = key_hash(key.key, key.key_size)
         cdef uint32_t partition = engine.partition_of(key.hash_prefix), token = guard_enter(engine.guard)
         cdef View *view = <View *> load_ptr(<void **> &engine.view)
         cdef VersionRef version
-        cdef bytes large
         cdef int status
         try:
             status = engine.check_usable() or view_get(view, partition, key.key, key.key_size, hash_value, snapshot,
@@ -478,13 +456,10 @@ cdef class LeadingEngine:
                 with nogil:
                     status = view_get(view, partition, key.key, key.key_size, hash_value, snapshot, True, &version)
             if status != 1:
-                return checked(status)
-            if version.kind == KIND_POINTER:
-                checked(0 if may_block else BUSY)
-                large = load_value(engine, version.kind, version.value, version.value_size)
-                version.value, version.value_size = large, len(large)
-            return checked(add_operation(out, KIND_PUT, key.hash_prefix, key.key, key.key_size, version.value,
-                                         version.value_size))
+                checked(status)
+                return None
+            checked(BUSY if version.kind == KIND_POINTER and not may_block else 0)
+            return load_value(engine, version.kind, version.value, version.value_size)
         finally:
             guard_exit(engine.guard, token)
 
@@ -543,14 +518,16 @@ cdef class LeadingEngine:
     def validate_and_lock(self, Checks checks not None, Checks to_lock not None, Holding fresh, Engine root=None,
                           Checks root_checks=None):
         """Ends a statement at "read committed"; see the stub."""
+        if root is None and root_checks is not None:
+            raise TypeError("reads of the root need its engine")
+        return self.lock_statement(checks, to_lock, NULL if fresh is None else fresh.intents, root, root_checks)
+
+    cdef object lock_statement(self, Checks checks, Checks to_lock, Intents *spare, Engine root, Checks root_checks):
         cdef Engine engine = self.engine
         cdef const ReadSet *parents = NULL
         cdef Intents *own = NULL
-        cdef Intents *spare = NULL if fresh is None else fresh.intents
         cdef uint64_t holder = <uint64_t> NO_OFFSET
         cdef int status
-        if root is None and root_checks is not None:
-            raise TypeError("reads of the root need its engine")
         if root_checks is not None and root_checks.validation.reads.flags & READ_EXISTS:
             parents = root_checks.validation.reads
         lock(engine)
@@ -745,8 +722,21 @@ cdef class LeadingEngine:
 
     def append(self, bytes entry not None, uint64_t above, bint may_block, Checks checks=None, *, bint is_stamped=False,
                Checks fence=None, Engine root=None, Checks root_checks=None, Holding holding=None, Checks to_lock=None,
-               bint prepares=False, bint resolves=False, bint ends_intents=True, bint wakes=True):
+               bint prepares=False, bint resolves=False, bint ends_intents=True):
         """Appends an entry with a stamp above `above`, and returns that; see the stub."""
+        cdef Step step
+        if (holding is None and (to_lock is not None or resolves)) or (root is None and root_checks is not None):
+            raise TypeError("claims need a holding, and reads of the root its engine")
+        memset(&step, 0, sizeof(Step))
+        step.above, step.may_block, step.is_stamped, step.wakes = above, may_block, is_stamped, True
+        step.prepares, step.resolves, step.ends_intents = prepares, resolves, ends_intents
+        if holding is not None:
+            step.held = holding.intents
+        self.append_step(entry, &step, checks, fence, root, root_checks, to_lock)
+        return step.stamp
+
+    cdef int append_step(self, bytes entry, Step *step, Checks checks, Checks fence, Engine root, Checks root_checks,
+                         Checks to_lock) except -1:
         cdef Engine engine = self.engine
         cdef bint has_values = has_large_values(engine, entry)
         cdef const char *data = entry
@@ -755,16 +745,8 @@ cdef class LeadingEngine:
         cdef Operation first
         cdef uint64_t one = 1
         cdef uint32_t turn
-        cdef Step step
         cdef int status
-        if (holding is None and (to_lock is not None or resolves)) or (root is None and root_checks is not None):
-            raise TypeError("claims need a holding, and reads of the root its engine")
-        checked(BUSY if has_values and not may_block else 0)
-        memset(&step, 0, sizeof(Step))
-        step.above, step.may_block = above, may_block
-        step.prepares, step.resolves, step.ends_intents = prepares, resolves, ends_intents
-        if holding is not None:
-            step.held = holding.intents
+        checked(BUSY if has_values and not step.may_block else 0)
         turn = engine.begin_values()
         try:
             if has_values:
@@ -776,20 +758,20 @@ cdef class LeadingEngine:
                 status = entry_localise(engine, 0, data, size, &local, &has_values)
             checked(status)
             step.payload, step.size = local.data + ENTRY_HEADER_BYTES, local.size - ENTRY_HEADER_BYTES
-            if is_stamped:
+            if step.is_stamped:
                 if operation_get(step.payload, step.payload + step.size, &first) == NULL or (
                         first.kind != KIND_PUT or first.value_size < sizeof(uint64_t)):
                     raise ValueError("the entry has no place for its stamp")
                 step.stamp_at = <char *> first.value
-            if may_block:
+            if step.may_block:
                 with nogil:
                     engine.pay_delay()
                     mutex_lock(&engine.commit_mutex)
-                    status = self.append_locked(engine, &step, checks, fence, root, root_checks, to_lock)
+                    status = self.append_locked(engine, step, checks, fence, root, root_checks, to_lock)
                     mutex_unlock(&engine.commit_mutex)
             else:
                 lock(engine)
-                status = self.append_locked(engine, &step, checks, fence, root, root_checks, to_lock)
+                status = self.append_locked(engine, step, checks, fence, root, root_checks, to_lock)
                 mutex_unlock(&engine.commit_mutex)
         finally:
             engine.end_values(turn)
@@ -798,10 +780,10 @@ cdef class LeadingEngine:
             error_detail().offset = <uint64_t> NO_OFFSET    # there is nobody to wait for
         checked(status)
         if engine.quorum != NULL:
-            if wakes and engine.quorum.wake_fd >= 0 and add_u32(&engine.quorum.is_awake, 1) == 0:
+            if step.wakes and engine.quorum.wake_fd >= 0 and add_u32(&engine.quorum.is_awake, 1) == 0:
                 write(engine.quorum.wake_fd, &one, sizeof(one))
         elif engine.durability == DURABILITY_COMMIT:
             with nogil:
                 status = engine.finish_commit(step.stamp, step.end_lsn)
             checked(status)
-        return step.stamp
+        return 0

@@ -11,6 +11,7 @@ from libc.stdint cimport uint32_t, uint64_t
 from weakref import ref
 
 from ..storage.sharding cimport HASH_SLOT_COUNT, PREFIXES_PER_HASH_SLOT
+from .participant_fields cimport ParticipantFields, has_lease
 from .placer cimport Placer
 
 cdef extern from *:
@@ -50,12 +51,13 @@ cdef class LocalReads:
         self.router, self.placer, self.fetching, self.present = router, placer, fetching, present
         self.refusals, self.leaders = refusals, [None] * HASH_SLOT_COUNT
 
-    cdef object leader_of(self, uint32_t hash_slot):
+    cdef ParticipantFields leader_of(self, uint32_t hash_slot):
         """The participant that has the hash slot, if this node leads its group under a lease; else None."""
+        cdef ParticipantFields participant
         cdef bytes owners
         if self.reads_left[hash_slot]:
             self.reads_left[hash_slot] -= 1
-            if (participant := self.leaders[hash_slot]()) is not None and participant.has_lease():
+            if (participant := self.leaders[hash_slot]()) is not None and has_lease(participant):
                 return participant
         self.reads_left[hash_slot], owners = 0, self.router.owners()
         if not owners or (participant := self.router.led(owners[hash_slot])) is None:
@@ -65,6 +67,7 @@ cdef class LocalReads:
         return participant
 
     def read(self, bytes key not None, uint64_t snapshot):
+        cdef ParticipantFields participant
         cdef uint32_t hash_prefix, hash_slot
         snapshot = snapshot or self.present()
         hash_prefix = self.placer.prefix_of(key, snapshot)
@@ -73,7 +76,7 @@ cdef class LocalReads:
         hash_slot = hash_prefix // PREFIXES_PER_HASH_SLOT
         if (participant := self.leader_of(hash_slot)) is not None:
             try:
-                value = participant.row(key, hash_prefix, snapshot)
+                value = participant._leading.row(key, hash_prefix, snapshot)
             except self.refusals:
                 self.reads_left[hash_slot] = 0
             else:

@@ -2,7 +2,7 @@
 
 from typing import Protocol, Self, final
 
-from phantomdb.core._ext.sharding.placer import Placer, SmallStatement
+from phantomdb.core._ext.sharding.placer import Placer, SmallCommit, SmallStatement
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.storage.sharding.router import LedGroup, Router
@@ -11,11 +11,12 @@ class _Routing(Protocol):
     router: Router
 
     def validate_and_lock_anywhere(self, core: TransactionCore) -> int | None: ...
+    def present(self) -> int: ...
     def lock_definitions(self, statement: SmallStatement) -> bool: ...
     def remote_intents(self, core: TransactionCore, number: int) -> IntentFields: ...
 
 class IntentFields:
-    """What each statement changes of a RemoteIntents, which implements _enter_group()."""
+    """What each statement changes of a RemoteIntents, which implements _enter_group() and unlocked_reads()."""
 
     asked: set[int]  # the groups that may have intents
     held: set[int]  # the groups that must have some
@@ -39,3 +40,7 @@ class LocalStatements:
     def validate_and_lock(self, core: TransactionCore) -> int | None:
         """Ends a statement as TransactionCore.validate_and_lock() does. Returns None if the root's engine can do that
         by itself."""
+    def written_hash_slot(self, core: TransactionCore) -> int:
+        """As TransactionCore.written_hash_slot(), by the writes that are in memory."""
+    def small_commit(self, core: TransactionCore) -> SmallCommit | None:
+        """Returns the transaction for Participant.commit_small(), or None if it needs a coordinator."""

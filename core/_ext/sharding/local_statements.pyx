@@ -1,13 +1,15 @@
 """Validates and locks a statement in its own thread, if its rows lie in one group that this node leads.
 
 Such a statement sends no message, and takes no intents in the root. The first one of a transaction finds the group's
-leader by the router. Those that follow go straight to its engine, without a call of Python.
+leader by the router. Those that follow go straight to its engine, without a call of Python. In the end
+the transaction becomes a SmallCommit.
 """
 cimport cython
-from libc.stdint cimport uint32_t
 
+from ..storage.engine cimport Engine
 from ..storage.transactions.transaction cimport TransactionCore
-from .placer cimport Placer, SmallStatement
+from .participant_fields cimport ParticipantFields
+from .placer cimport Placer, SmallCommit, SmallStatement
 
 cdef object ROOT = -1
 
@@ -18,7 +20,8 @@ cdef class IntentFields:
     cdef public dict _unlocked, _fences
     cdef public Py_ssize_t step, refusals
     cdef public bint is_partial
-    cdef public object marks_here, _home
+    cdef public object marks_here
+    cdef public ParticipantFields _home
     cdef int home_group
 
     def __cinit__(self):
@@ -31,12 +34,14 @@ cdef class IntentFields:
         self.step += 1
         self.refusals, self.is_partial, self.marks_here = 0, False, None
 
-    cdef object lock_small(self, SmallStatement statement, root):
+    cdef object lock_small(self, SmallStatement statement, Engine root):
         """Returns the outcome, or None if this node cannot lock the rows. Nothing is locked then."""
-        if (home := self._home) is not None and self.home_group == statement.group:
-            if statement.hash_slots & ~<uint32_t> home.hash_slots:
+        cdef ParticipantFields home = self._home
+        if home is not None and self.home_group == statement.group:
+            if statement.hash_slots & ~home.hash_slots:
                 return None
-            outcome = home.lock_further(statement.checks, statement.checks, None, root, statement.root_checks)
+            outcome = home._leading.lock_statement(statement.checks, statement.checks, NULL, root,
+                                                   statement.root_checks)
         else:
             outcome = self._enter_group(statement, root)
         if outcome:
@@ -55,22 +60,27 @@ cdef class LocalStatements:
     cdef object routing, owners
     cdef Placer placer
     cdef tuple refusals
+    cdef SmallStatement spare        # None while a thread uses it
 
     def __cinit__(self, routing, Placer placer not None, tuple refusals not None):
         self.routing, self.owners, self.placer, self.refusals = routing, routing.router.owners, placer, refusals
 
     def validate_and_lock(self, TransactionCore core not None):
-        outcome = self.lock_here(core)
+        cdef SmallStatement statement = SmallStatement() if self.spare is None else self.spare
+        self.spare = None
+        outcome = self.lock_here(core, statement)
+        self.spare = statement
         return self.routing.validate_and_lock_anywhere(core) if outcome is None else outcome
 
-    cdef object lock_here(self, TransactionCore core):
+    cdef object lock_here(self, TransactionCore core, SmallStatement statement):
         """Returns the outcome, or None if the statement needs the router. So it does if the transaction has intents in
         the root: it may have changed where keys lie."""
         cdef IntentFields intents = core.routed
         if self.routing.router.has_older_nodes() if intents is None else ROOT in intents.asked:
             return None
-        cdef SmallStatement statement = self.placer.small_statement(core, self.owners())
-        if statement is None or (statement.definitions and not self.routing.lock_definitions(statement)):
+        if not self.placer.small_statement(core, self.owners(), statement):
+            return None
+        if statement.definitions and not self.routing.lock_definitions(statement):
             return None
         if intents is None:
             intents = self.routing.remote_intents(core, statement.holder)
@@ -78,3 +88,17 @@ cdef class LocalStatements:
             return intents.lock_small(statement, self.placer.engine)
         except self.refusals:
             return None
+
+    def written_hash_slot(self, TransactionCore core not None):
+        return self.placer.written_hash_slot(core) if self.owners() else -1
+
+    def small_commit(self, TransactionCore core not None):
+        cdef IntentFields intents = core.routed
+        cdef SmallCommit commit = self.placer.small_commit(core, self.owners())
+        if commit is None or not commit.holder:
+            return commit if intents is None else None
+        if intents is None or not intents.asked == intents.held == {commit.group}:
+            return None
+        commit.root_since = self.routing.present()
+        commit.root_reads = intents.unlocked_reads(self.placer.engine)
+        return None if self.routing.router.local(commit.group, commit.holder) is None else commit

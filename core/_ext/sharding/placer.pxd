@@ -1,4 +1,4 @@
-# Where keys lie, for the reads and statements in a group that this node leads.
+# Where keys lie, for the reads, statements and commits in a group that this node leads.
 cimport cython
 from libc.stddef cimport size_t
 from libc.stdint cimport uint32_t, uint64_t
@@ -7,14 +7,17 @@ from ..storage.batch cimport Operation
 from ..storage.engine cimport Engine
 from ..storage.sstable.format cimport Buffer
 from ..storage.transactions.transaction cimport TransactionCore
+from .leading cimport Checks
 from .placement cimport Rule
 
 
-cdef struct Divided:                 # the reads and writes of a transaction, as batches
-    Buffer writes
-    Buffer reads                     # in groups
-    Buffer root_reads
-    uint64_t hash_slots              # a bit for each that they touch
+@cython.final
+cdef class _Divided:
+    cdef Buffer writes
+    cdef Buffer reads                # in groups
+    cdef Buffer root_reads
+    cdef Buffer scratch
+    cdef uint64_t hash_slots         # a bit for each that they touch
 
 
 @cython.final
@@ -24,7 +27,17 @@ cdef class SmallStatement:
     cdef readonly uint64_t holder, snapshot
     cdef readonly bytes root_reads
     cdef readonly list definitions, fences
-    cdef readonly object checks, root_checks
+    cdef readonly Checks checks, root_checks
+
+
+@cython.final
+cdef class SmallCommit:
+    cdef public int group
+    cdef uint32_t hash_slots
+    cdef uint64_t holder, snapshot
+    cdef uint64_t root_since         # from when on `root_reads` are validated
+    cdef bytes writes, reads, root_reads
+    cdef bint validates_writes
 
 
 @cython.final
@@ -33,9 +46,13 @@ cdef class Placer:
     cdef object rules
     cdef uint64_t rule_changes       # the engine's count of them
     cdef dict newest                 # {id: its rule at that count}
+    cdef _Divided spare              # None while a thread uses it
 
     cdef Rule rule_of(self, uint32_t number, uint64_t snapshot)
     cdef uint64_t place(self, Operation *operation, uint64_t snapshot) except 0
     cdef int prefix_of(self, bytes key, uint64_t snapshot) except -1
-    cdef bint divide(self, TransactionCore core, size_t start, bint has_values, Divided *out) except -1
-    cdef SmallStatement small_statement(self, TransactionCore core, bytes owners)
+    cdef int written_hash_slot(self, TransactionCore core) except -2
+    cdef _Divided take_spare(self)
+    cdef bint divide(self, TransactionCore core, size_t start, bint has_values, _Divided out) except -1
+    cdef bint small_statement(self, TransactionCore core, bytes owners, SmallStatement statement) except -1
+    cdef SmallCommit small_commit(self, TransactionCore core, bytes owners)

@@ -5,7 +5,6 @@ from typing import Protocol, Self, final
 from phantomdb.core._ext.sharding.leading import Checks
 from phantomdb.core._ext.sharding.placement import Rule
 from phantomdb.core._ext.storage.engine import Engine
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 
 class _Rules(Protocol):
     def of(self, number: int, snapshot: int) -> Rule | None: ...
@@ -13,7 +12,7 @@ class _Rules(Protocol):
 
 @final
 class SmallStatement:
-    """What the leader of `group` needs to validate and lock a statement."""
+    """What the leader of `group` needs to validate and lock a statement. The next statement reuses it."""
 
     @property
     def group(self) -> int: ...
@@ -42,19 +41,7 @@ class SmallStatement:
 class SmallCommit:
     """What the leader of `group` needs to commit a transaction. It outlives the transaction."""
 
-    @property
-    def group(self) -> int: ...
-    @property
-    def hash_slots(self) -> int:
-        """A bit for each that it has read or written."""
-    @property
-    def snapshot(self) -> int: ...
-    @property
-    def writes(self) -> bytes: ...
-    @property
-    def checks(self) -> Checks: ...
-    @property
-    def root_checks(self) -> Checks: ...
+    group: int
 
 @final
 class Placer:
@@ -65,13 +52,3 @@ class Placer:
         """The hash prefix of an internal key in its group; 0: it lies in the root."""
     def hash_slot_of_range(self, start: bytes, stop: bytes, snapshot: int) -> int:
         """The hash slot that has all keys of [start, stop); -1: there is none."""
-    def written_hash_slot(self, core: TransactionCore) -> int:
-        """As TransactionCore.written_hash_slot(), by the writes that are in memory."""
-    def small_commit(
-        self, core: TransactionCore, owners: bytes, since: int = 0, unlocked_reads: bytes = b""
-    ) -> SmallCommit | None:
-        """The whole transaction. A pessimistic one has `unlocked_reads` in the root, validated from `since` on.
-        `owners`: the group of each hash slot.
-
-        None: it is large, writes more than one group, or reads anything but that group and the root; or it has intents
-        in this engine, a statement that is not validated, or only locks."""

@@ -6,7 +6,7 @@ encoding these for the network would cost more than the statement does.
 cimport cython
 from libc.stddef cimport size_t
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
-from libc.string cimport memcmp, memset
+from libc.string cimport memcmp
 
 from ..storage.batch cimport Operation, operation_get
 from ..storage.sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
@@ -21,12 +21,10 @@ from ..storage.sstable.format cimport Buffer, buffer_free
 from ..storage.transactions.read_set cimport READ_EXISTS
 from ..storage.transactions.transaction cimport TransactionCore, is_holding, is_pessimistic
 from .batches cimport add_operation, add_reads
+from .leading cimport Checks
 from .placement cimport Rule
 
-from .leading import Checks
-
 cdef uint64_t IN_ROOT = <uint64_t> 1 << HASH_SLOT_COUNT       # beside the bits of hash slots
-cdef object _checks = Checks
 
 cdef enum:
     SMALL_BYTES = 32 << 10           # of the reads or writes that a node's loop validates without a thread
@@ -59,39 +57,42 @@ cdef inline bytes bytes_of(const Buffer *buffer):
     return buffer.data[:buffer.size] if buffer.size else b""
 
 
-cdef void free_divided(Divided *divided) noexcept:
-    buffer_free(&divided.writes)
-    buffer_free(&divided.reads)
-    buffer_free(&divided.root_reads)
+@cython.final
+cdef class _Divided:
+    """The reads and writes of a transaction, as batches."""
+
+    def __dealloc__(self):
+        buffer_free(&self.writes)
+        buffer_free(&self.reads)
+        buffer_free(&self.root_reads)
+        buffer_free(&self.scratch)
 
 
-cdef bint needs_no_intents(Buffer *root_reads, list definitions, list fences) except -1:
-    """Whether these reads of the root are only those of parents, definitions and the fences of sessions. A key that
-    must stay as it is was read as a range. It becomes a read of the key, and joins `definitions` or `fences`."""
-    cdef Buffer out = Buffer(NULL, 0, 0)
-    cdef const char *p = root_reads.data
-    cdef const char *end = p + root_reads.size
+cdef bint needs_no_intents(_Divided divided, SmallStatement statement) except -1:
+    """Whether the reads of the root are only those of parents, definitions and the fences of sessions. If so, the
+    statement gets them. A key that must stay as it is was read as a range. It becomes a read of the key, and joins
+    `definitions` or `fences`."""
+    cdef const char *p = divided.root_reads.data
+    cdef const char *end = p + divided.root_reads.size
     cdef Operation read
-    try:
-        while p != end:
-            p = operation_get(p, end, &read)
-            if read.key[0] not in (<char> CATALOG_PREFIX, <char> RECEIPTS_PREFIX):
-                if read.kind != KIND_PUT or read.value[0] != READ_EXISTS:
-                    return False
-            elif read.kind == KIND_RANGE_DELETE:
-                if not is_one_key(&read):
-                    return False
-                if read.key[0] == <char> CATALOG_PREFIX:
-                    definitions.append(id_of(read.key + read.key_size - AREA_BYTES))
-                else:
-                    fences.append(read.key[:read.key_size])
-                read.kind, read.value_size = KIND_DELETE, 0
-                read.hash_prefix = prefix_of_hash(key_hash(read.key + PREFIX_BYTES, read.key_size - PREFIX_BYTES))
-            add(&out, &read)
-        root_reads[0], out = out, root_reads[0]
-        return True
-    finally:
-        buffer_free(&out)
+    divided.scratch.size, statement.definitions, statement.fences = 0, [], []
+    while p != end:
+        p = operation_get(p, end, &read)
+        if read.key[0] not in (<char> CATALOG_PREFIX, <char> RECEIPTS_PREFIX):
+            if read.kind != KIND_PUT or read.value[0] != READ_EXISTS:
+                return False
+        elif read.kind == KIND_RANGE_DELETE:
+            if not is_one_key(&read):
+                return False
+            if read.key[0] == <char> CATALOG_PREFIX:
+                statement.definitions.append(id_of(read.key + read.key_size - AREA_BYTES))
+            else:
+                statement.fences.append(read.key[:read.key_size])
+            read.kind, read.value_size = KIND_DELETE, 0
+            read.hash_prefix = prefix_of_hash(key_hash(read.key + PREFIX_BYTES, read.key_size - PREFIX_BYTES))
+        add(&divided.scratch, &read)
+    statement.root_reads = bytes_of(&divided.scratch)
+    return True
 
 
 cdef inline bint is_one_key(const Operation *bounds) noexcept:
@@ -103,15 +104,13 @@ cdef inline bint is_one_key(const Operation *bounds) noexcept:
 cdef class SmallStatement:
     """What the leader of `group` needs to validate and lock a statement."""
 
+    def __cinit__(self):
+        self.checks, self.root_checks = Checks(0, b"", b"", False), Checks(0, b"", b"", False)
+
 
 @cython.final
 cdef class SmallCommit:
     """What the leader of `group` needs to commit a transaction."""
-    cdef readonly int group
-    cdef readonly uint32_t hash_slots
-    cdef readonly uint64_t snapshot
-    cdef readonly bytes writes
-    cdef readonly object checks, root_checks
 
 
 @cython.final
@@ -166,7 +165,7 @@ cdef class Placer:
         rule = self.rule_of(id_of(key), snapshot)
         return -1 if rule is None else rule.hash_slot_of_range(start, stop)
 
-    def written_hash_slot(self, TransactionCore core not None):
+    cdef int written_hash_slot(self, TransactionCore core) except -2:
         """As TransactionCore.written_hash_slot(), by the writes that are in memory."""
         cdef const char *p = core.writes.payload
         cdef const char *end = p + core.writes.payload_size
@@ -177,10 +176,17 @@ cdef class Placer:
             hash_slots |= self.place(&operation, core.snapshot_ts)
         return -1 if hash_slots & IN_ROOT or not hash_slots else first_hash_slot(hash_slots)
 
-    cdef bint divide(self, TransactionCore core, size_t start, bint has_values, Divided *out) except -1:
+    cdef _Divided take_spare(self):
+        """Returns empty batches. Put them back as `spare`, so that the next statement allocates no memory."""
+        cdef _Divided divided = _Divided.__new__(_Divided) if self.spare is None else self.spare
+        self.spare = None
+        divided.writes.size = divided.reads.size = divided.root_reads.size = divided.scratch.size = 0
+        divided.hash_slots = 0
+        return divided
+
+    cdef bint divide(self, TransactionCore core, size_t start, bint has_values, _Divided out) except -1:
         """Places the transaction's reads, and its writes from byte `start` on. False: they are too large, or the root
         has some of the writes or a part of a range."""
-        cdef Buffer reads = Buffer(NULL, 0, 0)
         cdef const char *p = core.writes.payload + start
         cdef const char *end = core.writes.payload + core.writes.payload_size
         cdef uint64_t hash_slots
@@ -195,71 +201,63 @@ cdef class Placer:
             if out.hash_slots & IN_ROOT or operation.kind == KIND_POINTER:
                 return False
             add(&out.writes, &operation)
-        try:
-            checked(add_reads(&reads, core.reads, True))
-            p, end = reads.data, reads.data + reads.size
-            while p != end:
-                p = operation_get(p, end, &operation)
-                hash_slots = self.place(&operation, core.snapshot_ts)
-                add(&out.root_reads if hash_slots == IN_ROOT else &out.reads, &operation)
-                out.hash_slots |= 0 if hash_slots == IN_ROOT else hash_slots
-        finally:
-            buffer_free(&reads)
+        checked(add_reads(&out.scratch, core.reads, True))
+        p, end = out.scratch.data, out.scratch.data + out.scratch.size
+        while p != end:
+            p = operation_get(p, end, &operation)
+            hash_slots = self.place(&operation, core.snapshot_ts)
+            add(&out.root_reads if hash_slots == IN_ROOT else &out.reads, &operation)
+            out.hash_slots |= 0 if hash_slots == IN_ROOT else hash_slots
         return not out.hash_slots & IN_ROOT
 
-    cdef SmallStatement small_statement(self, TransactionCore core, bytes owners):
-        """The statement that a pessimistic transaction is ending. `owners`: the group of each hash slot.
+    cdef bint small_statement(self, TransactionCore core, bytes owners, SmallStatement statement) except -1:
+        """Makes `statement` the one that a pessimistic transaction is ending. `owners`: the group of each hash slot.
 
-        None: the statement is large, or its keys do not all lie in one group, apart from its `root_reads`; or the
+        False: the statement is large, or its keys do not all lie in one group, apart from its `root_reads`; or the
         transaction locks its reads, or has intents in this engine."""
-        cdef SmallStatement statement = SmallStatement.__new__(SmallStatement)
-        cdef Divided divided
         if not is_pessimistic(core) or is_holding(core) or core.intents.is_listed or len(owners) != HASH_SLOT_COUNT:
-            return None
-        memset(&divided, 0, sizeof(Divided))
-        statement.definitions, statement.fences = [], []
+            return False
+        cdef _Divided divided = self.take_spare()
         try:
-            if not (self.divide(core, core.validated_bytes, False, &divided) and divided.hash_slots
-                    and needs_no_intents(&divided.root_reads, statement.definitions, statement.fences)):
-                return None
+            if not (self.divide(core, core.validated_bytes, False, divided) and divided.hash_slots
+                    and needs_no_intents(divided, statement)):
+                return False
             statement.group = group_of(divided.hash_slots, owners)
             if statement.group < 0:
-                return None
+                return False
             statement.hash_slots, statement.holder = divided.hash_slots, core.intents.number
-            statement.snapshot, statement.root_reads = core.snapshot_ts, bytes_of(&divided.root_reads)
-            statement.checks = _checks(core.snapshot_ts, bytes_of(&divided.reads), bytes_of(&divided.writes), True,
-                                       statement.holder, divided.hash_slots)
-            statement.root_checks = _checks(core.snapshot_ts, statement.root_reads, b"", False)
-            return statement
+            statement.snapshot = core.snapshot_ts
+            statement.checks.reset(core.snapshot_ts, bytes_of(&divided.reads), bytes_of(&divided.writes), True,
+                                   statement.holder, statement.hash_slots)
+            statement.root_checks.reset(core.snapshot_ts, statement.root_reads, b"", False, 0, 0)
+            return True
         finally:
-            free_divided(&divided)
+            self.spare = divided
 
-    def small_commit(self, TransactionCore core not None, bytes owners not None, uint64_t since=0,
-                     bytes unlocked_reads not None=b""):
-        """The whole transaction; see the stub."""
+    cdef SmallCommit small_commit(self, TransactionCore core, bytes owners):
+        """The whole transaction. For a pessimistic one the caller adds the reads of the root that have no intents.
+
+        None: it is large, writes more than one group, or reads anything but that group and the root; or it has intents
+        in this engine, a statement that is not validated, or only locks."""
         cdef SmallCommit commit = SmallCommit.__new__(SmallCommit)
-        cdef uint64_t holder = 0
-        cdef Divided divided
         if not core.writes.payload_size or len(owners) != HASH_SLOT_COUNT:
             return None
         if core.intents != NULL:
             if (not is_pessimistic(core) or core.intents.is_listed or core.validated_bytes != core.writes.payload_size
                     or core.reads.key_count or core.reads.range_count):
                 return None
-            holder = core.intents.number
-        memset(&divided, 0, sizeof(Divided))
+            commit.holder = core.intents.number
+        cdef _Divided divided = self.take_spare()
         try:
-            if not self.divide(core, 0, True, &divided):
+            if not self.divide(core, 0, True, divided):
                 return None
             commit.group = group_of(divided.hash_slots, owners)
             if commit.group < 0:
                 return None
-            commit.hash_slots, commit.snapshot = divided.hash_slots, core.snapshot_ts
-            commit.writes = bytes_of(&divided.writes)
-            commit.checks = _checks(core.snapshot_ts, bytes_of(&divided.reads), commit.writes, not core.tracks_reads,
-                                    holder, divided.hash_slots)
-            commit.root_checks = (_checks(since, unlocked_reads, b"", False) if holder
-                                  else _checks(core.snapshot_ts, bytes_of(&divided.root_reads), b"", False))
+            commit.hash_slots, commit.validates_writes = divided.hash_slots, not core.tracks_reads
+            commit.snapshot = commit.root_since = core.snapshot_ts
+            commit.writes, commit.reads = bytes_of(&divided.writes), bytes_of(&divided.reads)
+            commit.root_reads = bytes_of(&divided.root_reads)
             return commit
         finally:
-            free_divided(&divided)
+            self.spare = divided

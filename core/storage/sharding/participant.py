@@ -12,14 +12,13 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable, Iterable, Iterator
-from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
 from phantomdb.core._ext.sharding.batches import decode, encode, encode_range, spans
 from phantomdb.core._ext.sharding.leading import Checks, Holding, LeadingEngine
-from phantomdb.core._ext.sharding.placer import SmallCommit
+from phantomdb.core._ext.sharding.participant_fields import ParticipantFields
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError, InvalidArgument, RetryableConflict
@@ -69,7 +68,6 @@ FAST_BYTES = 32 << 10
 FAST_REQUESTS = 16
 MANY_BYTES = 2 << 20
 _HEADER = struct.Struct("<Qb")  # of a prepared transaction: stamp, primary; then the gates that it has closed
-_ALWAYS = partial(bool, True)
 _END_OF_LATE = encode_range(b"\xff", b"", LATE_HASH_PREFIX)
 
 
@@ -84,7 +82,7 @@ class Prepared:
         self.is_busy = False
 
 
-class Participant:
+class Participant(ParticipantFields):
     """A store in one term as leader. After the term all calls raise NotLeader. Thread-safe.
 
     Create it when the term's first entry is committed, before anything else is written. That reads the prepared rows,
@@ -105,18 +103,16 @@ class Participant:
         search: Search | None = None,
         fragments: Fragments | None = None,
     ) -> None:
+        leading = LeadingEngine(store.engine, group, is_leased=_is_leased)
+        super().__init__(leading, store.replica, hash_slots)
         self.store, self._search, self._fragments = store, search, fragments
         self.engine, self.group = store.engine, group
-        self.hash_slots = hash_slots  # a bit for each hash slot that the group has
         self.is_draining = False  # transactions that hold nothing here yet have to wait
         self.prepared: dict[bytes, Prepared] = {}  # by transaction
-        self._leading = leading = LeadingEngine(store.engine, group, is_leased=_is_leased)
         self._hash_prefix = -1 if group == ROOT else group * PREFIXES_PER_HASH_SLOT | 1
         self._holdings: dict[int, HeldIntents] = {}  # by the number of their transaction
         leading.late_ts = grant_ts
         self.row, self.first_rows = leading.row, leading.first_rows  # for the threads of this node
-        self.lock_further = leading.validate_and_lock  # see validate_and_lock_small()
-        self.has_lease: Callable[[], object] = _ALWAYS if store.replica is None else store.replica.strict_ts
         self._changes, self._term = Changes(store), store.term
         self._split = None if group == ROOT else splits.last_split(store, group)
         self.hash_slot_count = (
@@ -327,7 +323,7 @@ class Participant:
     def validate_and_lock_small(self, statement: LocalStatement, step: Step, is_first: bool, root: Engine) -> int:
         """Does what validate_and_lock() does, for a statement of this node. Its reads of the root are validated in the
         engine `root`. `is_first`: the transaction has no intents here yet. Up to its next savepoint, the statements
-        that follow need no rollback point, and go to lock_further()."""
+        that follow need no rollback point, and go straight to the engine."""
         self._require_hash_slots(statement.hash_slots)
         fresh = self._fresh(statement.holder, False) if is_first else None
         if (held := self._holdings.get(statement.holder)) is not None:
@@ -409,21 +405,6 @@ class Participant:
             root_checks=root_checks,
             holding=None if staged is None else staged.holding,
             ends_intents=False,
-        )
-
-    def commit_small(self, commit: SmallCommit, root: Engine) -> int:
-        """Commits a transaction of this node that is prepared nowhere. It does not block, and does not wake the loop of
-        consensus, which is the caller. Its intents last as after commit()."""
-        self._require_hash_slots(commit.hash_slots)
-        return self._leading.append(
-            commit.writes,
-            commit.snapshot,
-            False,
-            commit.checks,
-            root=root,
-            root_checks=commit.root_checks,
-            ends_intents=False,
-            wakes=False,
         )
 
     def check_outcome(self, transaction: bytes, above: int, may_block: bool = False) -> tuple[int, int]:

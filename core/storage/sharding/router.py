@@ -90,18 +90,8 @@ class LocalStatement(Protocol):
 
 
 class LedGroup(Protocol):
-    """What a statement's thread needs of a Participant of its own node."""
+    """A Participant of the statement's own node. Compiled code also uses its base, ParticipantFields."""
 
-    @property
-    def has_lease(self) -> Callable[[], object]: ...
-    @property
-    def row(self) -> Callable[[bytes, int, int], bytes | None]: ...
-    @property
-    def first_rows(self) -> Callable[[bytes, bytes, bool, int, int, int, int], tuple[bytes, bytes | None]]: ...
-    @property
-    def hash_slots(self) -> int: ...
-    @property
-    def lock_further(self) -> Callable[[Checks, Checks, None, Engine, Checks], int]: ...
     def validate_and_lock_small(self, statement: LocalStatement, step: Step, is_first: bool, root: Engine) -> int: ...
 
 

@@ -21,11 +21,10 @@ from phantomdb.core._ext.sharding.batches import (
     encode_range,
     loaded,
     marks_here,
-    state_of,
 )
 from phantomdb.core._ext.sharding.local_reads import LocalReads
 from phantomdb.core._ext.sharding.local_statements import LocalStatements
-from phantomdb.core._ext.sharding.placer import Placer, SmallCommit, SmallStatement
+from phantomdb.core._ext.sharding.placer import Placer, SmallStatement
 from phantomdb.core._ext.sharding.state import leads, note_conflict, set_routing
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import GroupUnavailable, InvalidArgument, RetryableConflict
@@ -79,7 +78,9 @@ class Routing:
         self.fetching = Fetching(router, self.rules, {})
         self._local_reads = LocalReads(router, self._placer, self.fetching, self.present, NOT_HERE)
         self.read, self.scan = self._local_reads.read, self._local_reads.scan
-        self.validate_and_lock = LocalStatements(self, self._placer, NOT_HERE).validate_and_lock
+        statements = LocalStatements(self, self._placer, NOT_HERE)
+        self.validate_and_lock = statements.validate_and_lock
+        self.written_hash_slot, self.small_commit = statements.written_hash_slot, statements.small_commit
         store.engine.installer = weakref.WeakMethod(self._commit_large)
 
     def present(self) -> int:
@@ -216,18 +217,6 @@ class Routing:
 
     def _coordinated(self, core: TransactionCore) -> Coordinated:
         return Coordinated(core, self.rules, self.router.owners(), self.piece_bytes)
-
-    def written_hash_slot(self, core: TransactionCore) -> int:
-        return self._placer.written_hash_slot(core) if self.router.owners() else -1
-
-    def small_commit(self, core: TransactionCore) -> SmallCommit | None:
-        """Returns the transaction for Participant.commit_small(), or None if it needs work_of()."""
-        owners, remote = self.router.owners(), core.routed
-        if remote is None:
-            return None if state_of(core)[0] else self._placer.small_commit(core, owners)
-        small = self._placer.small_commit(core, owners, self.present(), remote.unlocked_reads(self._engine))
-        is_alone = small is not None and remote.asked == remote.held == {small.group}
-        return small if small and is_alone and self.router.local(small.group, state_of(core)[0]) else None
 
     def work_of(self, core: TransactionCore) -> WorkByGroup:
         """Returns what Router.commit() would get, for a caller that commits without waiting."""

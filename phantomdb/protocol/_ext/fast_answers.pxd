@@ -1,4 +1,5 @@
 # The calls of a server's connection that can be answered at once.
+from phantomdb.core._ext.storage.replicas.replication cimport Replica
 from phantomdb.core._ext.values.scalars cimport Buffer
 from .mutex cimport Mutex
 from .messagepack cimport Codec
@@ -23,8 +24,9 @@ cdef class FastAnswers:
     cdef public int state
     cdef public dict calls
     cdef public size_t count         # of the calls answered here, until its reader resets it
-    cdef public object strict_ts     # of a cluster node: returns 0 when its data may be stale; None: not a node
-    cdef public object has_leases
+    cdef public Replica replica
+    cdef public object has_leases, term
+    cpdef bint finish(self, bytes message) except -1
     cdef bint is_free(self) except -1
     cdef bint is_current(self) except -1
     cdef bint next(self, Frame *frame) except -1

@@ -3,6 +3,8 @@
 from collections.abc import Callable, Sized
 from typing import Any, Protocol, TypeAlias
 
+from phantomdb.core._ext.storage.replicas.replication import Replica
+from phantomdb.core.storage.term import Term
 from phantomdb.protocol._ext.messagepack import Codec
 from phantomdb.protocol._ext.mutex import Mutex
 from phantomdb.protocol._ext.zmtp import Frames
@@ -21,8 +23,9 @@ class FastAnswers:
     state               the session's state
     is_sealed           the connection is encrypted, so other code reads and writes the socket
     calls               other calls that return at once, by name, each with the least and the most of its arguments
-    strict_ts           of a cluster node: returns 0 while its data may be stale
-    has_leases          takes `is_inside`, and says whether a follower may answer all the same
+    replica             of a cluster node, whose data may be stale while this has no lease
+    term                with which the session ends
+    has_leases          takes `term` and `is_inside`, and says whether a follower may answer all the same
     generation_checked  the gate's `generation` when the client's access was last checked
     handle              the socket's descriptor; -1 when it is closed
 
@@ -40,8 +43,9 @@ class FastAnswers:
     generation_checked: int
     handle: int
     calls: dict[str, tuple[_Call, int, int]]
-    strict_ts: Callable[[], int] | None
-    has_leases: Callable[[bool], bool] | None
+    replica: Replica | None
+    term: Term | None
+    has_leases: Callable[[Term | None, bool], bool] | None
     def __init__(
         self,
         frames: Frames,

@@ -64,8 +64,8 @@ cdef class FastAnswers:
                 and self.generation_checked == self.keys.generation)
 
     cdef bint is_current(self) except -1:
-        return (self.strict_ts is None or self.strict_ts()
-                or (self.has_leases is not None and self.has_leases(self.is_inside)))
+        return (self.replica is None or self.replica.leased_ts() != 0
+                or (self.has_leases is not None and self.has_leases(self.term, self.is_inside)))
 
     def serve(self):
         cdef char storage[STACK_BYTES]
@@ -99,7 +99,7 @@ cdef class FastAnswers:
         except Exception:
             return False
 
-    def finish(self, bytes message not None):
+    cpdef bint finish(self, bytes message) except -1:
         self.mutex.acquire()
         try:
             if self.is_sealed or self.handle < 0 or self.waiting or self.unsent:

@@ -5,6 +5,7 @@ from typing import Any, TypeAlias
 
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core.errors import PhantomError
 from phantomdb.protocol._ext.fast_answers import FastAnswers
 from phantomdb.protocol._ext.messagepack import Codec
 
@@ -14,10 +15,14 @@ class FastChanges:
     """The changes of one connection. Each one that begins is added to `begun`, as ((index, end), (`answers`, `peer`,
     the call's number, the message that answers it)); `answers` is busy until it is answered.
 
-    may_write    whether the session is allowed to write
+    may_write      whether the session is allowed to write
+    commit_routed  in a cluster, AcrossNodes.commit()
+    routed_failed  gets the call and the error if such a commit fails, in any thread
     """
 
     may_write: bool
+    commit_routed: Callable[[TransactionCore, Callable[[PhantomError | None], object], bool], bool] | None
+    routed_failed: Callable[[list[object], PhantomError], object]
     def __init__(
         self,
         engine: Engine,
@@ -47,8 +52,13 @@ class FastChanges:
     def begin(self, number: object, transaction: TransactionCore, answer: tuple[object, ...]) -> bool | None:
         """Commits this transaction for a call, as a call of FastAnswers; `answer`: the items after the call's number.
         None: the transaction is rolled back."""
-    def prepare(
-        self, number: object, transaction: TransactionCore, answer: tuple[object, ...], hash_slot: int
-    ) -> bytes | None:
-        """For a transaction that the caller commits: writes its receipt to this hash slot of a group (-1: to the root),
-        and returns the message that answers the call. None: the call needs the general path."""
+    def begin_routed(
+        self,
+        number: object,
+        statement: int,
+        parameters: list[object],
+        transaction: TransactionCore,
+        answer: tuple[object, ...],
+        needs_grant: bool,
+    ) -> bool | None:
+        """Does what begin() does, by `commit_routed`, for a call "run". Its receipt lies beside its rows."""

@@ -7,6 +7,7 @@ or on a majority of disks.
 
 A change that would have to wait, or that fails, has no effect and is left for the general path.
 """
+cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
@@ -35,6 +36,24 @@ cdef enum:
 cdef bytes _DONE = b"\x92\xa4done\xc0"                      # ["done", nil]
 
 
+cdef inline bytes one_byte(uint8_t value):
+    return PyBytes_FromStringAndSize(<char *> &value, 1)
+
+
+@cython.final
+cdef class _RoutedChange:
+    """A call whose commit other nodes take part in. It is called with the commit's error, or None."""
+    cdef FastChanges changes
+    cdef object number, statement, parameters
+    cdef bytes message               # that answers it
+
+    def __call__(self, error):
+        if error is not None:
+            self.changes.routed_failed([self.number, "run", self.statement, self.parameters], error)
+        elif not self.changes.answers.finish(self.message):
+            self.changes.peer.finish(self.message)
+
+
 cdef class FastChanges:
     cdef Engine engine
     cdef FastAnswers answers
@@ -43,6 +62,7 @@ cdef class FastChanges:
     cdef list begun
     cdef uint8_t keys, receipts      # prefixes of keyspaces
     cdef public bint may_write
+    cdef public object commit_routed, routed_failed
     cdef bytes identity              # of the session that leaves receipts; None: there is none
     cdef dict earlier_answers
     cdef int window
@@ -125,9 +145,26 @@ cdef class FastChanges:
         self.expect(position, number, data)
         return True
 
-    def prepare(self, number, TransactionCore transaction not None, tuple answer not None, int hash_slot):
-        cdef bytes data = self.packed(answer)
-        return self.message(number, data) if self.add_receipt(number, transaction, data, hash_slot) else None
+    def begin_routed(self, number, statement, parameters, TransactionCore transaction not None, tuple answer not None,
+                     needs_grant):
+        cdef _RoutedChange change = _RoutedChange.__new__(_RoutedChange)
+        cdef bint is_begun = False
+        cdef bytes data
+        try:
+            if self.commit_routed is None or (self.answers.term is not None and self.answers.term.is_over):
+                return None
+            data = self.packed(answer)
+            if not self.add_receipt(number, transaction, data, transaction.written_hash_slot()):
+                return None
+            change.changes, change.message = self, self.message(number, data)
+            change.number, change.statement, change.parameters = number, statement, parameters
+            if not (is_begun := self.commit_routed(transaction, change, needs_grant)):
+                return None
+        finally:
+            if not is_begun:
+                transaction.rollback()
+        self.answers.is_ready, self.answers.is_busy = False, True
+        return True
 
     cdef bint add_receipt(self, object number, TransactionCore transaction, bytes answer, int hash_slot) except -1:
         """False: the call needs the general path."""
@@ -146,7 +183,7 @@ cdef class FastChanges:
         if hash_slot < 0:
             transaction.add_write(self.receipts, self.receipt_key(number), self.receipt(number, answer))
         else:
-            transaction.add_write(PLACED_PREFIX, self.receipt_key(number) + bytes((hash_slot,)),
+            transaction.add_write(PLACED_PREFIX, self.receipt_key(number) + one_byte(hash_slot),
                                   self.receipt(number, answer))
         return True
 
@@ -158,7 +195,7 @@ cdef class FastChanges:
     # ---------------------------------------------------------------- bytes
 
     cdef bytes receipt_key(self, object number):
-        return self.identity + bytes((number % self.window,))
+        return self.identity + one_byte(number % self.window)
 
     cdef bytes packed(self, object value):
         cdef char storage[STACK_BYTES]

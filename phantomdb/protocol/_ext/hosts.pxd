@@ -1,10 +1,12 @@
 # The server as a plug-in's conversation sees it; see hosts.pyx.
 from phantomdb.core._ext.sessions.session_fields cimport RowsFields, SessionFields
 from phantomdb.core._ext.sessions.statement_fields cimport CancellationFields
+from phantomdb.core._ext.storage.replicas.replication cimport Replica
 from .admitting cimport ClientFields
 
 cdef class HostFields:
-    cdef public object ending, _keys, _replica, _member, _term
+    cdef public object ending, _keys, _has_leases, _term
+    cdef public Replica _replica
     cdef public SessionFields _session
     cdef public ClientFields _client
     cdef readonly CancellationFields _running

@@ -12,7 +12,6 @@ from phantomdb.core.storage.term import Term
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.server.admission.authentication import Authenticator
 from phantomdb.server.admission.client import Client
-from phantomdb.server.cluster.member import Member
 from phantomdb.server.node.hosting import NodeHost
 
 _T = TypeVar("_T")
@@ -27,7 +26,7 @@ class HostFields:
     _keys: Authenticator
     _generation: int  # of the keys when the caller was last known
     _replica: Replica | None
-    _member: Member | None
+    _has_leases: Callable[[Term | None, bool, bool], bool] | None  # FollowerLeases.hold()
     _session: Session | None
     _term: Term | None
     _has_term: bool  # False: the term of its last request is over

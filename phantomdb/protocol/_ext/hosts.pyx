@@ -14,14 +14,14 @@ cdef class HostFields:
     cdef bint may_answer(self, bint has_grant) except -1:
         if self._generation != self._keys.generation or not self._has_term or self.ending is not None:
             return False
-        if self._replica is None or self._replica.strict_ts():
+        if self._replica is None or self._replica.leased_ts():
             return True
-        if self._session is None or self._member is None:
+        if self._session is None or self._has_leases is None:
             return False
         # A snapshot that lasts needs a grant, since later statements may read any group.
         if not has_grant and self._session.transaction_state.next_snapshot_lasts():
             return False
-        return self._member.has_leases(self._term, self.rows() is not None, has_grant)
+        return self._has_leases(self._term, self.rows() is not None, has_grant)
 
     def may_answer_at_once(self, bint has_grant=False):
         return self.may_answer(has_grant)

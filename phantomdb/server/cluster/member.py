@@ -116,7 +116,7 @@ class Member:
         served.database.store.allowed_format = self._allowed_format
         self._following = LockClient(self.transactions, self.node.root)
         on_root = self.transactions.agent.grants.lease
-        self.has_leases = FollowerLeases(on_root, served, identity, self._takes_newcomers).hold
+        self.has_leases = FollowerLeases(on_root, served, identity, self.gossip.conditions, lambda: self.is_sound).hold
         self.leadership_changes = 0  # how often it has begun or stopped leading a group
         self.node.watch(self._note_leadership)
         self._has_lost_follower = False
@@ -224,9 +224,6 @@ class Member:
                 raise self.elsewhere("this node is stopping")
             if not self.is_paused:  # else the pause began meanwhile, and has not seen this call
                 return term
-
-    def _takes_newcomers(self) -> bool:
-        return self.is_sound and not self.node.root.is_paused
 
     def _current_term(self, reads_anywhere: bool, max_staleness_s: float, needs_leader: bool) -> Term | None:
         began, raft = time.monotonic(), self.node.raft

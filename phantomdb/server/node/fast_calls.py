@@ -27,7 +27,6 @@ from phantomdb.server.node.receipts import PREFIX as RECEIPTS_PREFIX
 from phantomdb.server.node.receipts import Receipts
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.protocol._ext.fast_answers import FastAnswers
     from phantomdb.server.node.placement import Placement
     from phantomdb.server.node.server_state import ServerState
@@ -51,11 +50,13 @@ class FastCalls:
     def __init__(
         self, calls: SessionCalls, answers: FastAnswers, server: ServerState, peer: FastPeer, placement: Placement
     ) -> None:
-        self._calls, self._answers, self._across_nodes, self._peer = calls, answers, server.across_nodes, peer
+        self._calls, self._answers, self._peer = calls, answers, peer
         self._store, self._placement = calls.database.store, placement
         self._changes = FastChanges(
             self._store.engine, self._answers, codec, peer, server.changes.begun, KV_PREFIX, RECEIPTS_PREFIX
         )
+        if server.across_nodes is not None:
+            self._changes.commit_routed, self._changes.routed_failed = server.across_nodes.commit, self._routed_failed
         self._session: Receipts | None = None  # those that fast changes write to
         self._scope: object = None  # the scope in which the statements were learned
         self._answers.calls = {
@@ -81,6 +82,7 @@ class FastCalls:
         if isinstance(session.identity.role, str):  # the general path asks whether it may use keys and values
             answers.calls.pop("kv", None)
         answers.state, answers.generation_checked = calls.state, calls.generation_checked
+        answers.term = self._placement.bound_term
         answers.has_leases = self._placement.has_leases if self._store.is_sharded else None
         answers.is_inside = inner is not None or session.in_transaction
         if not answers.is_inside:
@@ -138,32 +140,11 @@ class FastCalls:
         answer.state, answer.taken_values = answers.state, self._calls.take_values()
         if routed is None:
             return self._changes.begin(number, transaction, answer.wire())
-        is_begun = False
-        try:
-            is_begun = self._begin_routed([number, "run", routed, parameters], transaction, answer.wire(), is_sharded)
-        finally:
-            if not is_begun:
-                transaction.rollback()
-        return is_begun or None
+        return self._changes.begin_routed(number, routed, parameters, transaction, answer.wire(), is_sharded)
 
-    def _begin_routed(self, call: Message, transaction: TransactionCore, answer: Wire, needs_grant: bool) -> bool:
-        term = self._placement.bound_term
-        if self._across_nodes is None or (term is not None and term.is_over):
-            return False
-        message = self._changes.prepare(call[0], transaction, answer, transaction.written_hash_slot())
-        if message is None or not self._across_nodes.commit(
-            transaction, partial(self._end_routed, call, message), needs_grant
-        ):
-            return False
-        self._answers.is_ready, self._answers.is_busy = False, True
-        return True
-
-    def _end_routed(self, call: Message, message: bytes, error: PhantomError | None) -> None:
+    def _routed_failed(self, call: Message, error: PhantomError) -> None:
         peer = self._peer
-        if error is None:
-            if not self._answers.finish(message):
-                peer.finish(message)
-        elif not isinstance(error, CommitUnknown):
+        if not isinstance(error, CommitUnknown):
             peer.run_again(call)
         else:
             if self._calls.receipts is not None:  # the client comes again, and its receipt tells

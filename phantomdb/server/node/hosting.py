@@ -65,6 +65,7 @@ class NodeHost(HostFields):
         self._term_over: NotLeader | None = None  # the ending, if its reason is the end of the term
         self.is_shadow = False  # its client is at another node
         member = self._member = None if server.host is None else server.host.member
+        self._has_leases = None if member is None else member.has_leases
         self._working = set() if member is None else member.handover.working
         self._forget_term: Callable[[], object] = lambda: None
 

@@ -59,8 +59,7 @@ class Peer(Sender):
             server.admission.keys,
             (*AT_ONCE_ERRORS, NotSendable),
         )
-        if (replica := server.database.store.replica) is not None:
-            self.fast.strict_ts = replica.strict_ts
+        self.fast.replica = server.database.store.replica
         self._handshake: curve.Server | None = None  # of an encrypted connection
         self._channel: curve.Channel | None = None
         self._sealing = threading.Lock()  # messages must be sent in the order they were sealed

@@ -65,10 +65,10 @@ class Placement:
             and (in_transaction or not host.member.is_paused)
         )
 
-    def has_leases(self, in_transaction: bool) -> bool:
-        """Whether a call may run at this follower without a timestamp grant; see FollowerLeases.hold()."""
-        member = None if self._host is None else self._host.member
-        return member is not None and member.has_leases(self.bound_term, in_transaction=in_transaction)
+    @property
+    def has_leases(self) -> Callable[[Term | None, bool], bool] | None:
+        """In a cluster, FollowerLeases.hold(): it tells whether a call may run without a timestamp grant."""
+        return None if self._host is None or self._host.member is None else self._host.member.has_leases
 
     def require(self, *, in_transaction: bool = False) -> None:
         """Called before each call. Raises NotLeader."""

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
+from phantomdb.cluster._ext.turns import ReplicaFields
 from phantomdb.cluster.frames import HASH_SLOT_COUNT
 from phantomdb.cluster.groups.map import Group
 from phantomdb.cluster.groups.stores import GroupStore
@@ -26,7 +27,7 @@ LARGE_BYTES = 1000  # of a value for the value log; above that of any prepared p
 CRASH_MODES: tuple[CrashMode, ...] = ("lost", "kept", "torn")
 
 
-class SimulatedReplica:
+class SimulatedReplica(ReplicaFields):
     """Does what LocalReplica does, in simulated time. Its log keeps all entries, so it needs no checkpoints."""
 
     def __init__(
@@ -43,7 +44,6 @@ class SimulatedReplica:
         first = max(3, self.log.last + 1)
         self.log.append_mark(Section(first, 0, Members(nodes, newest_id=max(nodes)), first))
         self.log.sync()
-        self.is_installing = False
         self.requests = 0
 
     def _open(self) -> None:

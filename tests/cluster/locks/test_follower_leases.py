@@ -3,27 +3,31 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Iterator
+from contextlib import closing
 from math import inf
 from types import SimpleNamespace
 
 import pytest
 
 from phantomdb.cluster._ext.leases import FollowerLeases, LockLease, RootLease
+from phantomdb.cluster._ext.turns import ReplicaTurns
+from tests.support.storage.replicas import Node
 
 
 @pytest.fixture
-def node() -> SimpleNamespace:
+def node() -> Iterator[SimpleNamespace]:
     """The parts of a follower whose leases hold."""
-    log = SimpleNamespace(last=8)
-    raft = SimpleNamespace(term=3, log=SimpleNamespace(replica=log))
-    root = SimpleNamespace(raft=raft, visible=8, is_installing=False)
-    term = SimpleNamespace(lease=LockLease(1e6, bool), number=3, is_over=False)
-    server = SimpleNamespace(failure=None, differs=False, takes_newcomers=True)
-    on_root = RootLease(root, time.monotonic)
-    on_root.renew(3, inf)
-    hold = FollowerLeases(on_root, server, server, lambda: server.takes_newcomers).hold
-    assert hold(term, False)
-    return SimpleNamespace(log=log, raft=raft, root=root, term=term, server=server, on_root=on_root, hold=hold)
+    with closing(Node()) as store:
+        root, raft = ReplicaTurns(), SimpleNamespace(term=3)
+        root.raft, root.log, root.visible, root._paused_term = raft, store.log, store.lead(3), 3
+        term = SimpleNamespace(lease=LockLease(1e6, bool), number=3, is_over=False)
+        server = SimpleNamespace(failure=None, differs=False, fault=None)
+        on_root = RootLease(root, time.monotonic)
+        on_root.renew(3, inf)
+        hold = FollowerLeases(on_root, server, server, server, lambda: server.fault == "clock").hold
+        assert hold(term, False)
+        yield SimpleNamespace(raft=raft, root=root, term=term, server=server, on_root=on_root, hold=hold)
 
 
 @pytest.mark.parametrize(
@@ -46,17 +50,28 @@ def test_a_change_ends_the_leases_even_for_a_transaction_with_a_grant(
     assert not node.hold(node.term, True, has_grant=True)
 
 
-@pytest.mark.parametrize(("last", "until"), [(10, inf), (8, 0)])
+@pytest.mark.parametrize(("lag", "until"), [(1, inf), (0, 0)])
 def test_a_grant_makes_up_for_an_open_entry_and_for_a_lease_that_has_run_out(
-    node: SimpleNamespace, last: int, until: float
+    node: SimpleNamespace, lag: int, until: float
 ) -> None:
-    node.log.last = last
+    node.root.visible -= lag
     node.on_root.renew(3, until)
     assert not node.hold(node.term, True) and node.hold(node.term, True, has_grant=True)
 
 
-def test_only_open_transactions_go_on_at_a_node_that_takes_no_newcomers(node: SimpleNamespace) -> None:
-    node.server.takes_newcomers = False
+def test_transactions_begin_under_a_fault_that_leaves_the_node_sound(node: SimpleNamespace) -> None:
+    node.server.fault = "clock"
+    assert node.hold(node.term, False)
+
+
+@pytest.mark.parametrize(
+    ("part", "field", "value"),
+    [("server", "fault", "stopping"), ("root", "_is_recovering", True), ("root", "_paused_until", inf)],
+)
+def test_only_open_transactions_go_on_at_a_node_that_takes_no_newcomers(
+    node: SimpleNamespace, part: str, field: str, value: object
+) -> None:
+    setattr(getattr(node, part), field, value)
     assert node.hold(node.term, True) and not node.hold(node.term, False)
 
 

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Iterator
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from phantomdb.cluster._ext.commit_queues import Batch
+from phantomdb.cluster._ext.turns import ReplicaFields
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.local_commits import FEW, LocalCommits
 from phantomdb.cluster.transactions.tasks import Future, Tasks
+from phantomdb.core._ext.sharding.placer import SmallCommit
 
 
 class Batches(LocalCommits):
@@ -19,23 +21,26 @@ class Batches(LocalCommits):
 
     def __init__(self) -> None:
         self.now, self.majorities, self.sizes = 0.0, list[Future[None]](), list[int]()
+        root: Any = ReplicaFields()
+        root.raft = SimpleNamespace(term=1)
         agent: Any = SimpleNamespace(
             grants=None,
             leaderships=SimpleNamespace(by_group={0: None, 1: None}),
-            host=SimpleNamespace(replicas={ROOT: SimpleNamespace(raft=SimpleNamespace(term=1))}),
+            host=SimpleNamespace(replicas={ROOT: root}),
             tasks=Tasks(lambda: self.now),
         )
         super().__init__(agent, agent.tasks.start)
         self.commit(0)
         self.answer_after(0.01)
 
-    async def _begin(self, group: int, batch: deque[Any]) -> Future[None]:
+    async def _begin(self, group: int, batch: Batch) -> Future[None]:
         self.sizes.append(len(batch))
         self.majorities.append(Future())
         return self.majorities[-1]
 
     def commit(self, group: int, count: int = 1) -> None:
-        commit: Any = SimpleNamespace(group=group)
+        commit = SmallCommit()
+        commit.group = group
         for _ in range(count):
             self.add(commit, bool, False)
             self.hand_over()

@@ -4,8 +4,8 @@ misses a commit that was acknowledged before it began. At the end each rule is l
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import closing
 from functools import partial
-from types import SimpleNamespace
 
 import pytest
 
@@ -20,6 +20,7 @@ from phantomdb.testing.transactions.history import Key, Table, Transaction
 from phantomdb.testing.transactions.sessions import Session
 from tests.support.cluster.mutants import Mutant
 from tests.support.cluster.scenes import A1, B1, R1, A, Script, script
+from tests.support.storage.replicas import Node
 
 
 def lease(scene: Script, node: int) -> None:
@@ -190,8 +191,8 @@ def test_a_rule_of_leases_that_is_left_out_breaks_a_promise(name: str) -> None:
 
 
 def test_a_lease_that_counts_beside_an_entry_that_may_be_committed_breaks_a_promise() -> None:
-    with pytest.raises(Violation, match=r"^real time:"), script() as scene:
+    with closing(Node()) as empty, pytest.raises(Violation, match=r"^real time:"), script() as scene:
         lease(scene, 2)
-        scene.machines[2].agent.grants.lease.log = SimpleNamespace(replica=SimpleNamespace(last=0))
+        scene.machines[2].agent.grants.lease.log = empty.log
         scene.change([], [R1], node=1)
         read_leased(scene, 2, R1)

@@ -19,6 +19,7 @@ from phantomdb.cluster._ext.leases import FollowerLeases, LockLease
 from phantomdb.cluster.groups.placement import even_followers
 from phantomdb.cluster.locks.link import Link
 from phantomdb.cluster.locks.remote import RemoteTerm
+from phantomdb.cluster.log import Section
 from phantomdb.cluster.transactions.local_commits import LocalCommits
 from phantomdb.cluster.transactions.requests import Requests
 from phantomdb.core.errors import RetryableConflict
@@ -29,6 +30,7 @@ from phantomdb.server.node.hosting import NodeHost
 from tests.support.cluster.lock_clients import lead_root, lock_table
 from tests.support.cluster.servers import eventually, spread
 from tests.support.cluster.sharded_nodes import Cluster
+from tests.support.storage.replicas import ONE, Node
 from tests.support.waiting import PATIENCE_S, lock_waiters
 
 pytestmark = pytest.mark.slow
@@ -228,7 +230,9 @@ def test_a_statement_after_a_new_entry_of_the_root_gets_its_grant_without_a_thre
 ) -> None:
     link, in_threads, run = shop.regular(level, node=node), [], NodeHost.run
     monkeypatch.setattr(NodeHost, "run", lambda *given: (in_threads.append(given[1]), run(*given))[1])
-    prices, unsettled = itertools.count(11), SimpleNamespace(replica=SimpleNamespace(last=1 << 63))
+    prices = itertools.count(11)
+    with closing(Node()) as ahead:
+        ahead.log.append_mark(Section(far := 1 << 62 | 1, 1, ONE, far))
 
     def needs_no_thread() -> bool:
         link.execute("BEGIN")
@@ -237,7 +241,7 @@ def test_a_statement_after_a_new_entry_of_the_root_gets_its_grant_without_a_thre
         in_threads.clear()
         with monkeypatch.context() as patch:  # whenever the statement looks, one more entry is on its way
             for one in cluster.nodes.values():
-                patch.setattr(one.host.member.transactions.agent.grants.lease, "log", unsettled)
+                patch.setattr(one.host.member.transactions.agent.grants.lease, "log", ahead.log)
             seen = link.execute(PRICE, [0]).fetchall()
         count = len(in_threads)
         assert seen == [(price if level == "read committed" else price - 1,)]
@@ -313,7 +317,7 @@ def test_a_node_whose_data_differs_has_no_leases_even_for_an_open_transaction(cl
     for differs in (False, True):  # only these leases hear of it, or the node would be rebuilt
         identity = SimpleNamespace(differs=differs)
         leases = FollowerLeases(
-            member.transactions.agent.grants.lease, cluster.nodes[HOME].host, identity, lambda: True
+            member.transactions.agent.grants.lease, cluster.nodes[HOME].host, identity, member.health, lambda: True
         )
         assert [leases.hold(term, inside, has_grant=True) for inside in (False, True)] == [not differs] * 2
 

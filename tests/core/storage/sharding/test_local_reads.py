@@ -16,6 +16,7 @@ from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT, ROOT
 from phantomdb.core.tables.sharding import shard_tables
 from phantomdb.testing.local_groups import LocalGroups
+from tests.support.storage.replicas import Node
 from tests.support.tables.placement import groups_asked, requests_of, table_of
 
 TABLES = """CREATE TABLE member (org int, id int, name text, PRIMARY KEY (org, id)) PARTITION BY HASH (org);
@@ -78,14 +79,14 @@ def test_a_scan_goes_on_at_the_next_leader(
     layout = plain.queries.tables.layouts.of(
         next(item for item in plain.queries.tables.catalogs.as_of(0).objects.values() if item.name == "task")
     )
-    with plain.transaction() as transaction:
+    with plain.transaction() as transaction, closing(Node()) as without_lease:
         space = plain.queries.tables.rows(transaction).space
         whole = list(space.scan(*layout.keys.range([3]), reverse=order == "DESC"))
         scan = space.scan(*layout.keys.range([3]), reverse=order == "DESC")
         rows = [next(scan) for _ in range(taken)]
         led.clear()
         for participant in groups.participants.values():
-            participant.has_lease = bool
+            participant._replica = without_lease.log.replica
         requests = requests_of(groups, lambda: rows.extend(scan))
     assert rows == whole and len(whole) == 700
     assert taken > 160 or requests["read"]
