@@ -29,6 +29,6 @@ cdef int read_cursor_next(ReadCursor *cursor) noexcept nogil
 cdef void read_cursor_add_watermark(const ReadCursor *cursor, Watermarks *watermarks) noexcept nogil
 cdef void read_cursor_free(ReadCursor *cursor) noexcept nogil
 
-# Largest timestamp <= snapshot of a tombstone covering `key`, or 0.
+# Largest timestamp in (after, snapshot] of a tombstone covering `key`, or 0.
 cdef uint64_t covering_tombstone(const RangeTombstone *tombstones, size_t count, const char *key, size_t key_size,
-                                 uint64_t snapshot) noexcept nogil
+                                 uint64_t after, uint64_t snapshot) noexcept nogil

@@ -30,16 +30,16 @@ cdef enum:
 
 
 cdef uint64_t covering_tombstone(const RangeTombstone *tombstones, size_t count, const char *key, size_t key_size,
-                                 uint64_t snapshot) noexcept nogil:
+                                 uint64_t after, uint64_t snapshot) noexcept nogil:
     cdef const RangeTombstone *tombstone
     cdef uint64_t newest = 0
     cdef size_t i
     for i in range(count):
         tombstone = tombstones + i
-        if (newest < tombstone.ts <= snapshot
+        if (after < tombstone.ts <= snapshot
                 and compare_keys(tombstone.start, tombstone.start_size, key, key_size) <= 0
                 and compare_keys(key, key_size, tombstone.stop, tombstone.stop_size) < 0):
-            newest = tombstone.ts
+            newest = after = tombstone.ts
     return newest
 
 
@@ -112,7 +112,7 @@ cdef int _seek_visible(Reader *reader) noexcept nogil:
 cdef inline bint _is_row(const Reader *reader, const char *key, size_t key_size, uint64_t ts, int kind) noexcept nogil:
     return kind != KIND_DELETE and ts >= reader.row.watermark_ts and (
         reader.tombstone_count == 0
-        or ts >= covering_tombstone(reader.tombstones, reader.tombstone_count, key, key_size, reader.snapshot))
+        or not covering_tombstone(reader.tombstones, reader.tombstone_count, key, key_size, ts, reader.snapshot))
 
 
 cdef inline int _skip_newer(Reader *reader) noexcept nogil:

@@ -405,7 +405,7 @@ cdef int write_set_get(WriteSet *write_set, const char *key, size_t key_size, ui
         status = _get_by_runs(write_set, key, key_size, hash_value, out)
     if status < 0 or write_set.index.tombstone_count == 0:
         return status
-    deleted_at = covering_tombstone(write_set.index.tombstones, _tombstone_count(write_set), key, key_size,
+    deleted_at = covering_tombstone(write_set.index.tombstones, _tombstone_count(write_set), key, key_size, 0,
                                     LAST_SEQUENCE)
     if deleted_at == 0 or (status and out.ts > deleted_at):
         return status

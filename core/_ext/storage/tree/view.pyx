@@ -6,7 +6,7 @@ merges one cursor per source.
 """
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
-from libc.stdlib cimport calloc, free, malloc, realloc
+from libc.stdlib cimport calloc, free, malloc, qsort, realloc
 from libc.string cimport memcpy
 
 from ..sstable.block cimport KIND_DELETE
@@ -111,38 +111,62 @@ cdef View *view_with_memtable(View *view, uint32_t index, Memtable *memtable) no
         if _copy_partition(&view.partitions[i], &copy.partitions[i], memtable if i == index else NULL) < 0:
             view_release(copy)
             return NULL
-    if view_gather_tombstones(copy) < 0:
+    if _append_tombstones(copy, view.tombstones, view.tombstone_count) < 0:
         view_release(copy)
         return NULL
     return copy
 
 
-cdef int _append_tombstones(View *view, Table *table) noexcept nogil:
+cdef int _append_tombstones(View *view, const RangeTombstone *tombstones, size_t count) noexcept nogil:
     cdef RangeTombstone *grown
-    if table.tombstone_count == 0:
+    if count == 0:
         return 0
-    grown = <RangeTombstone *> realloc(
-        view.tombstones, (view.tombstone_count + table.tombstone_count) * sizeof(RangeTombstone))
+    grown = <RangeTombstone *> realloc(view.tombstones, (view.tombstone_count + count) * sizeof(RangeTombstone))
     if grown == NULL:
         return fail(NO_MEMORY, "range tombstones", NULL, <uint64_t> NO_OFFSET)
     view.tombstones = grown
-    memcpy(&grown[view.tombstone_count], table.tombstones, table.tombstone_count * sizeof(RangeTombstone))
-    view.tombstone_count += table.tombstone_count
+    memcpy(&grown[view.tombstone_count], tombstones, count * sizeof(RangeTombstone))
+    view.tombstone_count += count
     return 0
+
+
+cdef int _compare_tombstones(const void *left, const void *right) noexcept nogil:
+    cdef const RangeTombstone *a = <const RangeTombstone *> left
+    cdef const RangeTombstone *b = <const RangeTombstone *> right
+    if a.ts != b.ts:
+        return -1 if a.ts > b.ts else 1
+    return (compare_keys(a.start, a.start_size, b.start, b.start_size)
+            or compare_keys(a.stop, a.stop_size, b.stop, b.stop_size))
+
+
+cdef void _remove_duplicates(View *view) noexcept nogil:
+    """Every partition stores each range delete, and a read has to look at all of the view's tombstones."""
+    cdef uint32_t i, kept = 1
+    if view.tombstone_count < 2:
+        return
+    qsort(view.tombstones, view.tombstone_count, sizeof(RangeTombstone), _compare_tombstones)
+    for i in range(1, view.tombstone_count):
+        if _compare_tombstones(&view.tombstones[kept - 1], &view.tombstones[i]):
+            view.tombstones[kept] = view.tombstones[i]
+            kept += 1
+    view.tombstone_count = kept
 
 
 cdef int view_gather_tombstones(View *view) noexcept nogil:
     cdef uint32_t i, j, k
     cdef Partition *partition
+    cdef Table *table
     for i in range(view.partition_count):
         partition = &view.partitions[i]
         for j in range(partition.level0_count):
-            if _append_tombstones(view, partition.level0[j]) < 0:
+            if _append_tombstones(view, partition.level0[j].tombstones, partition.level0[j].tombstone_count) < 0:
                 return NO_MEMORY
         for j in range(partition.level_count):
             for k in range(partition.levels[j].count):
-                if _append_tombstones(view, partition.levels[j].tables[k]) < 0:
+                table = partition.levels[j].tables[k]
+                if _append_tombstones(view, table.tombstones, table.tombstone_count) < 0:
                     return NO_MEMORY
+    _remove_duplicates(view)
     return 0
 
 
@@ -239,22 +263,17 @@ cdef void view_prefetch(View *view, uint32_t partition_index, const char *key, s
             _prefetch_table(table, hash_value, step)
 
 
-cdef uint64_t _covering(View *view, Partition *partition, const char *key, size_t key_size,
-                        uint64_t snapshot) noexcept nogil:
-    """Newest range tombstone over `key` that `snapshot` sees, in tables and memtables; 0 for none."""
-    cdef uint64_t best = 0, ts
+cdef bint _is_deleted(View *view, Partition *partition, const char *key, size_t key_size, uint64_t after,
+                      uint64_t snapshot) noexcept nogil:
+    """Whether a range tombstone of tables or memtables, with a timestamp in (after, snapshot], covers `key`."""
     cdef uint32_t i, count
     cdef Memtable *memtable
-    if view.tombstone_count:
-        best = covering_tombstone(view.tombstones, view.tombstone_count, key, key_size, snapshot)
     for i in range(partition.memtable_count):
         memtable = partition.memtables[i]
         count = load_u32(&memtable.tombstone_count)
-        if count:
-            ts = covering_tombstone(memtable.tombstones, count, key, key_size, snapshot)
-            if ts > best:
-                best = ts
-    return best
+        if count and covering_tombstone(memtable.tombstones, count, key, key_size, after, snapshot):
+            return True
+    return covering_tombstone(view.tombstones, view.tombstone_count, key, key_size, after, snapshot) != 0
 
 
 cdef inline bint _has_tombstones(View *view, Partition *partition) noexcept nogil:
@@ -284,7 +303,7 @@ cdef int view_get(View *view, uint32_t partition_index, const char *key, size_t 
         return status
     if out.kind == KIND_DELETE:
         return 0
-    if _has_tombstones(view, partition) and _covering(view, partition, key, key_size, snapshot) > out.ts:
+    if _has_tombstones(view, partition) and _is_deleted(view, partition, key, key_size, out.ts, snapshot):
         return 0
     return 1
 
@@ -313,7 +332,7 @@ cdef int view_changed_key(View *view, uint32_t partition_index, const char *key,
             status = table_get(table, key, key_size, hash_value, latest, may_block, &version)
             if status < 0 or (status == 1 and version.ts > since):
                 return status
-    return _has_tombstones(view, partition) and _covering(view, partition, key, key_size, latest) > since
+    return _has_tombstones(view, partition) and _is_deleted(view, partition, key, key_size, since, latest)
 
 
 cdef bint _overlaps(const char *a_start, size_t a_start_size, const char *a_stop, size_t a_stop_size,
@@ -463,30 +482,42 @@ cdef int view_sources(View *view, const char *start, size_t start_size, const ch
     return <int> count
 
 
+cdef Memtable *_with_most_tombstones(View *view) noexcept nogil:
+    """NULL if no memtable has any."""
+    cdef Memtable *found = NULL
+    cdef uint32_t i, j, count, most = 0
+    for i in range(view.partition_count):
+        for j in range(view.partitions[i].memtable_count):
+            if (count := load_u32(&view.partitions[i].memtables[j].tombstone_count)) > most:
+                found, most = view.partitions[i].memtables[j], count
+    return found
+
+
+cdef bint _ends_with(const RangeTombstone *run, size_t count, const RangeTombstone *end, size_t size) noexcept nogil:
+    """Each memtable has a run of the log's range deletes without gaps, so its first and its last tell all."""
+    return (size <= count and _compare_tombstones(&run[count - size], end) == 0
+            and _compare_tombstones(&run[count - 1], &end[size - 1]) == 0)
+
+
 cdef int view_tombstones(View *view, RangeTombstone **out, size_t *count) noexcept nogil:
-    cdef size_t total = view.tombstone_count, filled = 0
+    cdef Memtable *fullest = _with_most_tombstones(view)
     cdef Memtable *memtable
-    cdef uint32_t i, j, copied
-    out[0] = NULL
-    count[0] = 0
-    for i in range(view.partition_count):
-        for j in range(view.partitions[i].memtable_count):
-            total += view.partitions[i].memtables[j].tombstone_count
-    if total == 0:
-        return 0
-    out[0] = <RangeTombstone *> malloc(total * sizeof(RangeTombstone))
-    if out[0] == NULL:
-        return fail(NO_MEMORY, "range tombstones", NULL, <uint64_t> NO_OFFSET)
-    memcpy(out[0], view.tombstones, view.tombstone_count * sizeof(RangeTombstone))
-    filled = view.tombstone_count
-    for i in range(view.partition_count):
-        for j in range(view.partitions[i].memtable_count):
-            memtable = view.partitions[i].memtables[j]
-            copied = load_u32(&memtable.tombstone_count)   # a writer may add more meanwhile: never past `total`
-            if copied > total - filled:
-                copied = <uint32_t> (total - filled)
-            if copied:
-                memcpy(&out[0][filled], memtable.tombstones, copied * sizeof(RangeTombstone))
-                filled += copied
-    count[0] = filled
-    return 0
+    cdef View gathered               # only its tombstones are used
+    cdef uint32_t i, j, size, longest
+    cdef int status
+    gathered.tombstones, gathered.tombstone_count = NULL, 0
+    status = _append_tombstones(&gathered, view.tombstones, view.tombstone_count)
+    if fullest != NULL:
+        longest = load_u32(&fullest.tombstone_count)        # a writer may add more meanwhile
+        status = status or _append_tombstones(&gathered, fullest.tombstones, longest)
+        for i in range(view.partition_count):
+            for j in range(view.partitions[i].memtable_count):
+                memtable = view.partitions[i].memtables[j]
+                size = load_u32(&memtable.tombstone_count)
+                if size and not _ends_with(fullest.tombstones, longest, memtable.tombstones, size):
+                    status = status or _append_tombstones(&gathered, memtable.tombstones, size)
+    if status < 0:
+        free(gathered.tombstones)
+        gathered.tombstones, gathered.tombstone_count = NULL, 0
+    out[0], count[0] = gathered.tombstones, gathered.tombstone_count
+    return status
