@@ -123,7 +123,7 @@ class _Catalogs(CatalogCache):
         if self._engine.has_rules:
             from phantomdb.core.tables.sharding_rules import follow_catalog
 
-            follow_catalog(self._layouts, transaction.core, before, catalog)
+            follow_catalog(self._layouts, transaction.core, before, catalog, self._store.allowed_format())
 
 
 class TableStore(TablesFields):

@@ -91,7 +91,7 @@ def _shard_table(tables: TableStore, number: int, transaction: KeyTransaction) -
         transaction.core.rollback_to(mark)
     transaction.core.renew()
     rows = tables.rows(transaction)
-    write_rules(keys, rules_of(rows.layout(number)))
+    write_rules(keys, rules_of(rows.layout(number), tables.store.allowed_format()))
     move_rows(rows, number)
     if not transaction.validate_and_lock():
         raise RetryableConflict(f'table "{table.name}" was changed while it was spread')

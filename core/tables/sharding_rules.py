@@ -4,8 +4,9 @@
     has the sharded columns    these                                   with its row
     other, not unique          those in the row key at its end         with its row; a lookup asks all groups
     other, unique              its values                              anywhere; equal values meet in one key
+    ... an entry with a NULL   those in the row key at its end         with its row, since it is equal to no other
 
-The index of a primary key that lacks the sharded columns is of the last kind. A database without groups has no rules:
+The index of a primary key that lacks the sharded columns is a unique one, too. A database without groups has no rules:
 it only records the clause, until shard_tables() runs (sharding.py).
 """
 
@@ -13,13 +14,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from phantomdb.core._ext.sharding.placement import rule_bytes
+from phantomdb.core._ext.sharding.placement import rule_bytes, with_rule_for_nulls
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import id_prefix
 from phantomdb.core.catalog.objects import Index, Place, Table
 from phantomdb.core.catalog.sharding import is_sharded_by_row_number, shard_places
 from phantomdb.core.indexes.layout import IndexLayout
+from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES
 from phantomdb.core.storage.sharding import rules
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.layout_cache import LayoutCache
@@ -34,8 +36,8 @@ def _hashed_places(table: Table) -> tuple[Place, ...]:
     return shard_places(table) if table.spread_paths else tuple(map(Place, shard_columns(table)))
 
 
-def rules_of(layout: TableLayout) -> dict[int, bytes]:
-    """The rules of a table and its indexes, by id."""
+def rules_of(layout: TableLayout, allowed_format: int) -> dict[int, bytes]:
+    """The rules of a table and its indexes, by id, for nodes that read this format."""
     table, hashed = layout.table, _hashed_places(layout.table)
     if not hashed:
         return {}
@@ -44,7 +46,7 @@ def rules_of(layout: TableLayout) -> dict[int, bytes]:
         for column, place in zip(layout.keys.codec.columns, table.key_places, strict=True)
     ]
     found = {table.id: rule_bytes(row_key)}
-    found |= {index.index.id: _index_rule(table, index, row_key) for index in layout.indexes}
+    found |= {index.index.id: _index_rule(table, index, row_key, allowed_format) for index in layout.indexes}
     if (prefix := table.shard_prefix) is not None and prefix.marks:  # a row's mark lies with its primary key's entry
         found[prefix.marks] = found[prefix.index]
     return found
@@ -64,10 +66,19 @@ def hashed_positions(table: Table, index: Index | None, *, with_row: bool = Fals
     return tuple(range(len(plain))) if index is not None and index.is_unique and not with_row else ()
 
 
-def _index_rule(table: Table, layout: IndexLayout, row_key: list[tuple[int, bool, bool, int]]) -> bytes:
-    places = {at: place for place, at in enumerate(hashed_positions(table, layout.index), 1)}
-    columns = [(*column, places.get(at, 0)) for at, column in enumerate(layout.keys.codec.columns)]
-    return rule_bytes(columns if places else columns + row_key)
+def _index_rule(
+    table: Table, layout: IndexLayout, row_key: list[tuple[int, bool, bool, int]], allowed_format: int
+) -> bytes:
+    index, columns = layout.index, layout.keys.codec.columns
+    by_row_key = rule_bytes([(*column, 0) for column in columns] + row_key)
+    if not (places := {at: place for place, at in enumerate(hashed_positions(table, index), 1)}):
+        return by_row_key
+    by_values = rule_bytes([(*column, places.get(at, 0)) for at, column in enumerate(columns)])
+    is_primary = table.shard_prefix is not None and index.id == table.shard_prefix.index
+    has_nulls_apart = index.nulls_distinct and not is_primary and not hashed_positions(table, index, with_row=True)
+    if has_nulls_apart and allowed_format >= FORMAT_OF_TYPES:
+        return with_rule_for_nulls(by_values, by_row_key)
+    return by_values
 
 
 def has_groups(keys: TransactionKeySpace) -> bool:
@@ -79,7 +90,9 @@ def ids_of(table: object) -> list[int]:
     return list(table.stored_ids) if isinstance(table, Table) else []
 
 
-def follow_catalog(layouts: LayoutCache, core: TransactionCore, before: Catalog, after: Catalog) -> None:
+def follow_catalog(
+    layouts: LayoutCache, core: TransactionCore, before: Catalog, after: Catalog, allowed_format: int
+) -> None:
     """Writes the rules that a change of the catalog calls for. Each change of a rule comes with work that writes the
     rows anew. A declared table that still lies in the root stays there."""
     keys = TransactionKeySpace(core, rules.PREFIX)
@@ -90,8 +103,17 @@ def follow_catalog(layouts: LayoutCache, core: TransactionCore, before: Catalog,
             not isinstance(old, Table) or _hashed_places(old) != _hashed_places(new)
         )
         if (was or will_be) and (keys.get(id_prefix(number)) or (is_declared and has_groups(keys))):
-            wanted = rules_of(layouts.of(new)) if isinstance(new, Table) else {}
+            wanted = _with_stored_rules(keys, layouts.of(new), allowed_format) if isinstance(new, Table) else {}
             write_rules(keys, dict.fromkeys(ids_of(old), b"") | wanted)
+
+
+def _with_stored_rules(keys: TransactionKeySpace, layout: TableLayout, allowed_format: int) -> dict[int, bytes]:
+    """Returns rules_of(), except that an index keeps a stored rule of another format: its entries lie by that."""
+    older, newer = rules_of(layout, FORMAT_OF_ROLES), rules_of(layout, FORMAT_OF_TYPES)
+    return {
+        number: stored if (stored := keys.get(id_prefix(number)) or b"") in (older[number], newer[number]) else rule
+        for number, rule in (newer if allowed_format >= FORMAT_OF_TYPES else older).items()
+    }
 
 
 def write_rules(keys: TransactionKeySpace, wanted: dict[int, bytes]) -> None:

@@ -14,4 +14,5 @@ cdef class Rule:
     cdef KeyColumn columns[MAX_COLUMNS]
     cdef uint32_t hashed[MAX_COLUMNS]        # positions of columns, in the order of hashing
     cdef uint32_t count, hashed_count
+    cdef Rule for_nulls                      # of the keys that have NULL in one of these columns; None: this one
     cdef Py_ssize_t measure(self, const char *key, size_t size, uint32_t *hash_prefix) except -1

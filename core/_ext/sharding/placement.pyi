@@ -17,6 +17,9 @@ def rule_bytes(columns: Iterable[tuple[int, bool, bool, int]]) -> bytes:
     """The stored form of a rule: (kind, is descending, NULLs are first, place among the hashed columns or 0) for each
     column of the key."""
 
+def with_rule_for_nulls(rule: bytes, for_nulls: bytes) -> bytes:
+    """The stored form of a rule whose keys follow `for_nulls` if one of its columns is NULL."""
+
 def divide(
     batch: bytes,
     owners: bytes,

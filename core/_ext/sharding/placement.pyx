@@ -6,6 +6,8 @@
 A rule has three bytes for each key column up to the last that is hashed: its kind, its flags, and its place among the
 hashed columns, from 1; 0 if it is skipped. The hash is over those columns in their ascending form, so a row meets its
 index entries, and a customer its orders. Bytes that are no such key are hashed whole.
+
+A second rule may follow, for the keys that have NULL in a column of the first.
 """
 cimport cython
 from cpython.bytes cimport PyBytes_FromStringAndSize
@@ -19,6 +21,7 @@ from ..storage.hashing cimport key_hash, prefix_of_hash
 from ..storage.sharding cimport AREA_BYTES, PLACED_PREFIX, PREFIXES_PER_HASH_SLOT, TABLES_PREFIX, HASH_SLOT_COUNT, id_of
 from ..storage.status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, checked, fail, raise_status
 from ..values.key_tuple cimport KEY_NULL_FIRST, KEY_NULL_LAST, key_read
+from ..values.record cimport FIELD_NULL
 from ..values.scalars cimport VALUE_ANY, VALUE_BOOL, Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
 
 cdef enum:
@@ -26,6 +29,7 @@ cdef enum:
     IN_ROOT = HASH_SLOT_COUNT             # beside the numbers of the groups
     DESCENDING = 1                   # flags of a column
     NULLS_FIRST = 2
+    BEGINS_SECOND_RULE = 4
     MEMTABLE_ENTRY_BYTES = 96        # the most that a write takes there beside its key and value
 
 
@@ -34,9 +38,12 @@ cdef class Rule:
     """The rule of one table or index. CorruptionError: `data` is none."""
 
     def __cinit__(self, bytes data not None):
-        cdef list places = [place for place in data[2::3] if place]
         cdef uint32_t i
-        if (len(data) % 3 or len(data) > 3 * MAX_COLUMNS or not places
+        cdef list starts = [at for at in range(3, len(data) - 1, 3) if data[at + 1] & BEGINS_SECOND_RULE]
+        if len(starts) == 1:
+            data, self.for_nulls = data[:starts[0]], Rule(data[starts[0]:])
+        cdef list places = [place for place in data[2::3] if place]
+        if (len(data) % 3 or len(data) > 3 * MAX_COLUMNS or not places or len(starts) > 1
                 or sorted(places) != list(range(1, len(places) + 1))
                 or not VALUE_BOOL <= min(data[::3]) <= max(data[::3]) <= VALUE_ANY):
             checked(fail(CORRUPTION, "the rule of a spread table cannot be read", NULL, <uint64_t> NO_OFFSET))
@@ -66,6 +73,8 @@ cdef class Rule:
                 status = key_read(&self.columns[i], &edges[i + 1], key + size, &value, &ends)
                 if status == NO_MEMORY:
                     raise_status(status)
+                if status == FIELD_NULL and self.for_nulls is not None:
+                    return self.for_nulls.measure(key, size, hash_prefix)
                 if status < 0:
                     hash_prefix[0] = prefix_of_hash(key_hash(key + AREA_BYTES, size - AREA_BYTES)) | 1
                     return 0
@@ -107,6 +116,11 @@ def rule_bytes(columns):
         needed.pop()
     return b"".join([bytes((kind, DESCENDING * is_descending | NULLS_FIRST * nulls_first, place))
                      for kind, is_descending, nulls_first, place in needed])
+
+
+def with_rule_for_nulls(bytes rule not None, bytes for_nulls not None):
+    """The stored form of a rule whose keys follow `for_nulls` if one of its columns is NULL."""
+    return rule + for_nulls[:1] + bytes((ord(for_nulls[1:2]) | BEGINS_SECOND_RULE,)) + for_nulls[2:]
 
 
 cdef struct Share:                   # of one group

@@ -66,7 +66,7 @@ class Restoring:
         commit = partial(
             run, partial(KeyTransaction, database.store, CATALOG_PREFIX, "serializable"), timeout_s=TIMEOUT_S
         )
-        note = commit(partial(_begin, backup))
+        note = commit(partial(_begin, backup, database.store.allowed_format()))
 
         def write(prefix: int, part: list[Pair]) -> None:
             commit(partial(_write, note, prefix, part))
@@ -84,7 +84,7 @@ class Restoring:
         commit(partial(_end, backup, note, last_keys))
 
 
-def _begin(backup: Database, transaction: KeyTransaction) -> bytes:
+def _begin(backup: Database, allowed_format: int, transaction: KeyTransaction) -> bytes:
     space = partial(TransactionKeySpace, transaction.core)
     catalog, notes, rule_rows = transaction.kv, space(NOTE_PREFIX), space(rules.PREFIX)
     version, note = catalog.get(VERSION_KEY) or b"", notes.get(NOTE)
@@ -102,7 +102,7 @@ def _begin(backup: Database, transaction: KeyTransaction) -> bytes:
         wanted = {int.from_bytes(key, "big"): b"" for key, _ in rule_rows.scan() if len(key) == rules.ID_BYTES}
         for table in tables.catalogs.as_of(0).objects.values():
             if isinstance(table, Table):
-                wanted |= rules_of(tables.layouts.of(table))
+                wanted |= rules_of(tables.layouts.of(table), allowed_format)
         write_rules(rule_rows, wanted)
     notes.put(NOTE, note := os.urandom(TOKEN_BYTES) + version)
     return note

@@ -13,6 +13,7 @@ import phantomdb
 from phantomdb.core._ext.sharding.placement import Rule
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.query.planning.routes import hash_slot_function
+from phantomdb.core.storage.limits import FORMAT_OF_TYPES
 from phantomdb.core.tables.sharding_rules import rules_of
 from phantomdb.core.values import Kind
 from phantomdb.frontends.sql.routes import Destination, NotLearned, TextRoutes
@@ -103,7 +104,7 @@ def test_a_value_that_no_row_has_is_no_error_and_spoils_no_route(sql: Any, odd: 
 
 def test_several_hashed_columns_give_the_hash_slot_of_their_row(sql: Any) -> None:
     layout = sql.session.engine.tables.layouts.of(sql.session.catalog.table(sql.session.engine.table_ids(["pair"])[0]))
-    rule, routes = Rule(rules_of(layout)[layout.table.id]), TextRoutes()
+    rule, routes = Rule(rules_of(layout, FORMAT_OF_TYPES)[layout.table.id]), TextRoutes()
     for number in range(20):
         row = f"é{number}", uuid.UUID(int=number), Decimal(number)
         text = f"SELECT * FROM pair WHERE a = '{row[0]}' AND b = '{row[1]}' AND c = {number}"
