@@ -104,7 +104,7 @@ class Participant(ParticipantFields):
         fragments: Fragments | None = None,
     ) -> None:
         leading = LeadingEngine(store.engine, group, is_leased=_is_leased)
-        super().__init__(leading, store.replica, hash_slots)
+        ParticipantFields.__init__(self, leading, store.replica, hash_slots)
         self.store, self._search, self._fragments = store, search, fragments
         self.engine, self.group = store.engine, group
         self.is_draining = False  # transactions that hold nothing here yet have to wait
