@@ -52,6 +52,20 @@ def test_a_row_without_a_value_is_written_in_its_tenants_group(
     change_and_verify(db)
 
 
+@pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
+def test_a_trigger_and_a_savepoint_leave_the_nulls_with_their_rows(
+    db: phantomdb.Database, groups: LocalGroups, level: str
+) -> None:
+    db.sql(f"""{TABLE}; {INDEXES[0]};
+        CREATE FUNCTION forget() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.email := NULL; RETURN NEW; END';
+        CREATE TRIGGER forget BEFORE INSERT ON person FOR EACH ROW EXECUTE FUNCTION forget()""")
+    db.sql(f"""BEGIN ISOLATION LEVEL {level};
+        INSERT INTO person SELECT n % 20, n, 'the same' FROM generate_series(1, 200) n;
+        SAVEPOINT filled; UPDATE person SET email = id; ROLLBACK TO filled; COMMIT""")
+    assert counts(db, groups, "person", "one") == counts(db, groups, "person")
+    change_and_verify(db)
+
+
 def test_a_search_for_null_reads_the_entries_of_all_groups(db: phantomdb.Database) -> None:
     db.sql(f"{TABLE}; {INDEXES[0]}")
     db.sql("INSERT INTO person SELECT n, n, CASE WHEN n > 20 THEN n END FROM generate_series(1, 5000) n; ANALYZE")
