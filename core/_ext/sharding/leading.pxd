@@ -23,7 +23,7 @@ cdef class Checks:
     cdef bint depends                # on its snapshot
     cdef bint only_locks
 
-    # Makes these the checks of another transaction. That keeps their memory, which costs more than a small check.
+    # Makes these the checks of another transaction. New memory for them would cost more than a small check does.
     cdef int reset(self, uint64_t since, bytes reads, bytes writes, bint validates_writes, uint64_t holder,
                    uint32_t hash_slots) except -1
     cdef int add_key(self, const Operation *read) except -1
