@@ -233,6 +233,7 @@ class Database(Resource):
         if session is None:
             self.store.check_usable()
             session = self._instance.session()
+            session.is_implicit = True
             with self._mutex:
                 self._sessions.add(session)
             self._threads.session, self._threads.end = session, _SessionCloser(session)

@@ -90,6 +90,8 @@ session_runs.set_classes(
 class Session(DefiningSession):
     """Made by Database.session()."""
 
+    is_implicit = False  # Database has made it for a thread, so to the program its frontends are the database's
+
     def __init__(
         self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
     ) -> None:
@@ -137,6 +139,7 @@ class Session(DefiningSession):
 
     def _choose_executor(self) -> None:
         """Chooses the executor for the role. Only the admin's plans run without the guard."""
+        self.transaction_state.role = self.identity.role
         if self.identity.role is Role.ADMIN:
             self.executor = self._unguarded
         else:
