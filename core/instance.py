@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 
 KV_PREFIX = 0x6B  # b"k": the raw keyspace; other prefixes belong to catalog and tables
 _NOT_WRITABLE = {errno.EACCES, errno.EPERM, errno.EROFS}
-_ADDRESS = re.compile(r".*://.*|[\w.-]+:\d+")
+_ADDRESS = re.compile(r"(?>.*?://).*|[\w.-]+:\d+")
 MEMORY = ":memory:"  # begins the path of a database without files, as in SQLite and DuckDB
 OpenStore = Callable[["str | os.PathLike[str]", Options], LocalStore]
 

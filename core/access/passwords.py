@@ -9,11 +9,11 @@ import hmac
 import re
 import secrets
 import stringprep
-import unicodedata
 from contextlib import suppress
 from typing import NamedTuple
 
 from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue
+from phantomdb.core.support.normal_forms import normalize
 
 ITERATIONS, SALT_BYTES, KEY_BYTES = 4096, 16, 32
 _PREFIX = "SCRAM-SHA-256$"
@@ -69,7 +69,7 @@ def _prepared(password: str) -> str:
             for character in password
         ]
     )
-    text = unicodedata.normalize("NFKC", mapped)
+    text = normalize("NFKC", mapped)
     if not text or any(is_in(character) for character in text for is_in in _PROHIBITED):
         return password
     is_mixed = any(map(stringprep.in_table_d1, text)) and (

@@ -69,7 +69,7 @@ def changes_rights(text: str) -> bool:
 
 
 def ends_transaction(text: str) -> bool:
-    return re.fullmatch(r"(?i)\s*(commit|end|rollback|abort)\b[\w\s]*;?\s*", text) is not None
+    return re.fullmatch(r"(?i)\s*(commit|end|rollback|abort)\b[\w\s]*+;?\s*", text) is not None
 
 
 def trace_id(trace_parent: str) -> str:

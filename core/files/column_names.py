@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import unicodedata
 from collections.abc import Sequence
 
 from phantomdb.core.catalog.names import MAX_NAME_BYTES
+from phantomdb.core.support.normal_forms import normalize
 
 
 def unique_names(names: Sequence[str]) -> list[str]:
@@ -25,7 +25,7 @@ def unique_names(names: Sequence[str]) -> list[str]:
 def names_of_columns(fields: Sequence[str]) -> list[str]:
     """Returns the column names of a new table for a file's fields: in lower case, as SQL reads names without quotes."""
     names = [
-        unicodedata.normalize("NFC", " ".join(field.split())).lower() or f"column{position}"
+        normalize("NFC", " ".join(field.split())).lower() or f"column{position}"
         for position, field in enumerate(fields, 1)
     ]
     shorter = [_cut(name, MAX_NAME_BYTES) for name in names]

@@ -94,7 +94,7 @@ class IntervalType(Primitive):
         if self.fields == ["minute", "second"]:
             text = re.sub(r"(?<![\d:])(\d+:\d+)(?![\d:])", r"0:\1", text, count=1)
         *earlier, number = text.split() or [""]
-        if not re.fullmatch(r"[+-]?(?:\d+\.?\d*|\.\d+)", number) or (earlier and earlier[-1][-1] in ":-PT"):
+        if not re.fullmatch(r"[+-]?(?:\d++\.?\d*+|\.\d+)", number) or (earlier and earlier[-1][-1] in ":-PT"):
             return text
         last = self.fields[-1]
         if earlier and last in ("hour", "minute", "second") and re.fullmatch(r"[+-]?\d+", earlier[-1]):

@@ -31,7 +31,7 @@ _WHOLE_DIGITS = 17
 _QUOTIENTS = EXACT.copy()
 _QUOTIENTS.prec, _QUOTIENTS.rounding = 38, ROUND_05UP
 _CENTS = struct.Struct(">q")
-_AMOUNT = pattern(r"\s*\$?\s*([-+(]?)\s*\$?\s*([\d,]*(?:\.\d*)?)([\s)$+-]*)", re.ASCII)
+_AMOUNT = pattern(r"\s*+\$?\s*+([-+(]?)\s*+\$?\s*+([\d,]*+(?:\.\d*+)?)([\s)$+-]*+)", re.ASCII)
 
 
 def amount_of(number: Decimal, rounding: str = ROUND_HALF_UP) -> Decimal:

@@ -26,7 +26,7 @@ from phantomdb.core.values import JSON_NULL, JsonNull
 from phantomdb.core.values.json import read_int, read_number, scalar_text, written
 
 START, _ENCODED, _END = "\1", "\2", "\3"
-_MARKED = pattern(f"{START}([^{_ENCODED}]*){_ENCODED}([^{_END}]*){_END}")
+_MARKED = pattern(f"{START}([^{START}{_ENCODED}]*){_ENCODED}([^{_END}]*){_END}")
 
 
 def unmarked(stored: str) -> str:

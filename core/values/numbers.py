@@ -33,7 +33,7 @@ NAN, INFINITY = Decimal("NaN"), Decimal("Infinity")
 
 INT_LIMITS = {16: (-(2**15), 2**15 - 1), 32: (-(2**31), 2**31 - 1), 64: (-(2**63), 2**63 - 1)}
 _INT_TEXT = pattern(r"[ \t\n\r\f\v]*[+-]?[0-9]+[ \t\n\r\f\v]*", re.ASCII)
-_NUMBER_TEXT = pattern(r"[ \t\n\r\f\v]*[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][+-]?[0-9]+)?[ \t\n\r\f\v]*", re.ASCII)
+_NUMBER_TEXT = pattern(r"[ \t\n\r\f\v]*[+-]?([0-9]++\.?[0-9]*+|\.[0-9]+)([eE][+-]?[0-9]+)?[ \t\n\r\f\v]*", re.ASCII)
 _SPECIAL_TEXT = pattern(r"\s*([+-]?inf(inity)?|nan)\s*", re.ASCII | re.IGNORECASE)
 
 

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from phantomdb.cli.catalog import Description, Query
 
 _COPY = re.compile(
-    r"(?P<what>.*?)\s+(?P<direction>from|to)\s+(?P<path>'(?:[^']|'')*'|[^\s']\S*)(?P<rest>.*)",
+    r"(?P<what>.*?)(?<!\s)\s+(?P<direction>from|to)\s+(?P<path>'(?:[^']|'')*'|[^\s']\S*)(?P<rest>.*)",
     re.IGNORECASE | re.DOTALL,
 )
 

@@ -28,8 +28,8 @@ if TYPE_CHECKING:
     from phantomdb.cli.catalog import Names
     from phantomdb.cli.shell_state import ShellState
 
-_WORD = re.compile(r"\w*$")
-_QUALIFIED = re.compile(r"(\w+)\.(\w*)$")
+_WORD = re.compile(r"(?<!\w)\w*$")
+_QUALIFIED = re.compile(r"\b(\w+)\.(\w*)$")
 # Keywords that precede a table name.
 _BEFORE_TABLE = re.compile(
     r"\b(from|join|into|update|table|truncate|analyze|references|copy|index\s(\w+\s+)?on)"

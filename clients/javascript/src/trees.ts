@@ -57,7 +57,7 @@ function decimal(text: string): number[] | undefined {
   const [, sign, whole, fraction = "", exponent = "0"] = NUMBER.exec(text) ?? [];
   if (whole === undefined) return undefined;
   const significant = (whole + fraction).replace(/^0+/, "");
-  const pairs = significant.replace(/0+$/, "").match(/\d\d?/g);
+  const pairs = significant.replace(/(?<!0)0+$/, "").match(/\d\d?/g);
   if (!pairs) return [0x22];
   const bytes = [...integer(BigInt(significant.length - fraction.length + Number(exponent))),
     ...pairs.map((pair, at) => 2 * Number(pair.padEnd(2, "0")) + Number(at < pairs.length - 1))];

@@ -15,7 +15,7 @@ _IsValid = Callable[[str], bool]
 
 def _number(least: int, most: int = 2**31 - 1) -> _IsValid:
     return lambda text: (
-        bool(re.fullmatch(r"-?[0-9]*\.?[0-9]+([eE][-+]?[0-9]+)?", text)) and least <= float(text) <= most
+        bool(re.fullmatch(r"-?([0-9]*\.)?[0-9]+([eE][-+]?[0-9]+)?", text)) and least <= float(text) <= most
     )
 
 

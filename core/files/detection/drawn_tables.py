@@ -17,7 +17,7 @@ import re
 from collections.abc import Callable, Sequence
 
 HEAD_LINES = 10  # the header must be within these
-_RULE = re.compile(r"[ |+:=\-\u2500-\u257f]*[=\-\u2500-\u257f]{2}[ |+:=\-\u2500-\u257f]*| *\|( *:?-+:? *\|)+ *")
+_RULE = re.compile(r"(?=.*?[=\-\u2500-\u257f]{2})[ |+:=\-\u2500-\u257f]*| *\|( *:?-+:? *\|)+ *")
 _BESIDE = re.compile(r"[|+\u2502-\u257f]")  # what a rule has between columns
 _DASHES = re.compile(r"-+")
 _ESCAPED = re.compile(r"\\([!-/:-@\[-`{-~])")

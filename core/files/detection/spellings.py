@@ -11,10 +11,11 @@ from __future__ import annotations
 
 import datetime
 import re
-import unicodedata
 from collections.abc import Callable, Sequence
 
 from msgspec import Struct
+
+from phantomdb.core.support.normal_forms import normalize
 
 SPACES = " \u00a0\u202f\u2009"
 _MINUS = str.maketrans({"\u2212": "-"})
@@ -36,7 +37,7 @@ _HAS_DIGIT = re.compile(r"\d", re.ASCII)
 
 def _narrow(text: str) -> str:
     """Strips blanks, and replaces full-width digits with ASCII."""
-    return text.strip() if text.isascii() else unicodedata.normalize("NFKC", text).strip()
+    return text.strip() if text.isascii() else normalize("NFKC", text).strip()
 
 
 def _signed(text: str) -> str:

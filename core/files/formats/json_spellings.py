@@ -13,12 +13,13 @@ import re
 _TEXT = r'"(?:[^"\\]|\\.)*+"'
 _PART = re.compile(
     rf"""(?P<text>{_TEXT}|'(?:[^'\\]|\\.)*+'|“[^”]*+”)
+    |["'“].*  # a quote that is never closed; the rest is left as it is
     |(?P<comment>//[^\n]*+|/\*(?:.*?\*/|.*)|\#[^\n]*+|^```[^\n]*+)
     |\d[\w.+-]*+
     |(?P<name>-?[^\W\d][\w$]*+)(?P<colon>\s*+:)?""",
     re.VERBOSE | re.DOTALL | re.MULTILINE,
 )
-_LAST_COMMA = re.compile(rf"({_TEXT})|,(?=\s*+[\]}}])", re.DOTALL)
+_LAST_COMMA = re.compile(rf'({_TEXT}|".*)|,(?=\s*+[\]}}])', re.DOTALL)
 _ASSIGNMENT = re.compile(r"\s*(?:(?:var|let|const)\s+)?[\w$.]+\s*=(?=\s*[\[{])|\s*export\s+default\b")
 _ESCAPE = re.compile(r'\\x([0-9a-fA-F]{2})|\\(.)|(["\n\r\t])', re.DOTALL)
 _BARE = {'"': '\\"', "\n": "\\n", "\r": "\\r", "\t": "\\t"}

@@ -16,7 +16,7 @@ from phantomdb.core.values import Kind, Type
 from phantomdb.core.values.casts import to_text
 
 ROWS_MAX, TEXT_MAX = 1 << 20, 32_767  # of a sheet, of a cell
-_NO_RESULT = re.compile(rb"</f>\s*(<v>\s*</v>|<v\s*/>)?\s*</c>")
+_NO_RESULT = re.compile(rb"</f>\s*+(<v>\s*</v>|<v\s*/>)?\s*</c>")
 DIGITS_MAX = 15  # that a spreadsheet keeps of a number
 
 

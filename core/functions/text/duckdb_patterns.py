@@ -24,7 +24,7 @@ _COMMON = pattern(rf"(?:(?:{_ATOM})(?:[*+?]|\{{\d\d?(?:,\d?\d?)?\}})?|\((?:\?:)?
 _OF_ASCII = pattern(r"\\[dDwW]")
 _LITERAL_PART = pattern(rf"{_ESCAPE}|\[\^?(?:{_MEMBER})+-?\]")
 _REPLACEMENT = pattern(r"(?:[^\\]|\\[1-9])*")
-_SIMILAR_PART = pattern(r"\[[^]]*\]|\\?.")
+_SIMILAR_PART = pattern(r"\[[^]]*\]?|\\?.")
 _OF_SIMILAR = {"%": ".*", "_": ".", "(": "(?:", ".": r"\.", "^": r"\^", "$": r"\$"}
 _LIKE_ESCAPES = ("", *"\\/!#^|~=$")
 

@@ -5,7 +5,6 @@ Case is changed letter by letter, so that a text keeps its length in every langu
 
 from __future__ import annotations
 
-import unicodedata
 from collections.abc import Callable, Sequence
 from functools import cache, partial
 from typing import Any, AnyStr
@@ -20,6 +19,7 @@ from phantomdb.core.functions import duckdb_casts
 from phantomdb.core.functions.duckdb_sql import ASCII, PYTHON, fast
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import DuckDBSql, Like, Volatility, scalar
+from phantomdb.core.support.normal_forms import normalize
 from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, Type, casts
 from phantomdb.core.values.lengths import LENGTH_MAX, limited
 
@@ -475,7 +475,7 @@ scalar(
     "normalize",
     (TEXT, TEXT),
     TEXT,
-    lambda text, form="NFC": unicodedata.normalize(_normal_form(form), text),
+    lambda text, form="NFC": normalize(_normal_form(form), text),
     None,
     "the text in a Unicode normal form",
     optional=1,
@@ -484,7 +484,7 @@ scalar(
     "is_normalized",
     (TEXT, TEXT),
     BOOL,
-    lambda text, form="NFC": unicodedata.is_normalized(_normal_form(form), text),
+    lambda text, form="NFC": normalize(_normal_form(form), text) == text,
     None,
     "whether the text is in a Unicode normal form",
     optional=1,

@@ -11,11 +11,11 @@ All take their stop words and stems from core/text_search. The language "simple"
 from __future__ import annotations
 
 import re
-import unicodedata
 from collections.abc import Callable
 from functools import cache, lru_cache, partial
 from hashlib import blake2b
 
+from phantomdb.core.support.normal_forms import normalize
 from phantomdb.core.text_search.configurations import LANGUAGES, NAMES, SIMPLE, configuration
 
 Analyzer = Callable[[str], list[tuple[bytes, int]]]  # each lexeme of a text, with the number of its word
@@ -90,7 +90,7 @@ def lower_case(text: str) -> str:
 def without_diacritics(text: str) -> str:
     if text.isascii():
         return text
-    return unicodedata.normalize("NFC", _DIACRITICS.sub("", unicodedata.normalize("NFD", text)))
+    return normalize("NFC", _DIACRITICS.sub("", normalize("NFD", text)))
 
 
 def shortened(name: bytes) -> bytes:

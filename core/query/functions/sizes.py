@@ -17,6 +17,7 @@ from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedDat
 from phantomdb.core.functions.registry import Like, Volatility, scalar
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BIGINT, INT, NUMERIC, TEXT, Type
+from phantomdb.core.values.numbers import EXACT, int_from_numeric, read_numeric
 
 ENTRY_BYTES = 24  # about the size of an index entry
 # (unit, limit of the sizes shown in it, base 2 logarithm of the unit in bytes)
@@ -28,7 +29,7 @@ _UNITS = (
     ("TB", 20 * 1024 - 1, 40),
     ("PB", 20 * 1024 - 1, 50),
 )
-_SIZE = pattern(r"\s*([-+]?(?:\d+\.?\d*|\.\d+)(?:[eE][-+]?\d+)?)\s*([A-Za-z]*)\s*")
+_SIZE = pattern(r"\s*([-+]?(?:\d++\.?\d*+|\.\d+)(?:[eE][-+]?\d+)?)\s*+([A-Za-z]*)\s*")
 
 
 def _bytes(table: Table) -> tuple[int, int]:
@@ -170,7 +171,7 @@ def _bytes_of_text(text: str) -> int:
     bits = {"": 0, "b": 0, **{unit.lower(): bits for unit, _, bits in _UNITS}}.get(name.lower())
     if bits is None:
         raise InvalidParameterValue(f'invalid size: "{text}"; units are "bytes", "B", "kB", "MB", "GB", "TB", and "PB"')
-    return int(Decimal(number) * (1 << bits))
+    return int_from_numeric(EXACT.multiply(read_numeric(number), 1 << bits), 64)
 
 
 for _type in (BIGINT, NUMERIC):

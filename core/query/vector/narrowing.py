@@ -16,7 +16,7 @@ from __future__ import annotations
 import re
 from functools import lru_cache
 
-_WIDENED = re.compile(r"""'(?:[^']|'')*'|"(?:[^"]|"")*"|(?:\d+|TRUE)/\*for (\w+)\*/""")
+_WIDENED = re.compile(r"""'(?:[^']|'')*'|"(?:[^"]|"")*"|(?:(?<!\d)\d+|TRUE)/\*for (\w+)\*/""")
 
 
 def narrowed(sql: str) -> str | None:

@@ -183,7 +183,7 @@ def _bound_anew(ddl: DdlContext, queries: QueryBinder, table: Table) -> Table:
 
 
 def _names_function(catalog: Catalog, text: str) -> bool:
-    called = {name.lower() for name in re.findall(r'(\w+)"?\s*\(', text)}
+    called = {name.lower() for name in re.findall(r'\b(\w+)"?\s*\(', text)}
     return any(isinstance(item, Function) and item.name.lower() in called for item in catalog.objects.values())
 
 

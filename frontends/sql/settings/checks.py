@@ -112,7 +112,7 @@ def time_shown(text: str) -> str:
 
 def amount(name: str, text: str) -> str:
     """Checks a number, which may have a unit of memory or of time."""
-    found = re.fullmatch(r"\s*([+-]?(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?)\s*(|[kMGT]?B|[um]?s|min|h|d)\s*", text)
+    found = re.fullmatch(r"\s*([+-]?(?:\d++\.?\d*+|\.\d+)(?:[eE][+-]?\d+)?)\s*+(|[kMGT]?B|[um]?s|min|h|d)\s*", text)
     if found is None:
         raise InvalidParameterValue(f'invalid value for parameter "{name}": "{text}"')
     return found[1] + found[2]

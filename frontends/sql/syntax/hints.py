@@ -27,7 +27,7 @@ _SYNTAX = (
     (r"\bALTER\s+TABLE\s+\S+\s+(MODIFY|CHANGE)\b", "ALTER COLUMN name TYPE type, and RENAME COLUMN name TO other"),
     (r"\bON\s+UPDATE\s+(NOW|CURRENT_TIMESTAMP)\b", "nothing that sets a column by itself: name it in UPDATE ... SET"),
     (r"^\s*(UPDATE|DELETE)\b.*\bLIMIT\b", "WHERE key IN (SELECT key FROM ... LIMIT count)"),
-    (r"^\s*DELETE\s+(?!FROM\b)", "DELETE FROM table"),
+    (r"^\s*DELETE\s++(?!FROM\b)", "DELETE FROM table"),
     (r"\bWITH\s+ROLLUP\b", "GROUP BY ROLLUP (a, b)"),
     (r"\bLIMIT\s+\S+\s*,", "LIMIT count OFFSET start"),
     (r"\bSELECT\s+TOP\b", "LIMIT count at the end"),

@@ -177,7 +177,7 @@ def _calls_of_extensions(_directory: Directory, member: Member) -> set[str]:
         texts = [item.text]
     elif isinstance(item, Domain) and item.default is not None:
         texts = [item.default.text]
-    return EXTENSION_OF.keys() & re.findall(r"(\w+)\s*\(", "\n".join(texts).lower())
+    return EXTENSION_OF.keys() & re.findall(r"\b(\w+)\s*\(", "\n".join(texts).lower())
 
 
 @table(

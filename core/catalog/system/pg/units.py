@@ -8,7 +8,7 @@ from phantomdb.core.support.pattern import pattern
 
 _BYTES = {"B": 1, "kB": 1 << 10, "8kB": 8 << 10, "MB": 1 << 20, "GB": 1 << 30, "TB": 1 << 40}
 _MILLISECONDS = {"us": 0.001, "ms": 1, "s": 1000, "min": 60_000, "h": 3_600_000, "d": 86_400_000}
-_AMOUNT = pattern(r"\s*([+-]?(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?)\s*([A-Za-z]+)\s*")
+_AMOUNT = pattern(r"\s*([+-]?(?:\d++\.?\d*+|\.\d+)(?:[eE][+-]?\d+)?)\s*([A-Za-z]+)\s*")
 _NAMES = {
     "B": "log_parameter_max_length log_parameter_max_length_on_error",
     "kB": """gin_pending_list_limit log_temp_files logical_decoding_work_mem maintenance_work_mem max_stack_depth
