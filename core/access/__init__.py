@@ -5,6 +5,7 @@ guard.py       the pass over a bound plan: checks the rights, adds the policies 
 executor.py    the executor of a session that is not the admin's: no plan runs without the pass
 rows.py        the same rules for frontends that read and write rows one by one
 changes.py     the same rules for change feeds; visible_rows.py: for the rows that a commit shows or hides
+newer_rights.py the newest rules in a transaction whose snapshot stays
 reach.py       all that a role can reach, for an operator to review
 definitions.py which changes of the catalog a role may make; calls.py: what its stored definitions may call
 owners.py      the owners of new objects, and OWNER TO

@@ -299,6 +299,7 @@ class Guard:
         """Checks the rights on the views that a view names. Its query contains theirs, so the scans alone do not tell
         what it reads of them."""
         self._used.add(view.id)
+        self.rights.require_current(view)
         require_calls(self.catalog, view, view.query)
         if (reader := self._reader_in(view)) is not None:
             with self._with_rights(reader):

@@ -12,6 +12,7 @@ from collections.abc import Collection, Iterable, Iterator
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core import context
 from phantomdb.core.access.privileges import of_owner
 from phantomdb.core.catalog.kinds import KINDS
 from phantomdb.core.catalog.objects import (
@@ -29,6 +30,7 @@ from phantomdb.core.catalog.objects import (
     Table,
     View,
 )
+from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import InsufficientPrivilege
 from phantomdb.core.roles import BUILT_IN, PREDEFINED, PUBLIC, AnyRole, Role
 from phantomdb.core.support.old_members import old_members
@@ -123,6 +125,7 @@ class Rights:
         if own is None and isinstance(role, str) and role != PUBLIC and role not in PREDEFINED:
             raise InsufficientPrivilege(f'role "{role}" does not exist')
         self.role, self._objects = role, catalog.objects
+        self._unusable = catalog.newer_rights.unusable if catalog.newer_rights else frozenset()
         self.names = frozenset((*inherited, PUBLIC))
         self.role_ids = frozenset([item.id for item in inherited.values() if item is not None])
         self.role_id = own.id if own is not None and isinstance(role, str) else 0
@@ -265,6 +268,7 @@ class Rights:
 
     def policies(self, table: Table, command: str) -> list[Policy]:
         """Returns the policies that apply to the role for "select", "insert", "update" or "delete", sorted by name."""
+        self.require_current(table)
         return sorted(
             (
                 policy
@@ -273,6 +277,13 @@ class Rights:
             ),
             key=lambda policy: policy.name,
         )
+
+    def require_current(self, relation: Table | View) -> None:
+        """Raises RetryableConflict if the relation has new rules that cannot apply to the transaction's snapshot."""
+        if relation.id in self._unusable:
+            raise RetryableConflict(
+                f'the rules for "{relation.name}" have changed since the snapshot; run the transaction again'
+            )
 
     def sees_all(self, table: Table) -> bool:
         """Whether the role may read every row and column, so that statistics about the table tell it nothing new."""
@@ -350,6 +361,17 @@ def not_owner(item: Owned) -> InsufficientPrivilege:
 def owner_rights(catalog: Catalog, item: Owned) -> Rights | None:
     """The rights of the object's owner; None: it is the admin."""
     return rights_of(catalog, item.owned_by) if item.owned_by else None
+
+
+def require_connect(catalog: Catalog, database: str) -> None:
+    """Raises InsufficientPrivilege unless the running statement may read the definitions of the database. Only
+    PostgreSQL's protocol has a login to a database, so other sessions can name one that is closed to them."""
+    entry = catalog.database(database)
+    if entry is None or entry.grants is None or not isinstance(role := context.current().role, str):
+        return
+    if not rights_of(catalog, role).may("connect", entry):
+        caller = context.caller()
+        rights_of(catalog, role if caller is None else caller[0].identity.login[1]).require("connect", entry)
 
 
 def usable_schemas(catalog: Catalog, role: AnyRole, database: str, search_path: Iterable[str]) -> list[str]:

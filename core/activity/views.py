@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.access.rights import memberships
 from phantomdb.core.activity import reports, texts
-from phantomdb.core.activity.messages import LockReport, Login, Report, StatementReport
+from phantomdb.core.activity.messages import LockReport, Login, Report, SessionReport, StatementReport
 from phantomdb.core.catalog.objects import Schema
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.ownership import role_oids
-from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidParameterValue
+from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidParameterValue, ObjectInUse
 from phantomdb.core.query.notices import warning
 from phantomdb.core.roles import BUILT_IN, Role
 from phantomdb.core.storage.locks.modes import CONFLICTS, Mode
@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 Row = dict[str, object]
 HIDDEN = "<insufficient privilege>"
 LOOK_S = 0.05  # between two looks whether a terminated session has let go
+LEAVING_S = 5.0  # how long DROP DATABASE waits for other sessions to end, as in PostgreSQL
 
 
 class Viewer:
@@ -234,12 +235,45 @@ class Viewer:
             return False
         if pid != session.backend.number and not self._may_signal(found.login):
             raise InsufficientPrivilege("permission denied: only an admin may end the statements of another role")
-        is_away = (own := session.backend.all.get(pid)) is not None and own.is_away
-        is_sent = (not is_away and reports.signal(session.engine, pid, ends=ends)) or (
-            self._nodes is not None and self._nodes.signal(found.node, pid, ends=ends)
-        )
+        is_sent = self._send(found, ends=ends)
         stopping.check()  # it may be its own
         return is_sent and (not timeout_ms or self._wait_for(pid, timeout_ms))
+
+    def _send(self, target: SessionReport, *, ends: bool) -> bool:
+        is_away = (own := self._session.backend.all.get(target.pid)) is not None and own.is_away
+        return (not is_away and reports.signal(self._session.engine, target.pid, ends=ends)) or (
+            self._nodes is not None and self._nodes.signal(target.node, target.pid, ends=ends)
+        )
+
+    def _others_in(self, database: str) -> list[SessionReport]:
+        return [
+            one for one in self._ask().sessions if one.database == database and one.pid != self._session.backend.number
+        ]
+
+    def require_unused(self, database: str) -> None:
+        """Raises ObjectInUse if the database has other sessions. It waits a little, since a client that has just closed
+        its connection may still be listed."""
+        deadline = time.monotonic() + LEAVING_S
+        with stopping.waiting():
+            while others := self._others_in(database):
+                if time.monotonic() >= deadline:
+                    count = "is 1 other session" if len(others) == 1 else f"are {len(others)} other sessions"
+                    raise ObjectInUse(
+                        f'database "{database}" is being accessed by other users',
+                        detail=f"There {count} using the database. WITH (FORCE) ends the sessions.",
+                    )
+                stopping.check()
+                time.sleep(LOOK_S)
+
+    def terminate_all_in(self, database: str) -> None:
+        """Ends the other sessions of a database. Raises InsufficientPrivilege, and ends none, unless it may end all."""
+        others = self._others_in(database)
+        if not all(self._may_signal(one.login) for one in others):
+            raise InsufficientPrivilege(
+                f'permission denied to end the sessions of other roles in database "{database}"'
+            )
+        for one in others:
+            self._send(one, ends=True)
 
     def _wait_for(self, pid: int, timeout_ms: int) -> bool:
         deadline = time.monotonic() + timeout_ms / 1000

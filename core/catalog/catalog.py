@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from copy import copy
 from itertools import repeat
-from typing import Any, TypeVar, cast
+from typing import Any, NamedTuple, TypeVar, cast
 
 from phantomdb.core.catalog.kinds import KINDS, duplicate_error
 from phantomdb.core.catalog.maps import PersistentMap
@@ -74,6 +74,14 @@ def _no_ids() -> int:
     raise RuntimeError("this catalog is read-only: it has no source of ids")
 
 
+class NewerRights(NamedTuple):
+    """What a catalog has taken from a later one: core/access/newer_rights.py."""
+
+    source: Catalog
+    replaced: Mapping[int, tuple[CatalogObject | None, CatalogObject | None]]  # by id: (as stored, as shown)
+    unusable: frozenset[int]  # the relations whose new rules need definitions that this catalog lacks
+
+
 class Catalog:
     """Use the methods below for look-ups. `objects`: by id; never modify it. `new_id`: returns an id that no object has
     had or will have."""
@@ -90,6 +98,7 @@ class Catalog:
         "_users",
         "mentions",
         "new_id",
+        "newer_rights",
         "objects",
         "rights",
         "stored_version",
@@ -103,6 +112,7 @@ class Catalog:
         self._extensions: dict[int, dict[str, Extension]] | None = None  # by database; made on first use
         self._listed: dict[int, list[CatalogObject]] = {}  # the databases, roles and schemas, by scope; likewise
         self.rights: dict[object, Any] = {}  # by role: core/access/rights.py
+        self.newer_rights: NewerRights | None = None
         # Of kinds/dependencies.py, by id. All catalogs that are derived from this one share it.
         self.mentions: dict[int, tuple[CatalogObject, frozenset[int]]] = {}
         items = list(objects)
@@ -201,6 +211,12 @@ class Catalog:
         """The id of the database that an object belongs to; 0 for a role or a database."""
         scope = self.objects.get(scope_of(item))
         return 0 if scope is None else scope.database if isinstance(scope, Schema) else scope.id
+
+    def id_within(self, database: str, number: int) -> int:
+        """Returns the id, or 0 if its object belongs to another database. Roles and databases belong to all."""
+        item = self.objects.get(number)
+        home = item and self.objects.get(self.database_of(item))
+        return number if home is None or home.name == database else 0
 
     # ---------------------------------------------------------------- by name
 
@@ -429,7 +445,7 @@ class Catalog:
         old = self.objects.get(number)
         after = Catalog.__new__(Catalog)
         after.new_id, after.rights = self.new_id, {}
-        after.mentions = self.mentions
+        after.mentions, after.newer_rights = self.mentions, self.newer_rights
         after._has_roles = self._has_roles or isinstance(item, RoleDefinition)
         after._operators = self._operators
         if isinstance(item or old, Operator):

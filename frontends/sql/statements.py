@@ -241,7 +241,8 @@ class Statements:
         if id_of(oid, ARRAY) and (element := self.type_of(oid - ARRAY + TYPE)) is not None:
             return array(element)
         catalog = self.session.catalog
-        match catalog.composite(id_of(oid, TYPE)) or catalog.get(id_of(oid, TYPE)):
+        number = catalog.id_within(self.session.name, id_of(oid, TYPE))
+        match catalog.composite(number) or catalog.get(number):
             case Enumeration() as enumeration:
                 return enumerated(enumeration)
             case Composite() as composite:

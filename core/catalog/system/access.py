@@ -208,7 +208,7 @@ def _policy(context: VirtualContext) -> Iterator[Row]:
             "polrelid": oid(item.id),
             "polcmd": _COMMANDS[policy.command],
             "polpermissive": not policy.is_restrictive,
-            "polroles": [numbers[name] for name in policy.roles],
+            "polroles": [numbers[name] for name in policy.roles if name in numbers],
             "polqual": using,
             "polwithcheck": check,
         }

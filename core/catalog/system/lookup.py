@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from functools import cache
 
 from phantomdb.core import context
-from phantomdb.core.access.rights import usable_schemas
+from phantomdb.core.access.rights import require_connect, usable_schemas
 from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.extensions import EXTENSION_OF_TYPE, schemas_of_extensions
 from phantomdb.core.catalog.kinds import TYPE_CLASSES
@@ -52,13 +52,28 @@ def catalog() -> Catalog:
 
 
 def directory() -> objects.Directory:
-    return objects.directory(catalog(), context.current().database)
+    return objects.directory(catalog(), _database(catalog()))
+
+
+def _database(of: Catalog) -> str:
+    """The name of the statement's database. Raises InsufficientPrivilege if the session may not connect to it."""
+    require_connect(of, name := context.current().database)
+    return name
+
+
+def local_id(number: int, part: int = 0) -> int:
+    """id_of() for an oid that a user has given: 0 if its object is in another database. All databases share one
+    catalog, but none may show the definitions of another."""
+    of, found = catalog(), id_of(number, part)
+    if not found or isinstance(of.get(found), Database | RoleDefinition):
+        return found
+    return of.id_within(_database(of), found)
 
 
 def path(of: Catalog, schemas: list[str] | None = None) -> list[int]:
     """The ids of the schemas of these names, or of the search path."""
     now = context.current()
-    database = of.database(now.database)
+    database = of.database(_database(of))
     names = schemas or usable_schemas(of, now.role, now.database, now.search_path)
     found = (database and of.schema(database.id, name) for name in names)
     return [schema.id for schema in found if schema]
@@ -115,7 +130,7 @@ def name_of(of: Catalog, item: CatalogObject) -> str:
 
 
 def relation(number: int) -> Relation | None:
-    item = catalog().get(id_of(number))
+    item = catalog().get(local_id(number))
     return item if isinstance(item, Table | View | Sequence) else None
 
 
@@ -159,7 +174,7 @@ def relation_oid(text: str) -> int:
 def relation_name(number: int) -> str:
     """The name of a relation or index; the number if there is none."""
     of = catalog()
-    if (item := relation(number) or of.composite(id_of(number))) is not None:
+    if (item := relation(number) or of.composite(local_id(number))) is not None:
         return name_of(of, item)
     if (entry := directory().index(number)) is not None:
         return shortest(of, entry.table.schema, entry.index.name)
@@ -204,7 +219,7 @@ def schema_oid(text: str) -> int:
 
 
 def schema_name(number: int) -> str:
-    if isinstance(schema := catalog().get(id_of(number)), Schema):
+    if isinstance(schema := catalog().get(local_id(number)), Schema):
         return quote_ident(schema.name)
     return next((name for name, other in oids.SYSTEM_SCHEMAS.items() if other == number), str(number))
 
@@ -213,6 +228,17 @@ def user_type(of: Catalog, number: int) -> UserType | None:
     """The type with this oid, or the type of the elements if it is that of an array."""
     item = of.get(id_of(number, TYPE) or id_of(number, ARRAY))
     return item if isinstance(item, UserType) else None
+
+
+def local_type(number: int) -> UserType | None:
+    """user_type() for an oid that a user has given: see local_id()."""
+    return user_type(catalog(), number) if local_id(number, TYPE) or local_id(number, ARRAY) else None
+
+
+def local_type_name(number: int, modifier: int | None = None) -> str:
+    """type_name() for an oid that a user has given."""
+    is_foreign = user_type(catalog(), number) is not None and local_type(number) is None
+    return "???" if is_foreign else type_name(catalog(), number, modifier)
 
 
 def find_type(text: str) -> int | None:
@@ -265,5 +291,5 @@ def type_text(of: Catalog, type_: Type, domain: int | None = None, *, is_sized: 
 
 
 def function(number: int) -> Function | None:
-    item = catalog().get(id_of(number))
+    item = catalog().get(local_id(number))
     return item if isinstance(item, Function) else None

@@ -22,6 +22,7 @@ from mmh3 import hash_bytes
 from msgspec import Struct
 from msgspec.structs import replace
 
+from phantomdb.core.access.rights import require_connect
 from phantomdb.core.catalog.catalog import VERSION_RANDOM_BITS, Catalog
 from phantomdb.core.catalog.objects import Column, Table
 from phantomdb.core.catalog.system.objects import Directory, Selection, directory
@@ -44,6 +45,7 @@ class VirtualContext(Struct, frozen=True):
 
     @property
     def directory(self) -> Directory:
+        require_connect(self.catalog, self.database)
         return directory(self.catalog, self.database)
 
     @property

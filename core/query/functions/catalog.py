@@ -271,7 +271,7 @@ def _description(system_table: int, number: int, column: int) -> str | None:
 
     catalog, directory = _catalog(), lookup.directory()
     kind = next((name for name, other in oids.SYSTEM_TABLES.items() if other == system_table), "")
-    item = catalog.get(oids.id_of(number))
+    item = catalog.get(lookup.local_id(number))
     if kind == "pg_class" and isinstance(item, Table) and column:
         return next((f"column {part.name} of {describe(item)}" for part in item.columns if part.id == column), None)
     if kind != "pg_type" and (whole := object_at(catalog, system_table, number)) is not None:
@@ -294,7 +294,7 @@ def _description(system_table: int, number: int, column: int) -> str | None:
         return next((f"language {name}" for name, other in oids.LANGUAGES.items() if other == number), None)
     return {
         "pg_class": f"index {lookup.relation_name(number)}",
-        "pg_type": f"type {lookup.type_name(catalog, number)}",
+        "pg_type": f"type {lookup.local_type_name(number)}",
         "pg_namespace": f"schema {lookup.schema_name(number)}",
     }.get(kind)
 

@@ -57,7 +57,7 @@ def _schema_of_built_in(extension: str) -> str:
 def _relation(number: int) -> Identity:
     if (item := lookup.relation(number)) is not None:
         return _named(describe(item).removesuffix(f" {item.name}"), _schema(item), item.name)
-    if (composite := lookup.catalog().composite(oids.id_of(number))) is not None:
+    if (composite := lookup.catalog().composite(lookup.local_id(number))) is not None:
         return _named("composite type", _schema(composite), composite.name)
     if (entry := lookup.directory().index(number)) is not None:
         return _named("index", _schema(entry.table), entry.index.name)
@@ -79,7 +79,7 @@ def _column(number: int, column: int) -> Identity:
 
 
 def _type(number: int) -> Identity:
-    if (item := lookup.user_type(lookup.catalog(), number)) is not None:
+    if (item := lookup.local_type(number)) is not None:
         is_array = bool(oids.id_of(number, oids.ARRAY))
         return Identity(
             "type", _schema(item), quote_ident("_" * is_array + item.name), _qualified(item) + "[]" * is_array

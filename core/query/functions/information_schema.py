@@ -74,7 +74,7 @@ def _datetime_precision(number: int, modifier: int) -> int | None:
 def _interval_type(number: int, modifier: int) -> str | None:
     if _name(number) != "interval":
         return None
-    return lookup.type_name(lookup.catalog(), number, modifier).partition(" ")[2].upper() or None
+    return lookup.local_type_name(number, modifier).partition(" ")[2].upper() or None
 
 
 for _function, _python, _result, _column in (

@@ -112,7 +112,7 @@ def _reached_operators(name: str, schemas: list[str]) -> dict[tuple[int, ...], i
 
 
 def _is_visible_operator(number: int) -> bool:
-    item = lookup.catalog().get(oids.id_of(number))
+    item = lookup.catalog().get(lookup.local_id(number))
     return not isinstance(item, Operator) or number in _reached_operators(item.name, []).values()
 
 
@@ -147,7 +147,7 @@ def _operator_oid(text: str) -> int:
 
 def _operator_name(number: int, *, has_types: bool) -> str:
     catalog, by_oid = lookup.catalog(), _all_operators()
-    if isinstance(own := catalog.get(oids.id_of(number)), Operator):
+    if isinstance(own := catalog.get(lookup.local_id(number)), Operator):
         item = _with_oids(own)
         is_found = _is_visible_operator(number) if has_types else _find_operator(own.name) == number
         name = own.name if is_found else f"{quote_ident(catalog.schema_by_id(own.schema).name)}.{own.name}"
@@ -215,12 +215,12 @@ def _role_name(number: int) -> str:
 
 
 def _format_type(number: int | None, modifier: int | None = None) -> str | None:
-    return None if number is None else lookup.type_name(lookup.catalog(), number, modifier)
+    return None if number is None else lookup.local_type_name(number, modifier)
 
 
 def _name_of_type(number: int) -> str:
     """Unlike format_type(), regtype shows the oid if no type has it."""
-    name = lookup.type_name(lookup.catalog(), number)
+    name = lookup.local_type_name(number)
     return str(number) if name == "???" else name
 
 
@@ -254,7 +254,7 @@ define(
 
 def _is_visible_relation(number: int) -> bool | None:
     catalog = lookup.catalog()
-    if (item := lookup.relation(number) or catalog.composite(oids.id_of(number))) is not None:
+    if (item := lookup.relation(number) or catalog.composite(lookup.local_id(number))) is not None:
         return lookup.is_visible(catalog, item.schema, item.name)
     if (entry := lookup.directory().index(number)) is not None:
         return lookup.is_visible(catalog, entry.table.schema, entry.index.name)
@@ -263,7 +263,7 @@ def _is_visible_relation(number: int) -> bool | None:
 
 
 def _is_visible_type(number: int) -> bool | None:
-    item = lookup.user_type(lookup.catalog(), number)
+    item = lookup.local_type(number)
     return number in LISTED_TYPES or (
         None if item is None else lookup.is_visible(lookup.catalog(), item.schema, item.name)
     )

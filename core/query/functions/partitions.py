@@ -66,7 +66,7 @@ def _above(relation: int | str) -> list[int]:
     """The oids of a table or index and of those that it is a part of, as _tables_above()."""
     number, directory = lookup.relation_oid(str(relation)), lookup.directory()
     if (entry := directory.index(number)) is None:
-        return list(map(oid, _tables_above(id_of(number))))
+        return list(map(oid, _tables_above(lookup.local_id(number))))
     if not entry.parent:
         return [number] if tree.partitioning_of(directory.catalog, entry.table.id) else []
     return [number, *_above(entry.parent)]

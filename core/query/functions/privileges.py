@@ -125,7 +125,7 @@ def _has(
     text: str,
 ) -> bool | None:
     number = find(named) if isinstance(named, str) else named
-    asked, item = _asked(rights, text, PRIVILEGES[kind]), lookup.catalog().get(oids.id_of(number))
+    asked, item = _asked(rights, text, PRIVILEGES[kind]), lookup.catalog().get(lookup.local_id(number))
     if isinstance(item, Securable):
         return any(
             (rights.may_grant if is_option else rights.may)(privilege, item, column)

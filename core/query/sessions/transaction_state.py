@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from phantomdb.core._ext.sessions.session_fields import TransactionFields
 from phantomdb.core.catalog.objects import Sequence
-from phantomdb.core.errors import RetryableConflict, TransactionClosed
+from phantomdb.core.errors import RetryableConflict, SnapshotTooOld, TransactionClosed
 from phantomdb.core.errors.statements import (
     InvalidSavepoint,
     InvalidTransactionState,
@@ -17,6 +17,7 @@ from phantomdb.core.errors.statements import (
     TransactionAborted,
 )
 from phantomdb.core.query.sessions.settings import Settings, SettingsMark
+from phantomdb.core.roles import AnyRole, Role
 from phantomdb.core.storage.locks.holder import LockAwaited
 from phantomdb.core.storage.transactions import KeyTransaction
 
@@ -26,6 +27,8 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.locks.holder import LockMark
     from phantomdb.core.tables.rows import ConstraintModes, RowTransaction, TableStore
     from phantomdb.core.tables.temporary import TemporaryObjects
+
+_ADMIN = Role.ADMIN  # members of enums are slow to look up
 
 
 class Cursor(Protocol):
@@ -67,13 +70,15 @@ class TransactionState(TransactionFields):
     """A session has the same object for all its transactions. `transaction` and `rows` are None between them, and also
     during a statement in autocommit, except while one of its routines runs."""
 
-    __slots__ = ("_call_stack", "_settings", "_tables", "_temporary", "open_reads")
+    __slots__ = ("_call_stack", "_followed", "_settings", "_tables", "_temporary", "open_reads", "role")
 
     def __init__(
         self, tables: TableStore, temporary: TemporaryObjects, settings: Settings, call_stack: CallStack
     ) -> None:
         self._tables, self._temporary, self._settings, self._call_stack = tables, temporary, settings, call_stack
         self.open_reads: list[RowTransaction] = []  # an entry for each read that goes on between statements
+        self.role: AnyRole = _ADMIN  # the session's
+        self._followed = 0, 0  # the versions of a catalog, and of the newest one whose rights it has
 
     def current(self) -> tuple[KeyTransaction, RowTransaction]:
         """Returns the open transaction and its rows. Raises InvalidTransactionState if none is open."""
@@ -155,7 +160,7 @@ class TransactionState(TransactionFields):
 
     def renew(self, rows: RowTransaction) -> None:
         """Moves the snapshot to the newest commit before a statement: always at "read committed", and at the other
-        levels until the first query after BEGIN."""
+        levels until the first query after BEGIN. After that only the rights move."""
         transaction = rows.transaction
         if self._call_stack.is_enclosed:
             return
@@ -173,15 +178,44 @@ class TransactionState(TransactionFields):
             rows.fenced.clear()  # each statement validates its own definitions
         if transaction.renews or rows.awaits_snapshot:
             rows.catalog = self.caught_up(rows, rows.catalog)
+        elif self.role is not _ADMIN:
+            self.follow_rights(rows)
 
     def renew_for_read(self, rows: RowTransaction) -> None:
-        """Gives a read that does not run as a statement the newest rows and rights at "read committed", unless one of
-        the `open_reads` still needs the snapshot."""
+        """Gives a read that does not run as a statement the newest rights, and at "read committed" the newest rows,
+        unless one of the `open_reads` still needs the snapshot."""
         transaction = rows.transaction
         if not (transaction.renews and transaction.is_open) or self._call_stack.depth or rows in self.open_reads:
-            return
-        if self.may_be_behind(rows):
+            if self.role is not _ADMIN:
+                self.follow_rights(rows)
+        elif self.may_be_behind(rows):
             self.renew(rows)
+
+    def follow_rights(self, rows: RowTransaction) -> None:
+        """Gives the next statement the newest roles, grants and policies, although the snapshot stays."""
+        if self._call_stack.depth or self._call_stack.is_enclosed or not rows.transaction.is_open:
+            return
+        rows.catalog = self._with_newest_rights(rows, rows.catalog)
+
+    def _with_newest_rights(self, rows: RowTransaction, catalog: Catalog) -> Catalog:
+        catalogs, transaction = self._tables.catalogs, rows.transaction
+        newest = catalogs.unchanged() or catalogs.local()  # a follower has caught up before the statement
+        if newest.version == catalog.stored_version or self._followed == (catalog.version, newest.version):
+            return catalog
+        from phantomdb.core.access.newer_rights import with_newer_rights
+
+        if catalog.newer_rights is not None:
+            start = catalog.newer_rights.source
+        elif not transaction._changes_catalog:
+            start = catalogs.at(transaction)
+        else:
+            try:
+                start = catalogs.as_of(transaction.snapshot_timestamp)
+            except SnapshotTooOld:
+                raise RetryableConflict("the rights of the snapshot are unknown; run the transaction again") from None
+        catalog = with_newer_rights(catalog, start, newest)
+        self._followed = catalog.version, newest.version
+        return catalog
 
     def refresh(self, rows: RowTransaction) -> bool:
         """Moves the snapshot to now if nothing has been read yet, and returns whether it did. At "read committed" the
@@ -244,7 +278,8 @@ class TransactionState(TransactionFields):
         if stored.version == self.stored_version == catalog.stored_version:
             return catalog
         self.stored_version = stored.version
-        return self._temporary.moved(catalog, stored)
+        moved = self._temporary.moved(catalog, stored)
+        return moved if catalog.newer_rights is None else self._with_newest_rights(rows, moved)
 
     def catalog_after_undo(self, rows: RowTransaction, earlier: Catalog) -> Catalog:
         """Returns the catalog to go on with after a rollback to the catalog `earlier`. The snapshot may have moved
@@ -264,6 +299,10 @@ class TransactionState(TransactionFields):
         if (stored := self._tables.catalogs.at(rows.transaction)) is catalog:
             return None
         permanent = self._temporary.without(catalog)
+        if permanent.newer_rights is not None:
+            from phantomdb.core.access.newer_rights import without_newer_rights
+
+            permanent = without_newer_rights(permanent)
         is_saved = permanent.version == stored.version or (
             permanent is not catalog and not any(permanent.objects.differences(stored.objects))
         )

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
+from phantomdb.core import context
 from phantomdb.core.access.owners import with_owner
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.definition import create_database
@@ -19,7 +20,7 @@ from phantomdb.core.errors.statements import (
     InsufficientPrivilege,
     UndefinedDatabase,
 )
-from phantomdb.core.roles import OWNER
+from phantomdb.core.roles import OWNER, Role
 from phantomdb.frontends.sql.definitions.nodes import only, option_text, options
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 
@@ -100,7 +101,7 @@ def bind_alter_database(ddl: DdlContext, node: pg.AlterDatabaseStmt) -> None:
 
 def bind_drop_database(ddl: DdlContext, node: pg.DropdbStmt) -> None:
     """Binds DROP DATABASE."""
-    only(ddl, node, "dbname", "missing_ok", "options")  # FORCE is the only option, and no session is in the way
+    only(ddl, node, "dbname", "missing_ok", "options")  # FORCE is the only option
     name = node["dbname"]
     database = ddl.names.catalog.database(name)
     if database is None:
@@ -111,4 +112,20 @@ def bind_drop_database(ddl: DdlContext, node: pg.DropdbStmt) -> None:
         raise DependentObjects("cannot drop the currently open database")
     else:
         ddl.require_owner(database)
-        ddl.add(partial(drop_objects, ids=[database.id], cascade=True))
+        ddl.add(partial(_dropped, database, is_forced="options" in node))
+
+
+def _dropped(database: Database, catalog: Catalog, *, is_forced: bool) -> Change:
+    """Raises ObjectInUse if the database has other sessions, unless it `is_forced` to end them."""
+    from phantomdb.core.activity.views import Viewer
+
+    if (caller := context.caller()) is not None:
+        session = caller[0]
+        if not isinstance(session.identity.role, str):  # before any session is ended
+            session.identity.require(Role.ADMIN, "change definitions")
+        viewer = Viewer(session, catalog)
+        if is_forced:
+            viewer.terminate_all_in(database.name)
+        else:
+            viewer.require_unused(database.name)
+    return drop_objects(catalog, [database.id], cascade=True)

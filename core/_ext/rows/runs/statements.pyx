@@ -15,6 +15,8 @@ from libc.stdint cimport uint64_t
 
 from functools import partial
 
+from phantomdb.core.roles import Role as _Role
+
 from ...storage.platform cimport load_u64
 from ...storage.transactions.transaction cimport TRANSACTION_OPEN, TransactionCore, is_holding, is_pessimistic
 from ...storage.transactions.write_set cimport write_set_mark
@@ -29,7 +31,7 @@ from ...sessions.session_transactions cimport SessionTransactions
 from ...sessions.statement_statistics cimport monotonic_s
 from ..writes import LoneChanges
 
-cdef object _stale = _STALE
+cdef object _stale = _STALE, _admin = _Role.ADMIN
 cdef type _result = None
 cdef object _attempt = None, _enter = None, _leave = None
 cdef tuple _refusals = ()
@@ -124,7 +126,20 @@ cdef inline bint may_run_in(StatementRun statement, SessionFields session, RowsF
     if (rows.awaits_snapshot or is_pessimistic(rows.core)) and not session.call_stack.is_enclosed:
         if not renews(statement, session, rows):
             session.transaction_state.renew(rows)
+    if session.identity.role is not _admin and not session.call_stack.depth and may_lack_rights(statement, rows):
+        session.transaction_state.follow_rights(rows)
     return rows.catalog is statement.catalog or statement.is_for(rows.catalog)
+
+
+cdef bint may_lack_rights(StatementRun statement, RowsFields rows) except -1:
+    """Whether the snapshot stays, and the store may have a newer catalog than the statement."""
+    cdef TransactionCore core = rows.core
+    cdef uint64_t visible_ts
+    if rows.awaits_snapshot or (is_pessimistic(core) and not rows.keeps_snapshot):
+        return False
+    core.require_open()                                      # an attached engine catches up
+    visible_ts = load_u64(&core.engine.visible_ts)
+    return visible_ts > core.snapshot_ts and not is_current(core.engine, visible_ts, statement.version_row)
 
 
 cdef bint renews(StatementRun statement, SessionFields session, RowsFields rows) except -1:

@@ -22,7 +22,7 @@ from phantomdb.core.catalog.objects import (
 )
 from phantomdb.core.catalog.sharding import comment_with_clause
 from phantomdb.core.catalog.system import built_ins, oids
-from phantomdb.core.catalog.system.lookup import declared_oid
+from phantomdb.core.catalog.system.lookup import declared_oid, local_id
 from phantomdb.core.catalog.system.members import Member
 from phantomdb.core.catalog.system.objects import Directory, Selection
 from phantomdb.core.catalog.system.oids import ARRAY, TYPE, oid
@@ -53,8 +53,8 @@ def address_of(item: CatalogObject) -> Address:
 
 
 def object_at(catalog: Catalog, system_table: int, number: int) -> CatalogObject | None:
-    """The inverse of address_of()."""
-    item = catalog.get(oids.id_of(number) or oids.id_of(number, TYPE))
+    """The inverse of address_of(), in the database of the running statement."""
+    item = catalog.get(local_id(number) or local_id(number, TYPE))
     return item if item is not None and address_of(item) == (system_table, number, 0) else None
 
 

@@ -231,7 +231,8 @@ def has_attribute(directory: Directory, number: int, name: str) -> bool:
         return table.is_flexible or table.column(name) is not None
     if (entry := directory.index(number)) is not None:
         return name in dict(_index_fields(catalog, entry.table, entry.index))
-    match catalog.composite(oids.id_of(number)) or catalog.get(oids.id_of(number)):
+    own = oids.id_of(number) if directory.member(oids.id_of(number)) else 0
+    match catalog.composite(own) or catalog.get(own):
         case View(column_names=names) | Composite(names=names):
             return name in names
         case Sequence():
