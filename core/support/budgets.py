@@ -13,7 +13,14 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, TypeVar, cast
 
-from phantomdb.core._ext.storage.budget import Budget, charged_to, current_budget, is_spent
+from phantomdb.core._ext.storage.budget import (
+    Budget,
+    charged_to,
+    current_budget,
+    is_spent,
+    require_room,
+    require_room_to_encode,
+)
 from phantomdb.core.errors import CommitUnknown
 from phantomdb.core.errors.statements import MemoryBudgetExceeded
 
@@ -22,7 +29,17 @@ if TYPE_CHECKING:
     from importlib.machinery import ModuleSpec
     from types import ModuleType
 
-__all__ = ["Budget", "charged_to", "current_budget", "explained", "is_spent", "refusal", "run_within"]
+__all__ = [
+    "Budget",
+    "charged_to",
+    "current_budget",
+    "explained",
+    "is_spent",
+    "refusal",
+    "require_room",
+    "require_room_to_encode",
+    "run_within",
+]
 T = TypeVar("T")
 
 

@@ -41,7 +41,7 @@ def compile_pattern(pattern: str, flags: int) -> RegularExpression:
     translated = re.sub(r"(?<!\\)((?:\\\\)*)\\z", r"\1\\Z", translated)
     leading = re.match(r"\(\*[A-Z_]+\)", translated)  # (*UCP) and the like: always so for str
     try:
-        return RegularExpression(translated[leading.end() :] if leading else translated, flags & ~re.LOCALE, pattern)
+        return RegularExpression(translated[leading.end() :] if leading else translated, flags, pattern)
     except InvalidRegularExpression as error:
         raise InvalidRegex(f"Regular expression is invalid: {error}") from None
 

@@ -29,3 +29,10 @@ def is_spent() -> bool:
 
 def wraps_allocators() -> bool:
     """Whether Python's allocators count for budgets, as they do from the first budget of the process on."""
+
+def require_room(size: int) -> None:
+    """Raises MemoryError, and spends the thread's budget, unless that has so many bytes left."""
+
+def require_room_to_encode(value: object) -> None:
+    """require_room() for the least that JSON or BSON takes. That can be far more than the value itself, which may hold
+    the same text or list many times."""

@@ -9,15 +9,22 @@ since only their arenas pass here. A table remembers the account of each block, 
 whichever thread frees it, and freeing another's blocks earns nothing. Where PYTHONMALLOC has chosen an allocator of
 objects that uses neither of the two, that one is wrapped as well, and each object passes here.
 
-Beyond its limit a budget is spent, and the next check of a cancellation ends the statement in good order. An allocation
-that would pass the ceiling, a little above the limit, fails with MemoryError. Each such failure raises the ceiling by a
-little, because the handlers of the error need memory, too.
+Beyond its limit a budget is spent, and the next check of a cancellation ends the statement in good order. Work that
+goes on past the ceiling, a little above the limit, gets a MemoryError in one of two ways:
+
+    a large block that our own code asks for, as by "x" * n     the allocation fails
+    a small block, or any inside a library                      it succeeds, and the next Python instruction raises
+
+Libraries crash when an allocation fails, and so does Python for some small objects. Whoever calls a library that can
+make much of little must therefore ask require_room() first. Each MemoryError raises the ceiling by a little, because
+its handlers need memory, too.
 """
 from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from cpython.ref cimport PyObject
 from libc.stddef cimport size_t
-from libc.stdint cimport int64_t, uint64_t
+from libc.stdint cimport int64_t, uint64_t, uintptr_t
 from libc.stdlib cimport calloc, free, realloc
+from libc.string cimport strlen, strncmp, strrchr, strstr
 
 cdef extern from "Python.h" nogil:
     ctypedef enum PyMemAllocatorDomain:
@@ -33,11 +40,29 @@ cdef extern from "Python.h" nogil:
         void *(*alloc)(void *context, size_t size) noexcept nogil
         void (*free)(void *context, void *address, size_t size) noexcept nogil
     int PyThreadState_SetAsyncExc(unsigned long thread_id, PyObject *error) noexcept
+    bint PyGILState_Check() noexcept
+    PyObject *PyExc_MemoryError
     unsigned long PyThread_get_thread_ident() noexcept
     void PyMem_GetAllocator(PyMemAllocatorDomain domain, PyMemAllocatorEx *allocator) noexcept
     void PyMem_SetAllocator(PyMemAllocatorDomain domain, PyMemAllocatorEx *allocator) noexcept
     void PyObject_GetArenaAllocator(PyObjectArenaAllocator *allocator) noexcept
     void PyObject_SetArenaAllocator(PyObjectArenaAllocator *allocator) noexcept
+
+cdef extern from "dlfcn.h" nogil:
+    ctypedef struct Dl_info:
+        const char *dli_fname
+        void *dli_fbase
+    int dladdr(const void *address, Dl_info *info) noexcept
+
+cdef extern from "unwind.h" nogil:
+    ctypedef enum _Unwind_Reason_Code:
+        _URC_NO_REASON, _URC_END_OF_STACK
+    struct _Unwind_Context:
+        pass
+    int _Unwind_Backtrace(_Unwind_Reason_Code (*visit)(_Unwind_Context *, void *) noexcept nogil, void *state) noexcept
+    uintptr_t _Unwind_GetIP(_Unwind_Context *frame) noexcept
+    uintptr_t _Unwind_GetCFA(_Unwind_Context *frame) noexcept
+    void *frame_address "__builtin_frame_address"(unsigned int level) noexcept
 
 cdef extern from "pthread.h" nogil:
     """
@@ -57,7 +82,10 @@ cdef enum:
     MARGIN_BYTES = 4 << 20           # from the limit to the ceiling
     RELIEF_BYTES = 256 << 10         # that the handlers of a MemoryError get
     OVERHEAD_BYTES = 64              # of a block, in malloc and in the table
-    ARENA_BYTES_MIN = 256 << 10      # the same allocator gives smaller blocks for the frames of calls
+    SLACK_BYTES = 2 << 20            # above the ceiling, for the arenas of those handlers
+    LARGE_BYTES = 4096
+    CALL_BYTES = 256                 # of the stack, between a method and the Python code that has called it
+    VALUE_BYTES = 4                  # of an encoded value, beside its characters
     FIRST_SLOTS = 1024
     PROBE_BYTES = 4096               # too large for an arena
 
@@ -67,6 +95,8 @@ cdef struct Account:
     bint is_spent
     PyObject *budget                 # borrowed; charged_to keeps it alive
     unsigned long thread_id          # of the thread that is charged to it, or 0; guarded by the GIL
+    uintptr_t stack_base             # where that thread's stack stood when its work began
+    bint may_raise                   # a MemoryError may be pending in that thread
 
 cdef struct Block:
     void *address                    # NULL: the slot is free
@@ -173,24 +203,78 @@ cdef size_t _credit(void *address) noexcept nogil:
     return own_size
 
 
+# -------------------------------------------------------------------- whose code allocates
+
+cdef bint _is_library(void *code) noexcept nogil:
+    """Whether that code is neither Python's nor of this package."""
+    cdef Dl_info found, python, own
+    if not (dladdr(code, &found) and dladdr(<void *> PyGILState_Check, &python) and dladdr(<void *> _lock, &own)):
+        return True
+    if found.dli_fbase == python.dli_fbase or strstr(found.dli_fname, "/lib-dynload/") != NULL:
+        return False
+    cdef size_t package_length = strrchr(own.dli_fname, c'/') - own.dli_fname - strlen("core/_ext/storage")
+    return strncmp(found.dli_fname, own.dli_fname, package_length) != 0
+
+
+cdef _Unwind_Reason_Code _visit(_Unwind_Context *frame, void *is_own) noexcept nogil:
+    if _is_library(<void *> _Unwind_GetIP(frame)):
+        return _URC_END_OF_STACK
+    (<bint *> is_own)[0] = _Unwind_GetCFA(frame) > (<Account *> _current).stack_base
+    return _URC_END_OF_STACK if (<bint *> is_own)[0] else _URC_NO_REASON
+
+
+cdef bint _is_in_own_code() noexcept nogil:
+    """Whether the thread's work has no call of a library under way. It reads the stack, so that it holds for every
+    library, also those of users' functions, and costs nothing below the ceiling."""
+    cdef bint is_own = False
+    _Unwind_Backtrace(_visit, &is_own)
+    return is_own
+
+
 # -------------------------------------------------------------------- allocators
 
-cdef bint _admits(size_t size, int64_t relief) noexcept nogil:
+cdef bint _has_room(size_t size, int64_t slack) noexcept nogil:
     cdef Account *account = <Account *> _current
-    cdef bint has_room
     if account == NULL:
         return True
     _lock()
-    has_room = account.used <= account.ceiling and size <= <size_t> (account.ceiling - account.used)
-    if not has_room:
-        account.is_spent = True
-        account.ceiling = max(account.ceiling, account.used + relief)
+    cdef int64_t room = account.ceiling + slack - account.used
     _unlock()
-    return has_room
+    return room >= 0 and size <= <size_t> room
+
+
+cdef void _spend(size_t granted, PyObject *pending) noexcept nogil:
+    """Spends the thread's budget, makes room for handlers, and sets or withdraws the thread's pending error."""
+    cdef Account *account = <Account *> _current
+    _lock()
+    account.is_spent = True
+    account.ceiling = max(account.ceiling, account.used + <int64_t> granted + RELIEF_BYTES)
+    _unlock()
+    if (pending != NULL or account.may_raise) and PyGILState_Check():
+        account.may_raise = True
+        PyThreadState_SetAsyncExc(account.thread_id, pending)
 
 
 cdef bint budget_admits(size_t size) noexcept nogil:
-    return _admits(size, RELIEF_BYTES)
+    if _has_room(size, 0):
+        return True
+    _spend(0, NULL)                                  # a second error would break off the handlers of this one
+    return False
+
+
+cdef void _grant(size_t size) noexcept nogil:
+    """For a block that must not be refused."""
+    if not _has_room(size, SLACK_BYTES):
+        _spend(size, PyExc_MemoryError)
+
+
+cdef bint _admits(size_t size) noexcept nogil:
+    """For Python's allocators, which anybody may call."""
+    if not _has_room(size, 0):
+        if size >= LARGE_BYTES and _is_in_own_code():
+            return budget_admits(size)
+        _grant(size)
+    return True
 
 
 cdef bint has_budget() noexcept nogil:
@@ -198,12 +282,13 @@ cdef bint has_budget() noexcept nogil:
 
 
 ctypedef void *(*Realloc)(void *context, void *address, size_t size) noexcept nogil
+ctypedef bint (*Admits)(size_t size) noexcept nogil
 
 
-cdef void *_resized(Realloc resize, void *context, void *address, size_t size) noexcept nogil:
+cdef void *_resized(Admits admits, Realloc resize, void *context, void *address, size_t size) noexcept nogil:
     cdef size_t own_size = _credit(address)          # first: once the block has moved, others may get its address
     cdef void *moved = NULL
-    if size <= own_size or budget_admits(size):
+    if size <= own_size or admits(size):
         moved = resize(context, address, size)
     if moved == NULL and own_size:
         _charged(address, own_size)
@@ -215,7 +300,7 @@ cdef void *_system_realloc(void *_, void *address, size_t size) noexcept nogil:
 
 
 cdef void *counted_realloc(void *address, size_t size) noexcept nogil:
-    return _resized(_system_realloc, NULL, address, size)
+    return _resized(budget_admits, _system_realloc, NULL, address, size)
 
 
 cdef void counted_free(void *address) noexcept nogil:
@@ -225,18 +310,18 @@ cdef void counted_free(void *address) noexcept nogil:
 
 cdef void *_wrapped_malloc(void *context, size_t size) noexcept nogil:
     cdef PyMemAllocatorEx *inner = <PyMemAllocatorEx *> context
-    return _charged(inner.malloc(inner.ctx, size), size) if budget_admits(size) else NULL
+    return _charged(inner.malloc(inner.ctx, size), size) if _admits(size) else NULL
 
 
 cdef void *_wrapped_calloc(void *context, size_t count, size_t size) noexcept nogil:
     """Python has checked that the product does not overflow."""
     cdef PyMemAllocatorEx *inner = <PyMemAllocatorEx *> context
-    return _charged(inner.calloc(inner.ctx, count, size), count * size) if budget_admits(count * size) else NULL
+    return _charged(inner.calloc(inner.ctx, count, size), count * size) if _admits(count * size) else NULL
 
 
 cdef void *_wrapped_realloc(void *context, void *address, size_t size) noexcept nogil:
     cdef PyMemAllocatorEx *inner = <PyMemAllocatorEx *> context
-    return _resized(inner.realloc, inner.ctx, address, size)
+    return _resized(_admits, inner.realloc, inner.ctx, address, size)
 
 
 cdef void _wrapped_free(void *context, void *address) noexcept nogil:
@@ -262,9 +347,7 @@ cdef void _raw_free(void *_, void *address) noexcept nogil:
 
 
 cdef void *_arena_alloc(void *_, size_t size) noexcept nogil:
-    """Without an arena Python asks the raw allocator for each object, so a refusal here is no error yet."""
-    if size >= ARENA_BYTES_MIN and not _admits(size, 0):
-        return NULL
+    _grant(size)
     return _charged(_arenas.alloc(_arenas.ctx, size), size)
 
 
@@ -276,7 +359,7 @@ cdef void _arena_free(void *_, void *address, size_t size) noexcept nogil:
 cdef bint _counts_objects() noexcept:
     """Whether a large block of Python's is charged to the thread's account."""
     global _current
-    cdef Account probe = Account(0, 2 * PROBE_BYTES, 2 * PROBE_BYTES, 1, False, NULL, 0)
+    cdef Account probe = Account(0, 2 * PROBE_BYTES, 2 * PROBE_BYTES, 1, False, NULL, 0, 0, False)
     _current = &probe
     cdef void *block = PyMem_Malloc(PROBE_BYTES)
     cdef bint is_charged = probe.used > 0
@@ -326,7 +409,7 @@ cdef class Budget:
         self._account = <Account *> calloc(1, sizeof(Account))
         if self._account == NULL:
             raise MemoryError
-        self._account[0] = Account(0, limit_bytes, limit_bytes + MARGIN_BYTES, 1, False, <PyObject *> self, 0)
+        self._account[0] = Account(0, limit_bytes, limit_bytes + MARGIN_BYTES, 1, False, <PyObject *> self, 0, 0, False)
 
     def __dealloc__(self):
         if self._account != NULL:
@@ -351,29 +434,51 @@ cdef class Budget:
             PyThreadState_SetAsyncExc(thread_id, <PyObject *> error)
 
 
-cdef void _switch_to(Budget budget) noexcept:
+cdef object _run_instruction = eval("lambda: None", {})
+
+
+cdef int _switch_to(Budget budget, uintptr_t stack_base) except -1:
     global _current
-    if _current != NULL:
-        (<Account *> _current).thread_id = 0
-    _current = NULL if budget is None else budget._account
-    if _current != NULL:
-        (<Account *> _current).thread_id = PyThread_get_thread_ident()
+    cdef Account *left = <Account *> _current
+    _current = NULL
+    if left != NULL:
+        left.thread_id = 0
+        if left.may_raise:
+            left.may_raise = False
+            _drop_pending_error()
+    if budget is not None:
+        budget._account.thread_id, budget._account.stack_base = PyThread_get_thread_ident(), stack_base
+        _current = budget._account
+    return 0
+
+
+cdef int _drop_pending_error() except -1:
+    """Keeps a MemoryError from reaching later work, such as a commit. It is raised and caught, since Python 3.11 would
+    go on looking for one that was withdrawn."""
+    PyThreadState_SetAsyncExc(PyThread_get_thread_ident(), PyExc_MemoryError)
+    try:
+        _run_instruction()
+    except MemoryError:
+        pass
+    return 0
 
 
 cdef class charged_to:
     """It is not in Python, where an interrupt or a MemoryError could come before the end of the block is noted."""
 
     cdef Budget _budget, _before
+    cdef uintptr_t _base_before
 
     def __init__(self, Budget budget):
         self._budget = budget
 
     def __enter__(self):
         self._before = current_budget()
-        _switch_to(self._budget)
+        self._base_before = 0 if self._before is None else self._before._account.stack_base
+        _switch_to(self._budget, <uintptr_t> frame_address(0) + CALL_BYTES)
 
     def __exit__(self, kind, error, traceback):
-        _switch_to(self._before)
+        _switch_to(self._before, self._base_before)
 
 
 cpdef Budget current_budget():
@@ -382,3 +487,25 @@ cpdef Budget current_budget():
 
 def is_spent():
     return _current != NULL and (<Account *> _current).is_spent
+
+
+cpdef require_room(size_t size):
+    if not budget_admits(size):
+        raise MemoryError
+
+
+def require_room_to_encode(value):
+    if _current == NULL:
+        return
+    cdef size_t size = 0
+    cdef list waiting = [(value,)]
+    while waiting:
+        for item in waiting.pop():
+            size += VALUE_BYTES
+            if isinstance(item, (str, bytes)):
+                size += len(item)
+            elif isinstance(item, (list, tuple)):
+                waiting.append(item)
+            elif isinstance(item, dict):
+                waiting += item, item.values()
+        require_room(size)

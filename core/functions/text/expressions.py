@@ -17,11 +17,15 @@ import math
 import re
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from phantomdb.core import context
 from phantomdb.core._ext.rows.work_limit import give_up_if_limited
 from phantomdb.core.errors.statements import InvalidRegularExpression, StatementTooComplex
+from phantomdb.core.functions.text.pattern_cache import note_compiled
+from phantomdb.core.functions.text.pattern_limits import bounded
+from phantomdb.core.support.budgets import current_budget
 
 if TYPE_CHECKING:
     import regex
@@ -32,6 +36,7 @@ _CHARACTER_SECONDS = 1e-6  # enough for some hundred steps
 _ALONE_SECONDS = 0.02
 _UNCHECKED_MATCHES = 16
 _SHOWN_CHARACTERS = 80
+_FLAGS = int(re.IGNORECASE | re.MULTILINE | re.DOTALL)
 _UNTIMED_STEPS = 1_000_000
 # What the count of steps does not cover: a repeated group, a group with a special meaning, a large or fuzzy bound, and
 # an escape for several characters. Where such signs stand for themselves, the match only keeps its time limit.
@@ -54,6 +59,10 @@ def _seconds(text: str) -> float:
     return min(MATCH_SECONDS + len(text) * _CHARACTER_SECONDS, MATCH_SECONDS_MAX)
 
 
+def _left(limit: TimeLimit | None) -> float:
+    return math.inf if limit is None or limit.deadline is None else limit.deadline - time.monotonic()
+
+
 def _untimed_length(source: str, flags: int) -> int:
     """The length of the longest text in which a search has at most _UNTIMED_STEPS, or -1. It starts at each place, each
     repetition may end at each place, and each choice doubles the ways."""
@@ -62,6 +71,20 @@ def _untimed_length(source: str, flags: int) -> int:
     choices, repetitions = sum(map(source.count, "|?")), sum(map(source.count, "*+{"))
     ways = (_UNTIMED_STEPS >> choices) // (len(source) + 1)
     return int(ways ** (1 / (repetitions + 1))) - 1
+
+
+def _compiled(source: str, flags: int, *, takes_longest: bool = False) -> regex.Pattern[str]:
+    import regex
+
+    source = bounded(source, is_verbose=bool(flags & re.VERBOSE))
+    flags = flags & _FLAGS | regex.VERSION0 | (regex.POSIX if takes_longest else 0)
+    note_compiled(source)
+    try:
+        compiled = regex.compile(source, flags, cache_pattern=False)
+    except (regex.error, OverflowError, RuntimeError, ValueError) as error:
+        raise InvalidRegularExpression(f"invalid regular expression: {error}") from None
+    note_compiled(compiled)
+    return compiled
 
 
 class Expression:
@@ -75,16 +98,10 @@ class Expression:
     def __init__(
         self, source: str, flags: int, pattern: str, *, takes_longest: bool = False, division: str | None = None
     ) -> None:
-        import regex
-
-        flags |= regex.VERSION0
-        try:
-            self._compiled = regex.compile(source, flags | (regex.POSIX if takes_longest else 0), cache_pattern=False)
-            self._division = None
-            if division is not None and division != source and self._compiled.groups:
-                self._division = regex.compile(division, flags, cache_pattern=False)
-        except (regex.error, OverflowError, RecursionError, ValueError) as error:
-            raise InvalidRegularExpression(f"invalid regular expression: {error}") from None
+        self._compiled = _compiled(source, flags, takes_longest=takes_longest)
+        self._division = None
+        if division is not None and division != source and self._compiled.groups:
+            self._division = _compiled(division, flags)
         self._pattern = pattern
         self._untimed = _untimed_length(source, flags) if self._division is None else -1
         self._unchecked = 0  # matches since the last look at the clock
@@ -144,16 +161,25 @@ class Expression:
 
     def _longer(self, text: str, limit: TimeLimit | None, match: Callable[..., _Found]) -> _Found:
         give_up_if_limited()
+        # Backtracking takes memory for as long as it runs, and a budget can only end it between two tries.
+        try_s = 2 * _ALONE_SECONDS
+        while current_budget() is not None and try_s < min(_seconds(text), _left(self._check(limit))):
+            with suppress(TimeoutError):
+                return match(timeout=try_s, concurrent=True)
+            try_s *= 2
         limit, seconds = self._check(limit), _seconds(text)
-        deadline = None if limit is None else limit.deadline
-        left = math.inf if deadline is None else deadline - time.monotonic()
+        left = _left(limit)
         try:
             return match(timeout=min(seconds, max(left, _ALONE_SECONDS)), concurrent=True)
+        except MemoryError:  # the package has a limit of its own
+            raise StatementTooComplex(
+                f'the regular expression takes too much memory to match: "{self._pattern[:_SHOWN_CHARACTERS]}"'
+            ) from None
         except TimeoutError:
             if limit is not None:
                 # `regex` counts the processor time of all threads, so the deadline may be ahead
-                if deadline is not None and left < seconds:
-                    time.sleep(max(deadline - time.monotonic(), 0.0))
+                if left < seconds:
+                    time.sleep(max(_left(limit), 0.0))
                 limit.check()
             raise StatementTooComplex(
                 f'the regular expression takes too long to match: "{self._pattern[:_SHOWN_CHARACTERS]}"'

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from functools import lru_cache
 from operator import methodcaller
 
 from phantomdb.core.errors.statements import (
@@ -23,6 +22,8 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions.text.expressions import Expression
 from phantomdb.core.functions.text.greediness import extent_and_division, is_lazy
+from phantomdb.core.functions.text.pattern_cache import cached
+from phantomdb.core.functions.text.pattern_limits import require_short
 from phantomdb.core.functions.text.strings import folded
 
 # -------------------------------------------------------------------- LIKE
@@ -30,7 +31,7 @@ from phantomdb.core.functions.text.strings import folded
 LINEAR_PATTERN = 64  # characters; a match may compare each of them with each of the text
 
 
-@lru_cache(maxsize=1024)
+@cached
 def like_test(pattern: str, escape: str, is_case_blind: bool) -> Callable[[str], object]:
     """Compiles a pattern of LIKE to a function whose result is true for the texts that match. Raises
     InvalidEscapeSequence if the pattern ends with its escape character, or that is more than one character."""
@@ -85,14 +86,16 @@ def _general_test(parts: list[list[str | None]], pattern: str) -> Callable[[str]
 # -------------------------------------------------------------------- SIMILAR TO
 
 _UNCHANGED_IN_SIMILAR = set("|*+?{}()")
+_MIDDLE_START, _MIDDLE_END = "){1,1}?(", "){1,1}(?:"
 
 
-@lru_cache(maxsize=1024)
+@cached
 def similar_pattern(pattern: str, escape: str | None = "\\") -> Expression:
     """The expression must match the whole text. In a pattern of three parts, separated by escape and quote, the middle
     part is the only group."""
     if escape is not None and len(escape) > 1:
         raise InvalidEscapeSequence("invalid escape string: it must be empty or one character")
+    require_short(pattern)
     pieces: list[str] = []
     position, separators = 0, 0
     while position < len(pattern):
@@ -108,7 +111,7 @@ def similar_pattern(pattern: str, escape: str | None = "\\") -> Expression:
                 if separators > 2:
                     raise InvalidRegularExpression("an SQL regular expression has at most two separators")
                 # the outer parts match as little as possible, so the middle matches as much as it can
-                pieces.append("){1,1}?(" if separators == 1 else "){1,1}(?:")
+                pieces.append(_MIDDLE_START if separators == 1 else _MIDDLE_END)
             else:
                 pieces.append(_ESCAPES.get(kept) or re.escape(kept))  # \\m is the start of a word
         elif letter == "[":
@@ -122,7 +125,8 @@ def similar_pattern(pattern: str, escape: str | None = "\\") -> Expression:
             )
     body = "".join(pieces)
     if separators == 2:
-        first, middle, last = re.split(r"\)\{1,1\}\??\((?:\?:)?", body)
+        start, end = pieces.index(_MIDDLE_START), pieces.index(_MIDDLE_END)
+        first, middle, last = map("".join, (pieces[:start], pieces[start + 1 : end], pieces[end + 1 :]))
         shortest = re.sub(r"(?<!\\)([*+?}])", r"\1?", first)
         body = f"(?:{shortest})({middle})(?:{last})"
     return Expression(f"(?:{body})", re.DOTALL, pattern)
@@ -177,7 +181,7 @@ _ESCAPES = {
 }
 
 
-@lru_cache(maxsize=1024)
+@cached
 def regular_expression(pattern: str, flags: str = "", *, is_test: bool = False) -> Expression:
     """Compiles a regular expression in PostgreSQL's syntax. `is_test`: it only matters whether there is a match.
 
@@ -186,6 +190,7 @@ def regular_expression(pattern: str, flags: str = "", *, is_test: bool = False) 
 
     InvalidParameterValue: the flag is unknown. InvalidRegularExpression: the pattern is not valid.
     """
+    require_short(pattern)
     if pattern.startswith("***="):
         pattern, flags = pattern[4:], flags + "q"
     elif pattern.startswith("***:"):
@@ -289,7 +294,7 @@ def _escape(pattern: str, position: int) -> tuple[str, int]:
     if position == len(pattern):
         raise InvalidRegularExpression("invalid regular expression: invalid escape \\ sequence")
     letter = pattern[position]
-    if letter.isdigit() and letter != "0":
+    if "1" <= letter <= "9":
         match = re.compile(r"\d{1,2}", re.ASCII).match(pattern, position)
         assert match is not None
         return f"(?:\\{match.group()})", match.end()
@@ -320,7 +325,7 @@ def _bracket(pattern: str, position: int, escape: str | None, excludes_newline: 
         if letter == "]" and not first:
             break
         first = False
-        if named := re.compile(r"\[([:.=])(.+?)\1\]").match(pattern, position):
+        if named := re.compile(r"\[([:.=])(.{1,64}?)\1\]").match(pattern, position):
             kind, name = named.groups()
             if kind == ":":
                 if name not in _CLASSES:

@@ -12,6 +12,7 @@ from uuid import UUID
 import bson
 from bson import Binary, Decimal128, ObjectId, Timestamp
 
+from phantomdb.core.support.budgets import require_room_to_encode
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, ConversionFailure, DocumentError
 from phantomdb.frontends.document.expressions.base import (
@@ -55,6 +56,7 @@ def bson_size(value: Any) -> int:
     if not isinstance(value, dict):
         raise fail(31393, f"$bsonSize requires a document input, found: {values.type_name(value)}")
     options: Any = bson.codec_options.CodecOptions(uuid_representation=bson.binary.UuidRepresentation.STANDARD)
+    require_room_to_encode(value)
     return len(bson.encode(value, codec_options=options))
 
 

@@ -16,6 +16,7 @@ import bson
 from bson.binary import UuidRepresentation
 from bson.codec_options import CodecOptions, TypeRegistry
 
+from phantomdb.core.support.budgets import require_room_to_encode
 from phantomdb.frontends.document.errors import DocumentTooLarge
 
 if TYPE_CHECKING:
@@ -62,4 +63,5 @@ def check_size(document: Mapping[str, object], old: Mapping[str, object] | None 
 
 
 def bson_size(document: Mapping[str, object]) -> int:
+    require_room_to_encode(document)
     return len(bson.encode(document, codec_options=OPTIONS))

@@ -50,6 +50,7 @@ from msgspec import Struct
 from phantomdb.core._ext.wire import json_writer
 from phantomdb.core._ext.wire.json_writer import ConvertedShape, JsonShape, ListShape, ValueShape
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.support.budgets import require_room_to_encode
 from phantomdb.core.values import (
     BIGINT,
     BOOL,
@@ -164,6 +165,7 @@ _ENCODER = msgspec.json.Encoder(enc_hook=_foreign, decimal_format="number")
 
 
 def _document(value: object) -> str:
+    require_room_to_encode(value)
     try:
         return _ENCODER.encode(value).decode()
     except OverflowError:  # an integer of more than 64 bits

@@ -13,15 +13,20 @@ from typing import Any
 import msgspec
 
 from phantomdb.core.functions.json.conversion import document_of
+from phantomdb.core.support.budgets import require_room_to_encode
 from phantomdb.core.values import JSON_TEXT, Kind, Type
 from phantomdb.core.values.casts import to_text
 from phantomdb.core.values.json import write_in_order, write_json
 
 Row = Sequence[Any]
 _encoder = msgspec.json.Encoder(decimal_format="number")
-encode = _encoder.encode
 
 _PLAIN = {Kind.NULL, Kind.BOOL, Kind.INT, Kind.TEXT, Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.UUID}
+
+
+def encode(value: object) -> bytes:
+    require_room_to_encode(value)
+    return _encoder.encode(value)
 
 
 def _finite(value: Any) -> object:
@@ -62,4 +67,6 @@ def converted(types: Sequence[Type], rows: Sequence[Row]) -> Sequence[Row]:
 
 def lines(names: Sequence[str], types: Sequence[Type], rows: Sequence[Row]) -> bytes:
     """Each row as an object on one line. If two columns have the same name, the last one wins."""
-    return _encoder.encode_lines([dict(zip(names, row, strict=True)) for row in converted(types, rows)])
+    objects = [dict(zip(names, row, strict=True)) for row in converted(types, rows)]
+    require_room_to_encode(objects)
+    return _encoder.encode_lines(objects)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import marshal
+import operator
 import os
 import random
 import subprocess
@@ -9,15 +11,17 @@ import sys
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from importlib import import_module
 from importlib.machinery import SourceFileLoader
 from pathlib import Path
 
+import msgspec
 import pytest
 
 from phantomdb.core._ext.values import document
 from phantomdb.core.errors.statements import MemoryBudgetExceeded
-from phantomdb.core.support.budgets import Budget, charged_to, current_budget, run_within
+from phantomdb.core.support.budgets import Budget, charged_to, current_budget, require_room_to_encode, run_within
 from phantomdb.core.support.cancellation import Cancellation
 from tests.support.waiting import PATIENCE_S
 
@@ -46,6 +50,50 @@ def test_work_past_the_budget_is_refused_and_its_memory_released(work: Callable[
         run_within(budget, work)
     assert current_budget() is None
     assert budget.used_bytes < 8 * MIB
+
+
+def test_a_large_block_of_our_own_code_is_never_allocated() -> None:
+    budget, kept = Budget(8 * MIB), list[bytes]()
+    with pytest.raises(MemoryBudgetExceeded):
+        run_within(budget, lambda: kept.extend(map(bytes, [100 * MIB])))
+    assert not kept
+
+
+@pytest.mark.parametrize(
+    ("make", "argument"),
+    [(msgspec.json.encode, ["x" * MIB] * 30), (marshal.loads, marshal.dumps([[[]] * 400] * 400, 2))],
+    ids=["a library", "small objects"],
+)
+def test_other_allocations_succeed_and_the_work_ends_after_their_call(
+    make: Callable[..., object], argument: object
+) -> None:
+    kept = list[object]()
+
+    def work() -> None:
+        for _ in range(100):
+            kept.extend(map(make, [argument]))  # no instruction of Python runs between the call and the list
+
+    with pytest.raises(MemoryBudgetExceeded):
+        run_within(Budget(MIB), work)
+    assert 0 < len(kept) < 100 and kept[-1] == make(argument)
+
+
+def test_an_error_that_is_still_pending_does_not_reach_later_work() -> None:
+    charged = charged_to(budget := Budget(MIB))
+    steps = (
+        charged.__enter__,
+        partial(msgspec.json.encode, ["x" * MIB] * 30),
+        partial(charged.__exit__, None, None, None),
+    )
+    assert len(list(map(operator.call, steps))[1]) > 30 * MIB and budget.is_spent
+
+
+def test_a_value_of_shared_parts_is_refused_before_it_is_encoded() -> None:
+    value: object = "x"
+    for _ in range(60):
+        value = {"a": value, "b": [value]}
+    with pytest.raises(MemoryBudgetExceeded):
+        run_within(Budget(MIB), lambda: require_room_to_encode(value))
 
 
 def test_each_block_is_credited_when_another_thread_frees_it() -> None:
