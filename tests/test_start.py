@@ -68,7 +68,7 @@ STATEMENT = {
     "core.query.sessions": """
         call_stack definitions earlier_view identity routines services session settings state transaction_state""",
     "core.storage.locks": "advisory",
-    "core.support": "bounded budgets cancellation encodings interruptible nesting old_members pattern",
+    "core.support": "bounded budgets cancellation encodings interruptible long_calls nesting old_members pattern",
     "core.tables": "collections layout_cache rows subscription temporary",
     "core.types": "index polymorphic registry",
     "core.values": "coercion dynamic_types numbers order_bytes ordering parameters time_zones",

@@ -3,6 +3,7 @@
     session ---makes---> Cancellation <---checks--- row executor, scans: every so many rows
        |                      |
        interrupt()            callbacks ----------> DuckDB
+                              long_calls.py ------> one long call of a function
 
 The session creates one for each statement and passes it in the statement's context. Cancellations nest: the deadline
 and the cancellation of a request, for example, apply to all its statements.
@@ -17,6 +18,7 @@ from phantomdb.core._ext.sessions.statement_fields import CancellationFields
 from phantomdb.core.errors import unless_exiting
 from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
 from phantomdb.core.support.budgets import is_spent, refusal
+from phantomdb.core.support.long_calls import watch
 
 
 class Cancellation(CancellationFields):
@@ -41,6 +43,7 @@ class Cancellation(CancellationFields):
             callback()
         for inner in self._inner.copy():
             inner.cancel()
+        watch()
 
     def reason(self) -> BaseException | None:
         """The error with which the statement must stop; None: it may continue."""

@@ -10,7 +10,9 @@ import errno
 import fcntl
 import os
 import sys
+import threading
 import time
+from collections.abc import Callable
 from typing import IO
 
 IS_PORTABLE = sys.platform != "linux" or os.environ.get("PHANTOMDB_PORTABLE") == "1"
@@ -49,6 +51,15 @@ def resident_bytes() -> int:
 def thread_time_s(thread_id: int) -> float:
     """The processor time of a thread that is alive. The twin only knows that of all threads together."""
     return time.process_time() if IS_PORTABLE else time.clock_gettime(time.pthread_getcpuclockid(thread_id))
+
+
+def own_clock() -> Callable[[], float]:
+    """thread_time_s() of the calling thread, for others that cannot know whether it lives. After its end the function
+    raises OSError."""
+    if IS_PORTABLE:
+        return time.process_time
+    clock = time.pthread_getcpuclockid(threading.get_ident())
+    return lambda: time.clock_gettime(clock)
 
 
 def temporary_file(folder: str | None) -> IO[bytes]:

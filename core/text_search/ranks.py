@@ -14,6 +14,7 @@ from phantomdb.core.errors.statements import (
     NullValueNotAllowed,
     ProgramLimitExceeded,
 )
+from phantomdb.core.support.long_calls import check_call
 
 Weights = tuple[float, ...]
 Rank = Callable[[bytes, bytes, int, Weights | None], float]  # of a tsvector, a tsquery and a normalization
@@ -21,6 +22,7 @@ Rank = Callable[[bytes, bytes, int, Weights | None], float]  # of a tsvector, a 
 
 def _check() -> None:
     context.current().check()
+    check_call()  # a fast statement has no cancellation in its context
 
 
 _RANKER = Ranker(_check)

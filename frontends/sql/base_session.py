@@ -7,7 +7,8 @@ dispatches to their modules.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Hashable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from msgspec.structs import replace
@@ -31,6 +32,8 @@ from phantomdb.core.query.fast.plans import prepare as prepare_fast
 from phantomdb.core.query.result import Result, RowStream
 from phantomdb.core.query.sessions.session import StalePlan
 from phantomdb.core.support.bounded import Bounded
+from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.core.support.long_calls import enforcing
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql import fast_paths
 from phantomdb.frontends.sql._ext.passed_values import TypedValues, are_in_order, parameter_values, passed_types
@@ -268,7 +271,7 @@ class BaseSqlSession(ABC):
         if len(parameters) >= len(set(statement.parameters)):
             queries.running = Running(self.session, parameter_values(statement.parameters, parameters))
         try:
-            with self.binding(queries.names):
+            with self.binding(queries.names), self.limited():
                 entry = self.planned(
                     queries,
                     queries.statement(statement.node),
@@ -368,6 +371,21 @@ class BaseSqlSession(ABC):
                 has_older_nodes=self.session.engine.has_older_nodes,
             )
         )
+
+    @contextmanager
+    def limited(self) -> Iterator[None]:
+        """Lets statement_timeout and a cancel end the calls that binding and planning make for constants."""
+        session = self.session
+        if session.cancellation is not None:  # of the statement whose routine is bound
+            yield
+            return
+        session.cancellation = running = Cancellation(session.settings.statement_timeout_s, session.within)
+        try:
+            with enforcing(running):
+                yield
+        finally:
+            session.cancellation = None
+            running.left()
 
     def planned(
         self,

@@ -99,7 +99,7 @@ def _inferred(sql: BaseSqlSession, statement: Statement, types: list[Type]) -> d
     kind, node, queries = statement.kind, statement.node, sql.binder(statement, types)
     queries.builder.are_types_declared = queries.builder.infers_parameters = True
     try:
-        with sql.binding(queries.names):
+        with sql.binding(queries.names), sql.limited():
             if kind == "CallStmt":
                 from phantomdb.frontends.sql.routines.calls import bind_procedure
 
@@ -146,7 +146,7 @@ def describe(sql: BaseSqlSession, statement: Statement, parameters: tuple[Type, 
         if _plain(statement) is not statement or statement.as_of:  # each run has a plan of its own
             queries = sql.binder(statement, parameter_types(statement.parameters, typed(bare, ()).types, ()))
             queries.builder.are_types_declared = True
-            with sql.binding(queries.names):
+            with sql.binding(queries.names), sql.limited():
                 return Description(statement, parameters, _columns(queries.statement(_plain(statement).node)))
         bound = sql.bind(statement, typed(bare, [None] * len(parameters)))
     except QueryError as error:
@@ -211,7 +211,7 @@ def _columns_of_utility(sql: BaseSqlSession, description: Description) -> Column
         from phantomdb.frontends.sql.routines.calls import bind_procedure
 
         queries = sql.binder(statement, parameter_types(statement.parameters, typed(description, ()).types, ()))
-        with sql.binding(queries.names):
+        with sql.binding(queries.names), sql.limited():
             invocation, _ = bind_procedure(
                 ExpressionBinder(queries, Scope(), clauses.SELECT), node["CallStmt"]["funccall"]
             )

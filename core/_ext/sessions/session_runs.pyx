@@ -16,6 +16,7 @@ from .session_transactions cimport SessionTransactions, commit_whole
 from ..storage.transactions.key_transaction cimport KeyTransactionFields, new_transaction
 from ..storage.transactions.write_set cimport write_set_mark
 from .statement_fields cimport CancellationFields, RepetitionFields
+from ..rows.call_checks import enforcing
 
 cdef enum:
     MAX_REPEATS = 8                  # of a statement whose routines take other locks each time
@@ -311,7 +312,8 @@ cdef class SessionRuns(SessionTransactions):
     cdef object in_context(self, function, RowsFields rows):
         token = enter(self.context_of(rows))
         try:
-            return function(rows)
+            with enforcing(self.cancellation):
+                return function(rows)
         finally:
             leave(token)
 

@@ -117,7 +117,8 @@ def _swapped(measure: _Measure) -> _Measure:
 
 
 def _define_operators(measure: _Measure, setting: str, test: str, commutator: str, distance: str, named: str) -> None:
-    _define(
+    define = partial(_define, is_long=measure is not similarity)
+    define(
         test,
         (TEXT, TEXT),
         BOOL,
@@ -127,7 +128,7 @@ def _define_operators(measure: _Measure, setting: str, test: str, commutator: st
         volatility=Volatility.STABLE,
         commutator=commutator,
     )
-    _define(distance, (TEXT, TEXT), REAL, lambda a, b: to_real(1 - measure(a, b)), None, f"1 - {named}")
+    define(distance, (TEXT, TEXT), REAL, lambda a, b: to_real(1 - measure(a, b)), None, f"1 - {named}")
 
 
 _define("similarity", (TEXT, TEXT), REAL, similarity, None, "the share of trigrams that two texts have in common")
@@ -137,7 +138,15 @@ for _measure, _setting, _summary, (_test, _distance), (_swapped_test, _swapped_d
     (strict_word_similarity, STRICT_WORD_SIMILARITY, "run of words", ("<<%", "<<<->"), ("%>>", "<->>>")),
 ):
     _name = _measure.__name__
-    _define(_name, (TEXT, TEXT), REAL, _measure, None, f"the similarity of a to the most similar {_summary} in b")
+    _define(
+        _name,
+        (TEXT, TEXT),
+        REAL,
+        _measure,
+        None,
+        f"the similarity of a to the most similar {_summary} in b",
+        is_long=True,
+    )
     _define_operators(_measure, _setting, _test, _swapped_test, _distance, f"{_name}(a, b)")
     _define_operators(_swapped(_measure), _setting, _swapped_test, _test, _swapped_distance, f"{_name}(b, a)")
 _define("show_trgm", (TEXT,), array(TEXT), lambda text: sorted(trigrams(text)), None, "the trigrams of a text")

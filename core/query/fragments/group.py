@@ -48,6 +48,7 @@ from phantomdb.core.storage.transactions import Reader
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.budgets import Budget, run_within
 from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.core.support.long_calls import enforcing
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.values import BIGINT, Type
 
@@ -149,7 +150,7 @@ class GroupQueries(QueryEngine):
                 cancellation=cancellation,
                 styles=session.styles,
             )
-            with context.use(statement):
+            with context.use(statement), enforcing(statement.cancellation):
                 last = run_within(
                     Budget(request.budget_bytes) if request.budget_bytes else None,
                     partial(self._stream, definition, request, rows, give),

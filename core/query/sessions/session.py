@@ -49,6 +49,7 @@ from phantomdb.core.storage.locks.holder import LockAwaited
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, Tries
 from phantomdb.core.support.budgets import explained
 from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.core.support.long_calls import cancel_fast
 from phantomdb.core.support.nesting import with_free_stack
 from phantomdb.core.support.stopping import thread
 
@@ -666,9 +667,11 @@ class Session(DefiningSession):
 
     def interrupt(self) -> None:
         """Ends the running statement with StatementCancelled at its next check. Any thread may call this. A statement
-        that is a single read or write (fast/statements.py) runs to its end."""
+        on a fast path (fast/statements.py) has checks only in its functions."""
         if (running := self.cancellation) is not None:
             running.cancel()
+        else:
+            cancel_fast(self)
 
     # ---------------------------------------------------------------- the end
 

@@ -80,6 +80,7 @@ from phantomdb.core.query.vector.kernels import (
 from phantomdb.core.query.vector.lowering.literals import literal
 from phantomdb.core.query.vector.repeats import is_constant, of_distinct_rows
 from phantomdb.core.support.bounded import Bounded
+from phantomdb.core.support.long_calls import enforcing
 from phantomdb.core.values import (
     BIGINT,
     BOOL,
@@ -118,6 +119,8 @@ _CHECKED_ROWS = 64  # rows computed between two checks for cancellation
 class VectorFunctions:
     """The definitions registered with one DuckDB database. Thread safe."""
 
+    deadline = None  # as a limit; the statements have their own
+
     def __init__(self, connection: duckdb.DuckDBPyConnection) -> None:
         self._connection = connection
         self._registered: set[str] = set()
@@ -128,6 +131,19 @@ class VectorFunctions:
         number = next(_numbers)
         self.contexts[number] = statement_context
         return StatementFunctions(self, number)
+
+    def check_unless_caught(self) -> None:
+        """The limit of a definition that is not told its statement: raises if every running statement must stop."""
+        reason = None
+        for statement in self.contexts.copy().values():
+            try:
+                if statement.cancellation is not None:
+                    statement.cancellation.check_unless_caught()
+                return
+            except query_errors.StatementCancelled as error:
+                reason = type(error)
+        if reason is not None:
+            raise reason
 
     def ensure(
         self,
@@ -653,13 +669,15 @@ def _row_by_row(
                 with context.use(functions.contexts[columns[0][0].as_py()]):
                     return _as_array(of_lists(values), encode, arrow_result)
             if values and not asks and not any(None in column for column in values):
-                return _as_array(list(map(python, *values)), encode, arrow_result)
+                with enforcing(functions, True):
+                    return _as_array(list(map(python, *values)), encode, arrow_result)
             rows = list(zip(*values, strict=True)) if values else [()] * len(columns[0])
             statement = functions.contexts.get(columns[0][0].as_py()) if asks and rows else None
             if statement is None:
-                results = compute(rows)
+                with enforcing(functions, True):
+                    results = compute(rows)
             else:
-                with context.use(statement):
+                with context.use(statement), enforcing(statement.cancellation, not is_volatile):
                     results = compute_checked(rows, statement)
             return _as_array(results, encode, arrow_result)
         except Exception as error:

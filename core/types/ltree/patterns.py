@@ -13,6 +13,7 @@ from typing import NamedTuple
 from phantomdb.core import context
 from phantomdb.core._ext.text.label_patterns import LabelStep, take_all
 from phantomdb.core.errors.statements import ProgramLimitExceeded
+from phantomdb.core.support.long_calls import check_call
 from phantomdb.core.types.ltree.labels import LEVELS_MAX, WORD, LtreeType, Word, syntax_error
 from phantomdb.core.types.registry import register
 
@@ -70,6 +71,7 @@ def _compiled(pattern: str) -> tuple[LabelStep, ...]:
 
 def _check() -> None:
     context.current().check()
+    check_call()  # a fast statement has no cancellation in its context
 
 
 def matches(path: str, pattern: str) -> bool:

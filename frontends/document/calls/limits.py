@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import StatementTimeout
 from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.core.support.long_calls import enforcing
 from phantomdb.frontends.document.errors import MaxTimeMSExpired
 
 if TYPE_CHECKING:
@@ -40,7 +41,7 @@ class CallLimit:
         if self._error is not None and self.deadline is not None and time.monotonic() >= self.deadline:
             raise self._error
 
-    __call__ = check
+    __call__ = check_unless_caught = check
 
 
 def check_of(session: Session, max_time_ms: int | None = None) -> CallLimit | None:
@@ -58,7 +59,8 @@ def limited(session: Session, max_time_ms: int | None = None) -> Iterator[None]:
     before, running = session.cancellation, Cancellation(min(filter(None, timeouts_s), default=None), session.within)
     session.cancellation = running
     try:
-        yield
+        with enforcing(running):
+            yield
     finally:
         running.left()
         session.cancellation = before

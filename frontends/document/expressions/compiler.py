@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from phantomdb.core.support.clock import utc_now
+from phantomdb.core.support.long_calls import enforcing
 from phantomdb.frontends.document.errors import CommandNotSupported, InvalidPipelineOperator
 from phantomdb.frontends.document.expressions import (
     accumulators,
@@ -24,7 +25,15 @@ from phantomdb.frontends.document.expressions import (
     strings,
     types,
 )
-from phantomdb.frontends.document.expressions.base import OPERATORS, Evaluate, fail, null_if_missing, within_room
+from phantomdb.frontends.document.expressions.base import (
+    CHECK,
+    OPERATORS,
+    Evaluate,
+    Variables,
+    fail,
+    null_if_missing,
+    within_room,
+)
 from phantomdb.frontends.document.scores import unscored
 from phantomdb.frontends.document.values import MISSING, Document, stored
 
@@ -61,7 +70,13 @@ def compile_expression(expression: object, variables: Mapping[str, object] | Non
 
 def compile_evaluate(expression: object, names: Iterable[str] = ()) -> Evaluate:
     """A function of document and variables; the latter must have ROOT, NOW and `names` when it is called."""
-    return Compiler(frozenset(names))(expression)
+    evaluate = Compiler(frozenset(names))(expression)
+
+    def limited(document: Document, variables: Variables) -> object:
+        with enforcing(variables.get(CHECK), True):
+            return evaluate(document, variables)
+
+    return limited if isinstance(expression, Mapping | list) else evaluate
 
 
 def now() -> datetime.datetime:
