@@ -16,9 +16,10 @@ class CommonRows:
         outputs: Iterable[int],
         latest: CommonRows,
         functions: list[Callable[[Any], object] | None] | None,
+        limit_rounds: Callable[[int], None] | None = None,
     ) -> None:
         """Makes the query recursive: `step` runs over the `latest` rows until it gives no new ones. `functions`: for
-        UNION, the key function of each column."""
+        UNION, the key function of each column. `limit_rounds` gets the number of each round, and may raise."""
 
 @final
 class CommonScanRows(Operator):

@@ -24,17 +24,20 @@ cdef class CommonRows:
     cdef Py_ssize_t round_start      # in `rows`
     cdef list functions              # UNION: a key function or None for each column; None: UNION ALL
     cdef set seen
+    cdef object limit_rounds         # gets the number of each round, and may raise; or None
+    cdef size_t round_count
 
     def __init__(self, Operator source, outputs):
         self.source, self.outputs = source, tuple(outputs)
 
-    def repeat(self, Operator step not None, outputs, CommonRows latest not None, functions):
+    def repeat(self, Operator step not None, outputs, CommonRows latest not None, functions, limit_rounds=None):
+        self.limit_rounds = limit_rounds
         self.step, self.step_outputs, self.latest, self.functions = step, tuple(outputs), latest, functions
 
     cdef tuple row_at(self, Py_ssize_t index, Execution execution):
         """None: there are not so many."""
         if self.rows is None:
-            self.rows, self.running, self.round_start = [], self.source, 0
+            self.rows, self.running, self.round_start, self.round_count = [], self.source, 0, 0
             self.seen = None if self.functions is None else set()
             start(self.source, execution)
         while index >= len(self.rows):
@@ -51,6 +54,11 @@ cdef class CommonRows:
             if self.seen is None or self.is_new(row):
                 self.rows.append(row)
         elif self.step is not None and self.round_start < len(self.rows):
+            self.round_count += 1
+            if self.limit_rounds is not None:
+                self.limit_rounds(self.round_count)
+            if execution.check is not None:
+                execution.check()                           # each round may take longer than the last
             self.latest.rows = self.rows[self.round_start:]
             self.running, self.round_start = self.step, len(self.rows)
             start(self.step, execution)

@@ -20,6 +20,7 @@ from phantomdb.core._ext.rows.common_rows import CommonRows, CommonScanRows, Wit
 from phantomdb.core._ext.rows.row_operators import Operator
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import COMMON, LOCKS, SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.recursion import is_irregular, limit_rounds
 from phantomdb.core.plans.rewrite import walk, with_parts
 from phantomdb.core.query.rows.parts import (
     GOOD_COST,
@@ -179,7 +180,8 @@ class CommonTables:
             latest = assembly.latest[table.id] = CommonRows(None, ())
             functions = None if table.is_union_all else [equated_by(column.type) for column in table.outputs]
             operator = assembly.operator(kept.step)
-            common_rows.repeat(operator, assembly.slots_of(table.recursive_outputs), latest, functions)
+            limit = limit_rounds if is_irregular(table) else None
+            common_rows.repeat(operator, assembly.slots_of(table.recursive_outputs), latest, functions, limit)
         return common_rows
 
 

@@ -1,7 +1,7 @@
 """WITH RECURSIVE: the order of its queries, and what a recursive part must not do with its own rows.
 
 A recursion ends when a step yields no rows. PostgreSQL refuses every form that could yield rows of none; here only an
-aggregate of all rows is refused, which always does. Other forms, such as GROUP BY, run as they are written.
+aggregate of all rows is refused, which always does. Other forms run, within the limit of core/plans/recursion.py.
 """
 
 from __future__ import annotations

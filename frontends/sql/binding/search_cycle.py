@@ -124,7 +124,8 @@ def _with_columns_before(
 ) -> pg.SelectStmt:
     """Returns the recursive part, with the added columns of the previous row."""
     alias = _alias_of(query.get("fromClause", []), name)
-    if alias is None or "groupClause" in query or "distinctClause" in query:
+    is_hidden = any(one["CommonTableExpr"]["ctename"] == name for one in query.get("withClause", {}).get("ctes", ()))
+    if alias is None or is_hidden or "groupClause" in query or "distinctClause" in query:
         raise FeatureNotSupported("SEARCH and CYCLE where the recursive part is not a plain SELECT", position=position)
     added = ", ".join(f"{quote_ident(alias)}.{quote_ident(column)}" for column in columns)
     condition = f" WHERE {ends.format(r=quote_ident(alias))}" if ends else ""
