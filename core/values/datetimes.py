@@ -75,6 +75,7 @@ _RELATIVE = pattern(r"(?i)\b(now|today|tomorrow|yesterday)\b")
 _DATETIME_KINDS = {Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ}
 MICROSECONDS_PER_DAY = 86_400_000_000
 
+_LENGTH_MAX = 4000  # of a text, without its blanks; PostgreSQL takes some 150, and int() refuses more digits
 _FIELD = pattern(
     r"""
       (?P<clock>\d{1,2}:\d{1,2}(?::\d{1,2}(?:[.]\d*)?)?)
@@ -144,7 +145,7 @@ def _parse(text: str, kind: str) -> _Parts:
     parts, position = _Parts(), 0
     loose: list[str] = []
     lowered = text.strip().lower()
-    if not lowered:
+    if not lowered or (len(lowered) > _LENGTH_MAX and len("".join(lowered.split())) > _LENGTH_MAX):
         raise invalid_text(text, kind)
     if lowered in ("infinity", "-infinity") and kind not in _CLOCKS:
         raise _IsInfinite(-1 if lowered[0] == "-" else 1)

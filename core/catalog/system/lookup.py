@@ -42,6 +42,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions.text.quoting import parse_ident, quote_ident
 from phantomdb.core.values import Type
+from phantomdb.core.values.numbers import read_int
 
 
 def catalog() -> Catalog:
@@ -145,7 +146,7 @@ def system_relations() -> Mapping[int, str]:
 def find_relation(text: str) -> int | None:
     """The oid of a relation, an index or a system table; a number is an oid already."""
     if text.strip().isdecimal():
-        return int(text)
+        return read_int(text, 64)
     *schemas, name = parse_ident(text)
     if schemas[-1:] in ([], ["pg_catalog"]) and name in oids.SYSTEM_TABLES:
         return oids.SYSTEM_TABLES[name]
@@ -206,7 +207,7 @@ def require_schema_of(text: str) -> None:
 
 def find_schema(text: str) -> int | None:
     if text.strip().isdecimal():
-        return int(text)
+        return read_int(text, 64)
     name = single_name(text)
     return oids.SYSTEM_SCHEMAS.get(name) or next(map(oid, path(catalog(), [name])), None)
 
@@ -243,7 +244,7 @@ def local_type_name(number: int, modifier: int | None = None) -> str:
 
 def find_type(text: str) -> int | None:
     if text.strip().isdecimal():
-        return int(text)
+        return read_int(text, 64)
     number = oid_of_name(text)
     if (
         number is not None

@@ -35,6 +35,7 @@ from phantomdb.core.functions.duckdb_casts import (
 )
 from phantomdb.core.functions.duckdb_sql import FINITE, PYTHON, fast, int_of
 from phantomdb.core.functions.numbers import scales, special
+from phantomdb.core.functions.numbers.long_numbers import is_near_one, logarithm, shortened, to_decimal, to_int
 from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import DuckDBSql, scalar
 from phantomdb.core.values import BIGINT, DOUBLE, INT, NUMERIC, REAL, SMALLINT, Type, coercion, decimal
@@ -174,8 +175,7 @@ def numeric_remainder(a: Decimal, b: Decimal) -> Decimal:
     if not b:
         raise DivisionByZero
     shift = max(scale_of(a), scale_of(b))
-    remainder = int_remainder(int(EXACT.scaleb(a, shift)), int(EXACT.scaleb(b, shift)))
-    return EXACT.scaleb(Decimal(remainder), -shift)
+    return round_half_away(EXACT.remainder(a, b), shift)
 
 
 _numerics = (NUMERIC, NUMERIC)
@@ -556,10 +556,11 @@ def _numeric_sqrt(value: Decimal) -> Decimal:
 
 def numeric_root(value: Decimal, digits: int) -> Decimal:
     """The square root of a value that is not negative, with `digits` after the point."""
-    twice = math.isqrt(int(EXACT.scaleb(EXACT.multiply(value, 4), 2 * digits)))  # in integers, to round only once
-    return EXACT.scaleb(Decimal((twice + 1) // 2), -digits)
+    twice = math.isqrt(to_int(EXACT.scaleb(EXACT.multiply(value, 4), 2 * digits)))  # in integers, to round only once
+    return EXACT.scaleb(to_decimal((twice + 1) // 2), -digits)
 
 
+_ROUGH = Context(prec=28)  # for estimates
 _LARGEST_EXPONENT = 6000  # PostgreSQL's limit for exp() of numerics
 
 
@@ -572,7 +573,7 @@ def _numeric_exp(value: Decimal) -> Decimal:
         return round_half_away(Decimal(0), scales.of_exponential(-math.inf))
     return to_digits(
         scales.of_exponential(float(value), value),
-        lambda context: context.exp(value),
+        lambda context: context.exp(shortened(value, context)),
         int(value / Decimal("2.3025")) + 1,
     )
 
@@ -590,14 +591,18 @@ def _numeric_ln(value: Decimal) -> Decimal:
     if _is_endless(value):
         return value
     _check_logarithm(value)
-    return to_digits(scales.of_logarithm(value), lambda context: context.ln(value), 7)
+    return to_digits(scales.of_logarithm(value), lambda context: logarithm(value, context), 7)
 
 
 def _numeric_log10(value: Decimal) -> Decimal:
     if _is_endless(value):
         return value
     _check_logarithm(value)
-    return to_digits(scales.of_logarithm(value, Decimal(10)), lambda context: context.log10(value), 7)
+    if is_near_one(value):
+        return _numeric_log(Decimal(10), value)
+    return to_digits(
+        scales.of_logarithm(value, Decimal(10)), lambda context: context.log10(shortened(value, context)), 7
+    )
 
 
 def _numeric_log(base: Decimal, value: Decimal) -> Decimal:
@@ -608,7 +613,9 @@ def _numeric_log(base: Decimal, value: Decimal) -> Decimal:
     if base == 1:
         raise DivisionByZero
     return to_digits(
-        scales.of_logarithm(value, base), lambda context: context.divide(context.ln(value), context.ln(base)), 30
+        scales.of_logarithm(value, base),
+        lambda context: context.divide(logarithm(value, context), logarithm(base, context)),
+        30,
     )
 
 
@@ -624,23 +631,27 @@ def _numeric_power(base: Decimal, exponent: Decimal) -> Decimal:
     is_integer = is_whole and abs(exponent) < 2**31
     if is_integer and 0 < (size := abs(float(base))) < math.inf:  # the exact logarithm costs more than such a power
         magnitude = math.log10(size) * float(exponent)
-    elif base and abs(base) != 1 and exponent:
-        magnitude = (
-            float(abs(base).log10()) * float(exponent)
-            if abs(exponent) < 10**12
-            else math.copysign(math.inf, (abs(base) - 1) * exponent)
-        )
+    elif base and exponent:
+        magnitude = float(_ROUGH.multiply(logarithm(base.copy_abs(), _ROUGH), exponent)) / math.log(10)
     if is_integer:
         digits = min(max(SIGNIFICANT_DIGITS, scale_of(base)), SCALE_MAX)
     else:
         digits = scales.of_exponential(magnitude * math.log(10), base, exponent)
     if not exponent or not base:
         return round_half_away(Decimal(not exponent), digits)
-    if magnitude > (DIGITS_BEFORE_POINT_MAX if is_whole else _LARGEST_EXPONENT / math.log(10)):
+    is_product = is_whole and abs(exponent) < 10**12  # of few squares
+    if magnitude > (DIGITS_BEFORE_POINT_MAX if is_product else _LARGEST_EXPONENT / math.log(10)):
         raise NumericValueOutOfRange("value overflows numeric format")
     if magnitude < -DIGITS_BEFORE_POINT_MAX:
         return round_half_away(Decimal(0), digits)
-    return to_digits(digits, lambda context: context.power(base, exponent), int(max(magnitude, 0)) + 30)
+
+    def power(context: Context) -> Decimal:
+        if is_product or not (is_whole or is_near_one(base)):
+            return context.power(shortened(base, context), shortened(exponent, context))
+        result = context.exp(context.multiply(logarithm(base.copy_abs(), context), exponent))
+        return result.copy_negate() if base < 0 and EXACT.remainder(exponent, 2) else result
+
+    return to_digits(digits, power, int(max(magnitude, 0)) + 30)
 
 
 def _float_power(base: float, exponent: float) -> float:

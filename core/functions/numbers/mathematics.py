@@ -21,6 +21,7 @@ from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX
 from phantomdb.core.functions.duckdb_sql import FINITE, fast
 from phantomdb.core.functions.numbers import special
 from phantomdb.core.functions.numbers.arithmetic import INTEGERS
+from phantomdb.core.functions.numbers.long_numbers import to_decimal, to_int
 from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import DuckDBSql, Like, Volatility, scalar
 from phantomdb.core.values import BIGINT, DOUBLE, INT, NUMERIC, Type
@@ -63,7 +64,7 @@ def _numeric_gcd(a: Decimal, b: Decimal) -> Decimal:
     if not (a.is_finite() and b.is_finite()):
         return NAN
     scale = max(scale_of(a), scale_of(b))
-    return EXACT.scaleb(Decimal(math.gcd(int(EXACT.scaleb(a, scale)), int(EXACT.scaleb(b, scale)))), -scale)
+    return EXACT.scaleb(to_decimal(math.gcd(to_int(EXACT.scaleb(a, scale)), to_int(EXACT.scaleb(b, scale)))), -scale)
 
 
 def _numeric_lcm(a: Decimal, b: Decimal) -> Decimal:
@@ -71,7 +72,7 @@ def _numeric_lcm(a: Decimal, b: Decimal) -> Decimal:
         return NAN
     scale = max(scale_of(a), scale_of(b))
     return numeric_in_range(
-        EXACT.scaleb(Decimal(math.lcm(int(EXACT.scaleb(a, scale)), int(EXACT.scaleb(b, scale)))), -scale)
+        EXACT.scaleb(to_decimal(math.lcm(to_int(EXACT.scaleb(a, scale)), to_int(EXACT.scaleb(b, scale)))), -scale)
     )
 
 
@@ -112,7 +113,7 @@ def _factorial(n: int) -> Decimal:
         raise NumericValueOutOfRange("factorial of a negative number is undefined")
     if n > _LARGEST_FACTORIAL:
         raise NumericValueOutOfRange("value overflows numeric format")
-    return Decimal(math.factorial(n))
+    return to_decimal(math.factorial(n))
 
 
 def _trim_scale(value: Decimal) -> Decimal:
