@@ -11,5 +11,6 @@ definitions.py which changes of the catalog a role may make; calls.py: what its 
 owners.py      the owners of new objects, and OWNER TO
 passwords.py   the verifiers of passwords
 privileges.py  the privileges of each kind of object
+usages.py      the grants on types and languages
 roles.py, grants.py   CREATE ROLE, GRANT and the like, as functions of the catalog
 """

@@ -22,6 +22,7 @@ from phantomdb.core.access.grant_options import is_change_by
 from phantomdb.core.access.owners import leader_of
 from phantomdb.core.access.rights import Rights, denied, grants_of, kind_of, memberships, not_owner, rights_of
 from phantomdb.core.access.role_changes import RoleCheck
+from phantomdb.core.access.usages import current_usage, declared_types, language_usage, type_usage, usages_in
 from phantomdb.core.catalog import objects
 from phantomdb.core.catalog.catalog import Catalog, container_of, scope_of
 from phantomdb.core.catalog.kinds.dependencies import dependencies
@@ -44,6 +45,8 @@ from phantomdb.core.errors.statements import InsufficientPrivilege
 from phantomdb.core.functions.registry import Volatility, overloads
 from phantomdb.core.plans import plan
 from phantomdb.core.roles import OWNER
+
+_LIMIT = "temp_file_limit"
 
 
 class DefinitionCheck:
@@ -97,19 +100,29 @@ class DefinitionCheck:
         self._roles.require(new)
         had = old.settings if isinstance(old, RoleDefinition) else ()
         _require_settings([(one.name, one.value) for one in new.settings if one not in had])
+        _require_same_limit(*([one for one in settings if one.name == _LIMIT] for settings in (had, new.settings)))
 
     def _require_within(self, old: Database, new: Database) -> None:
-        """Checks a change of a database that the role does not own. The role may change only its own default privileges
-        and, with CREATE, the list of extensions, both of which are stored in the database."""
-        if replace(new, default_grants=old.default_grants, extensions=old.extensions) != old:
+        """Checks a change of a database that the role does not own. It may change only its own default privileges,
+        its grants on types and, with CREATE, the list of extensions, all of which are stored in the database."""
+        if replace(new, default_grants=old.default_grants, extensions=old.extensions, usages=old.usages) != old:
             raise not_owner(old)
         self._require_own_defaults(old, new)
+        self._require_own_usages(new)
         if new.extensions != old.extensions:
             _require_granted(self._rights, "create", old)
 
     def _require_own_defaults(self, old: Database, new: Database) -> None:
         if any(item.creator not in self._rights.names for item in {*old.default_grants} ^ {*new.default_grants}):
             raise InsufficientPrivilege("permission denied to change the default privileges of another role")
+
+    def _require_own_usages(self, database: Database) -> None:
+        """Requires that the role owns each type whose grants have changed, or has used a grant option."""
+        for new in usages_in(self._after, database):
+            old = current_usage(self._before, new)
+            had, has = grants_of(old), grants_of(new)
+            if set(had) != set(has) and not (self._rights.owns(old) or is_change_by(self._rights.names, had, has)):
+                raise denied(old)
 
     # ---------------------------------------------------------------- its own objects
 
@@ -143,7 +156,9 @@ class DefinitionCheck:
             self._require_create(self._rights, new)
         if isinstance(old, Database) and isinstance(new, Database):
             self._require_own_defaults(old, new)
+            self._require_own_usages(new)
             _require_settings({*new.settings} - {*old.settings})
+            _require_same_limit(*([one for one in item.settings if one[0] == _LIMIT] for item in (old, new)))
         if isinstance(old, Table) and isinstance(new, Table) and old.skips_foreign_keys != new.skips_foreign_keys:
             raise InsufficientPrivilege(
                 f"permission denied: only the admin switches the foreign keys of table {old.name} off and on; name "
@@ -173,6 +188,7 @@ class DefinitionCheck:
 
     def _require_uses(self, old: Owned | None, new: Owned) -> None:
         """Requires the privileges on what the object uses now and did not use before."""
+        self._require_usages(old, new)
         called_before = set(map(self._callee, calls_in(old)))
         for call in calls_in(new):
             if self._callee(call) not in called_before:
@@ -187,6 +203,17 @@ class DefinitionCheck:
             _require_settings({*new.settings} - {*(old.settings if isinstance(old, Function) else ())})
         if isinstance(new, Table):
             self._require_targets(old if isinstance(old, Table) else None, new)
+
+    def _require_usages(self, old: Owned | None, new: Owned) -> None:
+        """Requires USAGE on the types that the object newly declares, and on the language of a new body."""
+        database = self._before.get(self._after.database_of(new))
+        if not isinstance(database, Database) or not database.usages:
+            return
+        for _, number in declared_types(self._before, new) - declared_types(self._before, old):
+            self._rights.require("usage", type_usage(self._before, number))
+        had = (old.language, old.text) if isinstance(old, Function) else None
+        if isinstance(new, Function) and new.language and new.aggregate is None and (new.language, new.text) != had:
+            self._rights.require("usage", language_usage(database, new.language))
 
     def _callee(self, call: Call) -> int | str:
         function = function_of(self._after, call)
@@ -306,6 +333,12 @@ def _require_settings(added: Collection[tuple[str, str]]) -> None:
     """Raises InsufficientPrivilege if a role stores a setting that only the admin may make."""
     if ("session_replication_role", "replica") in added:
         raise InsufficientPrivilege('permission denied to set parameter "session_replication_role"')
+
+
+def _require_same_limit(old: Collection[object], new: Collection[object]) -> None:
+    """Raises InsufficientPrivilege if the stored values of the admin's limit differ."""
+    if set(old) != set(new):
+        raise InsufficientPrivilege(f'permission denied to set parameter "{_LIMIT}"')
 
 
 def _ranges(item: CatalogObject) -> list[int]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from phantomdb.core.catalog.objects import Database, Function, Grant, Schema, Securable, Sequence, Table, View
+from phantomdb.core.catalog.objects import Database, Function, Grant, Grantable, Schema, Sequence, Table, Usage, View
 
 # For each kind of object its privileges, with the letters and in the order of PostgreSQL's ACLs.
 PRIVILEGES: dict[str, dict[str, str]] = {
@@ -20,6 +20,8 @@ PRIVILEGES: dict[str, dict[str, str]] = {
     "function": {"execute": "X"},
     "schema": {"usage": "U", "create": "C"},
     "database": {"create": "C", "temporary": "T", "connect": "c"},
+    "type": {"usage": "U"},
+    "language": {"usage": "U"},
 }
 _CLASSES: dict[type, str] = {
     Table: "table",
@@ -31,11 +33,13 @@ _CLASSES: dict[type, str] = {
 }
 
 
-def class_of(item: Securable) -> str:
+def class_of(item: Grantable) -> str:
     """Returns the key of the object's kind in PRIVILEGES."""
+    if isinstance(item, Usage):
+        return "type" if item.id else "language"
     return _CLASSES[type(item)]
 
 
-def of_owner(item: Securable, role: str) -> list[Grant]:
+def of_owner(item: Grantable, role: str) -> list[Grant]:
     """Returns grants of all privileges on the object. An owner has them until it revokes them from itself."""
     return [Grant(role, privilege) for privilege in PRIVILEGES[class_of(item)]]

@@ -13,7 +13,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core import context
-from phantomdb.core.access.privileges import of_owner
+from phantomdb.core.access.privileges import class_of, of_owner
 from phantomdb.core.catalog.kinds import KINDS
 from phantomdb.core.catalog.objects import (
     DEFAULT_SCHEMA,
@@ -21,13 +21,14 @@ from phantomdb.core.catalog.objects import (
     Database,
     Function,
     Grant,
+    Grantable,
     Owned,
     Policy,
     RoleDefinition,
     Schema,
-    Securable,
     Sequence,
     Table,
+    Usage,
     View,
 )
 from phantomdb.core.errors import RetryableConflict
@@ -59,24 +60,28 @@ def rights_of(catalog: Catalog, role: AnyRole) -> Rights:
     return rights
 
 
-def grants_of(item: Securable) -> tuple[Grant, ...]:
+def grants_of(item: Grantable) -> tuple[Grant, ...]:
     """The grants on an object; before its first GRANT or REVOKE, those that it has by itself."""
     if item.grants is not None:
         return item.grants
     own = tuple(of_owner(item, item.owned_by)) if item.owned_by else ()
     if isinstance(item, Database):
         return *own, Grant(PUBLIC, "connect")
+    if isinstance(item, Usage):
+        return Grant(PUBLIC, "usage"), *own
     is_open = isinstance(item, Schema) and item.name in (DEFAULT_SCHEMA, TEMPORARY_SCHEMA)
     return (*own, Grant(PUBLIC, "usage")) if is_open else own
 
 
-def predefined_holders(privilege: str, item: Securable) -> tuple[str, ...]:
+def predefined_holders(privilege: str, item: Grantable) -> tuple[str, ...]:
     """The predefined roles that have the privilege without a grant."""
     return _OF_PREDEFINED.get((type(item), privilege), ())
 
 
-def kind_of(item: Owned) -> str:
+def kind_of(item: Owned | Usage) -> str:
     """The word for an object in messages."""
+    if isinstance(item, Usage):
+        return class_of(item)
     if isinstance(item, Table) and item.materialized is not None:
         return "materialized view"
     return "procedure" if isinstance(item, Function) and item.is_procedure else KINDS[type(item)].word
@@ -103,7 +108,7 @@ def memberships(catalog: Catalog, name: str, *, only_inherited: bool) -> dict[st
     return found
 
 
-def _is_of_level(level: Role, privilege: str, item: Securable) -> bool:
+def _is_of_level(level: Role, privilege: str, item: Grantable) -> bool:
     """Whether reader, writer or admin has the privilege without a grant."""
     if level is Role.ADMIN:
         return True
@@ -144,7 +149,7 @@ class Rights:
 
     # ---------------------------------------------------------------- ownership
 
-    def owns(self, item: Owned) -> bool:
+    def owns(self, item: Owned | Usage) -> bool:
         """Whether the role may alter and drop the object, and grant privileges on it."""
         return self.role is Role.ADMIN or item.owned_by in self.names
 
@@ -181,7 +186,7 @@ class Rights:
 
     # ---------------------------------------------------------------- grants
 
-    def may(self, privilege: str, item: Securable, column: int | None = None) -> bool:
+    def may(self, privilege: str, item: Grantable, column: int | None = None) -> bool:
         """Whether the role has the privilege on the object, or on that column of it. TRUNCATE removes hidden rows,
         too, so under policies even a writer needs a grant for it."""
         passes_policies = privilege == "truncate" and isinstance(item, Table) and self.has_policies(item)
@@ -189,20 +194,20 @@ class Rights:
             return True
         return self.is_granted(privilege, item, column)
 
-    def is_granted(self, privilege: str, item: Securable, column: int | None = None) -> bool:
+    def is_granted(self, privilege: str, item: Grantable, column: int | None = None) -> bool:
         """Like may(), but without what reader, writer and admin may do without a grant."""
         return not self.names.isdisjoint(predefined_holders(privilege, item)) or any(
             self._held(privilege, item, column)
         )
 
-    def _held(self, privilege: str, item: Securable, column: int | None) -> Iterator[Grant]:
+    def _held(self, privilege: str, item: Grantable, column: int | None) -> Iterator[Grant]:
         return (
             grant
             for grant in grants_of(item)
             if grant.privilege == privilege and grant.role in self.names and grant.column in (0, column)
         )
 
-    def may_grant(self, privilege: str, item: Securable, column: int | None = None) -> bool:
+    def may_grant(self, privilege: str, item: Grantable, column: int | None = None) -> bool:
         """Whether the role has the grant option for the privilege on the object, or on that column. Owners have all."""
         return self.owns(item) or any(grant.is_grantable for grant in self._held(privilege, item, column))
 
@@ -227,7 +232,7 @@ class Rights:
         if (closed := self._closed_to(item)) is not None:
             raise denied(closed)
 
-    def require(self, privilege: str, item: Securable, columns: Iterable[int] | None = None) -> None:
+    def require(self, privilege: str, item: Grantable, columns: Iterable[int] | None = None) -> None:
         """Raises InsufficientPrivilege unless the role has the privilege on the object, or else on all `columns`. If
         `columns` is empty, the privilege on any one column is enough."""
         if self.may(privilege, item):
@@ -251,7 +256,7 @@ class Rights:
                 assert isinstance(sequence, Sequence)
                 self.require_one(("usage", "update"), sequence)
 
-    def require_one(self, privileges: Iterable[str], item: Securable) -> None:
+    def require_one(self, privileges: Iterable[str], item: Grantable) -> None:
         if not any(self.may(privilege, item) for privilege in privileges):
             raise denied(item)
 
@@ -343,7 +348,7 @@ class Rights:
             )
 
 
-def denied(item: Securable, detail: str | None = None) -> InsufficientPrivilege:
+def denied(item: Grantable, detail: str | None = None) -> InsufficientPrivilege:
     return InsufficientPrivilege(
         f"permission denied for {kind_of(item)} {item.name}",
         table=item.name if isinstance(item, Table | View) else None,

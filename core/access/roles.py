@@ -9,10 +9,11 @@ from msgspec.structs import replace
 from phantomdb.core.access.grant_options import backed
 from phantomdb.core.access.grants import default_grants_of
 from phantomdb.core.access.rights import Rights, kind_of, memberships
+from phantomdb.core.access.usages import usages_in, with_usage
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import NAMED_COUNT
-from phantomdb.core.catalog.objects import Database, Owned, RoleDefinition, Securable, Table
+from phantomdb.core.catalog.objects import Database, Grant, Owned, RoleDefinition, Securable, Table
 from phantomdb.core.errors.statements import (
     DependentObjects,
     DuplicateObject,
@@ -162,6 +163,9 @@ def _users(catalog: Catalog, name: str) -> Iterator[str]:
             yield f"owner of {kind_of(item)} {item.name}"
         elif isinstance(item, Securable) and any(grant.role == name for grant in item.grants or ()):
             yield f"privileges for {kind_of(item)} {item.name}"
+        for usage in usages_in(catalog, item) if isinstance(item, Database) else ():
+            if usage.owned_by != name and any(grant.role == name for grant in usage.grants or ()):
+                yield f"privileges for {kind_of(usage)} {usage.name}"
         defaults = default_grants_of(catalog, item) if isinstance(item, Database) else ()
         if any(name in (one.grant.role, one.creator) for one in defaults):
             yield f"default privileges in database {item.name}"
@@ -176,15 +180,23 @@ def _with_rights(catalog: Catalog, name: str, successor: str | None, rights: Rig
     def renamed(role: str) -> str | None:
         return successor if role == name else role
 
+    def passed(grants: tuple[Grant, ...]) -> tuple[Grant, ...]:
+        return backed(
+            [
+                replace(grant, role=role, grantor=grantor)
+                for grant in grants
+                if (role := renamed(grant.role)) and (grantor := renamed(grant.grantor)) is not None
+            ]
+        )
+
+    for usage in [usage for database in catalog.databases() for usage in usages_in(catalog, database)]:
+        if (rights is None or rights.owns(usage)) and any(grant.role == name for grant in usage.grants or ()):
+            grants = usage.grants if usage.owned_by == name else passed(usage.grants or ())
+            catalog = with_usage(catalog, replace(usage, grants=grants))
     for item in [item for item in catalog.objects.values() if isinstance(item, Securable)]:
         after, is_own = item, rights is None or rights.owns(item)
         if is_own and item.grants and (successor is not None or item.owned_by != name):
-            grants = [
-                replace(grant, role=role, grantor=grantor)
-                for grant in item.grants
-                if (role := renamed(grant.role)) and (grantor := renamed(grant.grantor)) is not None
-            ]
-            after = replace(after, grants=backed(grants))
+            after = replace(after, grants=passed(item.grants))
         if isinstance(after, Database):
             defaults = []
             for default in after.default_grants:

@@ -7,6 +7,7 @@ ids.
     r | id         a new random value whenever a cluster sets this counter                  (sequences.py)
     p | id         the counter that the last RESTART of this sequence has made             (sequences.py)
     f | id         field types that GraphQL shows of a collection
+    g | id         a database's grants on types and languages                               (storage.py)
     d | token      the version that an open transaction has made; deleted before its commit    (storage.py)
 
 Rows of tables and entries of indexes have another prefix, followed by the id (core/tables/layout.py).
@@ -27,6 +28,7 @@ RESTARTS: Final = b"r"
 RESTART_COUNTERS: Final = b"p"
 UPKEEP: Final = b"u"
 SHOWN_FIELDS: Final = b"f"
+USAGES: Final = b"g"
 DRAFTS: Final = b"d"
 
 ID_BYTES: Final = 4
@@ -54,6 +56,10 @@ def restart_key(number: int) -> bytes:
 
 def restart_counter_key(sequence: int) -> bytes:
     return RESTART_COUNTERS + sequence.to_bytes(ID_BYTES, "big")
+
+
+def usages_key(database: int) -> bytes:
+    return USAGES + database.to_bytes(ID_BYTES, "big")
 
 
 def upkeep_key(table: int) -> bytes:

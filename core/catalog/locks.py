@@ -100,7 +100,7 @@ def _is_elsewhere(number: int, databases: set[int], before: Catalog, after: Cata
 def _changes_rights(old: CatalogObject | None, new: CatalogObject | None) -> bool:
     if old is None or new is None:
         return False
-    return any(getattr(old, name, None) != getattr(new, name, None) for name in ("owned_by", "grants"))
+    return any(getattr(old, name, None) != getattr(new, name, None) for name in ("owned_by", "grants", "usages"))
 
 
 def _may_rely_on(before: Catalog, after: Catalog, changed: list[int], others: list[int]) -> bool:

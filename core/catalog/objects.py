@@ -93,10 +93,26 @@ class Grant(PublicStruct, frozen=True):
 class DefaultGrant(PublicStruct, frozen=True):
     """ALTER DEFAULT PRIVILEGES: each new object of the kind gets the grant."""
 
-    kind: str  # "table" (views, too), "sequence", "function", "schema"
+    kind: str  # "table" (views, too), "sequence", "function", "schema", "type"
     grant: Grant
     schema: int = 0  # only in this one; 0: anywhere
     creator: str = ""  # FOR ROLE: it holds for the objects of this role; empty: of the admin
+    is_revoked: bool = False  # instead, the object lacks this grant, which it would have by itself
+
+    @property
+    def is_stored_apart(self) -> bool:
+        """Whether earlier releases would misread it: see storage.py."""
+        return self.is_revoked or self.kind == "type"
+
+
+class Usage(PublicStruct, frozen=True):
+    """The grants on a type or a language: core/access/usages.py."""
+
+    database: int
+    id: int  # of the type; 0 for a language
+    name: str
+    grants: tuple[Grant, ...] | None = None
+    owned_by: str = ""
 
 
 class Policy(PublicStruct, frozen=True):
@@ -121,6 +137,7 @@ class Database(PublicStruct, frozen=True):
     comment: str = ""
     owned_by: str = ""
     settings: tuple[tuple[str, str], ...] = ()  # ALTER DATABASE ... SET: (name, value) with which connections begin
+    usages: tuple[Usage, ...] = ()
 
 
 class Schema(PublicStruct, frozen=True):
@@ -720,6 +737,7 @@ class Operator(PublicStruct, frozen=True):
 
 
 Securable = Database | Schema | Table | View | Sequence | Function
+Grantable = Securable | Usage
 SchemaObject = Table | View | Sequence | Function | Enumeration | Composite | UserRange | Domain | Collation | Operator
 Owned = SchemaObject | PipelineView | Database | Schema | Extension
 CatalogObject = Owned | RoleDefinition

@@ -37,6 +37,7 @@ from phantomdb.core.catalog.keys import (
     OBJECTS,
     RESTART_COUNTERS,
     STATISTICS,
+    USAGES,
     VERSION_KEY,
     after,
     counter_key,
@@ -48,9 +49,10 @@ from phantomdb.core.catalog.keys import (
     shown_fields_key,
     statistics_key,
     upkeep_key,
+    usages_key,
 )
 from phantomdb.core.catalog.newer import newer_part, without_descriptions, without_storage
-from phantomdb.core.catalog.objects import CatalogObject, Function, Sequence, Table, TableStatistics
+from phantomdb.core.catalog.objects import CatalogObject, Database, Function, Sequence, Table, TableStatistics
 from phantomdb.core.errors import CorruptionError, RetryableConflict, SnapshotTooOld
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES, FORMAT_VERSION
@@ -102,6 +104,11 @@ def load(reader: Reader, new_id: Callable[[], int], decoded: dict[bytes, object]
     for key, data in reader.scan(RESTART_COUNTERS, after(RESTART_COUNTERS)):
         if isinstance(sequence := objects.get(int.from_bytes(key[1:], "big")), Sequence):
             objects[sequence.id] = replace(sequence, restart_counter=int.from_bytes(data, "big"))
+    for key, data in reader.scan(USAGES, after(USAGES)):
+        if isinstance(database := objects.get(int.from_bytes(key[1:], "big")), Database):
+            apart = decode(data, Database)
+            defaults = database.default_grants + apart.default_grants
+            objects[database.id] = replace(database, default_grants=defaults, usages=apart.usages)
     try:
         return Catalog(objects.values(), load_version(reader), new_id)
     except QueryError as error:  # a name that occurs twice
@@ -136,7 +143,7 @@ def _save_objects(
         old, item = before.objects.get(number), catalog.objects.get(number)
         touched |= {key.target for key in set.union(*changed_keys(old, item))}
         _mark_upkeep(keys, number, old, item)
-        item = _save_restart_counter(keys, old, item)
+        item = _save_usages(keys, old, _save_restart_counter(keys, old, item))
         if item is not None:
             keys.put(object_key(number), encode(item))
             continue
@@ -172,6 +179,30 @@ def _save_restart_counter(
     if isinstance(old, Sequence) and old.restart_counter:
         keys.delete(restart_counter_key(old.id))
     return item
+
+
+def _save_usages(
+    keys: TransactionKeySpace, old: CatalogObject | None, item: CatalogObject | None
+) -> CatalogObject | None:
+    """Stores a database's `usages` and newer default grants in a row of their own, which earlier releases pass over.
+    Returns the rest."""
+    if isinstance(item, Database) and (apart := _stored_apart(item)) is not None:
+        keys.put(usages_key(item.id), encode(apart))
+        return replace(
+            item, usages=(), default_grants=tuple([one for one in item.default_grants if not one.is_stored_apart])
+        )
+    if isinstance(old, Database) and _stored_apart(old) is not None:
+        keys.delete(usages_key(old.id))
+    return item
+
+
+def _stored_apart(database: Database) -> Database | None:
+    defaults = tuple([one for one in database.default_grants if one.is_stored_apart])
+    return (
+        Database(database.id, "", default_grants=defaults, usages=database.usages)
+        if defaults or database.usages
+        else None
+    )
 
 
 def _mark_upkeep(keys: TransactionKeySpace, number: int, old: CatalogObject | None, item: CatalogObject | None) -> None:

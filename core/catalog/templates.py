@@ -29,6 +29,7 @@ T = TypeVar("T")
 ID_FIELDS: Mapping[type, tuple[str, ...]] = {
     objects.Database: ("id",),
     objects.DefaultGrant: ("schema",),
+    objects.Usage: ("database", "id"),
     objects.RoleDefinition: ("id", "creator"),
     objects.RoleSetting: ("database",),
     objects.Schema: ("id", "database"),

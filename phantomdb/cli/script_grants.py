@@ -96,4 +96,4 @@ def _name_of(target: pg.Node) -> list[str]:
         types = [item["TypeName"] for item in routine.get("objargs", ())]
         arguments = [".".join(names_of(type_["names"])) + "[]" * ("arrayBounds" in type_) for type_ in types]
         return [*names_of(routine["objname"]), *arguments]
-    return names_of([target]) if "String" in target else []
+    return names_of([target] if "String" in target else target.get("List", {}).get("items", []))

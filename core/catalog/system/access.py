@@ -9,11 +9,14 @@ from phantomdb.core.access.grants import default_grants_of
 from phantomdb.core.access.privileges import PRIVILEGES
 from phantomdb.core.access.rights import column_ids, grants_of, memberships
 from phantomdb.core.access.roles import ADMINS
+from phantomdb.core.access.usages import type_usage, usages_in
 from phantomdb.core.catalog.kinds import KINDS
 from phantomdb.core.catalog.objects import (
     Database,
+    Domain,
     Function,
     Grant,
+    Grantable,
     Owned,
     Policy,
     RoleDefinition,
@@ -25,14 +28,14 @@ from phantomdb.core.catalog.objects import (
 )
 from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.information.tables import named, yes
-from phantomdb.core.catalog.system.oids import OWNER, OWNER_NAME, SYSTEM_TABLES, hashed_oid, oid
+from phantomdb.core.catalog.system.oids import LANGUAGES, OWNER, OWNER_NAME, SYSTEM_TABLES, TYPE, hashed_oid, oid
 from phantomdb.core.catalog.system.ownership import acl_items, current_rights, is_role, owner_name, role_oid, role_oids
 from phantomdb.core.catalog.system.table import Row, VirtualContext, own, table
 from phantomdb.core.context import current
 from phantomdb.core.roles import PREDEFINED, PUBLIC, Role
 
 _COMMANDS = {"all": "*", "select": "r", "insert": "a", "update": "w", "delete": "d"}
-_KINDS = {"table": "r", "sequence": "S", "function": "f", "schema": "n"}
+_KINDS = {"table": "r", "sequence": "S", "function": "f", "schema": "n", "type": "T"}
 _GRANT = "grantor name, grantee name"
 _TABLE = "table_catalog name, table_schema name, table_name name"
 _PRIVILEGE = "privilege_type text, is_grantable text"
@@ -155,6 +158,15 @@ def _shared_dependencies(context: VirtualContext) -> Iterator[Row]:
                     "refobjid": numbers[name],
                     "deptype": kind,
                 }
+    for usage in (usage for database in catalog.databases() for usage in usages_in(catalog, database)):
+        for name in sorted({grant.role for grant in grants_of(usage)} - {usage.owned_by} & numbers.keys()):
+            yield {
+                "dbid": oid(usage.database),
+                "classid": SYSTEM_TABLES["pg_type" if usage.id else "pg_language"],
+                "objid": oid(usage.id, TYPE) if usage.id else LANGUAGES[usage.name],
+                "refobjid": numbers[name],
+                "deptype": "a",
+            }
 
 
 @table("information_schema.enabled_roles", "role_name name")
@@ -249,7 +261,12 @@ def _default_grants(context: VirtualContext) -> Iterator[Row]:
     for default in default_grants_of(context.catalog, database) if database else ():
         creator = default.creator or OWNER_NAME
         of_owner = [] if default.schema else [Grant(creator, name) for name in PRIVILEGES[default.kind]]
-        found.setdefault((default.schema, default.kind, creator), of_owner).append(default.grant)
+        of_all = [Grant(PUBLIC, "usage")] if default.kind == "type" and not default.schema else []
+        grants = found.setdefault((default.schema, default.kind, creator), of_all + of_owner)
+        if default.is_revoked:
+            grants.remove(default.grant)
+        else:
+            grants.append(default.grant)
     for (schema, kind, creator), grants in found.items():
         yield {
             "oid": hashed_oid(schema, kind, creator),
@@ -260,12 +277,14 @@ def _default_grants(context: VirtualContext) -> Iterator[Row]:
         }
 
 
-def _shown(context: VirtualContext, item: Securable, kind: str, *, has_public: bool) -> Iterator[tuple[int, Row]]:
+def _shown(
+    context: VirtualContext, item: Securable | Domain, kind: str, *, has_public: bool
+) -> Iterator[tuple[int, Row]]:
     """The grants that concern the session's role, each with its column."""
     rights = current_rights(context.catalog)
-    stored = context.catalog.get(item.id)
-    assert isinstance(stored, Securable)
-    owner = owner_name(context, stored)
+    stored = type_usage(context.catalog, item.id) if kind == "type" else context.catalog.get(item.id)
+    assert isinstance(stored, Grantable)
+    owner = owner_name(context, item)
     of_admin = [] if stored.owned_by else [Grant(owner, name) for name in PRIVILEGES[kind]]
     for grant in (*of_admin, *grants_of(stored)):
         is_grantor = rights.role is Role.ADMIN or (grant.grantor or stored.owned_by) in rights.names
@@ -316,8 +335,11 @@ def _of_routines(context: VirtualContext, *, has_public: bool) -> Iterator[Row]:
     )
 
 
-def _of_sequences(context: VirtualContext, *, has_public: bool) -> Iterator[Row]:
-    return (
+def _of_usages(context: VirtualContext, *, has_public: bool) -> Iterator[Row]:
+    for _, domain in context.selected.all(Domain):
+        for _, row in _shown(context, domain, "type", has_public=has_public):
+            yield {**named(context, "object", domain), **row, "object_type": "DOMAIN"}
+    yield from (
         {**named(context, "object", item), **row}
         for _, item in context.selected.all(Sequence)
         for _, row in _shown(context, item, "sequence", has_public=has_public)
@@ -336,7 +358,7 @@ for _name, _make, _columns in (
     ),
     (
         "usage",
-        _of_sequences,
+        _of_usages,
         f"""object_catalog name, object_schema name, object_name name,
             object_type text=SEQUENCE, {_PRIVILEGE}""",
     ),

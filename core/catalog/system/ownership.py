@@ -16,6 +16,7 @@ from phantomdb.core.catalog.objects import (
     Schema,
     Securable,
     Table,
+    Usage,
     View,
 )
 from phantomdb.core.catalog.system.oids import OWNER, OWNER_NAME, hashed_oid, id_of, oid
@@ -89,6 +90,16 @@ def acl_of(catalog: Catalog, item: CatalogObject, column: int = 0) -> list[str] 
         return acl_items(class_of(stored), grants, stored.owned_by)
     of_owner = [Grant(OWNER_NAME, privilege) for privilege in PRIVILEGES[class_of(stored)]]
     return acl_items(class_of(stored), [*of_owner, *grants]) if grants or not isinstance(stored, Table | View) else None
+
+
+def usage_acl(usage: Usage) -> list[str] | None:
+    """acl_of() for a type or language."""
+    if usage.grants is None:
+        return None
+    grants = list(usage.grants)
+    if not usage.owned_by:  # as in PostgreSQL, the owner follows PUBLIC
+        grants.insert(int(grants[:1] == [Grant(PUBLIC, "usage")]), Grant(OWNER_NAME, "usage"))
+    return acl_items(class_of(usage), grants, usage.owned_by or OWNER_NAME)
 
 
 def acl_items(kind: str, grants: Iterable[Grant], owner: str = OWNER_NAME) -> list[str]:

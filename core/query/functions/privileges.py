@@ -15,9 +15,11 @@ from phantomdb.core import context
 from phantomdb.core.access.privileges import PRIVILEGES
 from phantomdb.core.access.rights import Rights, column_ids, memberships, rights_of
 from phantomdb.core.access.roles import require_grantable, require_role
-from phantomdb.core.catalog.objects import Securable, Table, View
+from phantomdb.core.access.usages import language_usage, type_usage
+from phantomdb.core.catalog.objects import Securable, Table, Usage, View
 from phantomdb.core.catalog.system import lookup, oids
 from phantomdb.core.catalog.system.ownership import current_rights, is_role, quoted, role_oids, role_with_oid
+from phantomdb.core.catalog.system.types import LISTED_TYPES
 from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedColumn, UndefinedObject
 from phantomdb.core.functions.registry import FunctionKind, Overload, Volatility, register
 from phantomdb.core.functions.text.quoting import parse_ident
@@ -160,6 +162,30 @@ def _has_column(rights: Rights, relation: int | str, column: int | str, text: st
     )
 
 
+def _has_usage(rights: Rights, usage: Usage, text: str) -> bool:
+    return any(
+        (rights.may_grant if is_option else rights.may)(name, usage) for name, is_option in _parsed(text, ("usage",))
+    )
+
+
+def _has_type(rights: Rights, named: int | str, text: str) -> bool | None:
+    number = lookup.oid_of_type(named) if isinstance(named, str) else named
+    if (item := lookup.local_type(number)) is not None:
+        return _has_usage(rights, type_usage(lookup.catalog(), item.id), text)
+    return bool(_asked(rights, text, ("usage",))) if number in LISTED_TYPES else None
+
+
+def _has_language(rights: Rights, named: int | str, text: str) -> bool | None:
+    name = next((name for name, number in oids.LANGUAGES.items() if named in (name, number)), None)
+    if name is not None and (database := lookup.directory().database) is not None:
+        return _has_usage(rights, language_usage(database, name), text)
+    if named == "c":  # PostgreSQL always has it
+        return bool(_asked(rights, text, ("usage",)))
+    if isinstance(named, str):
+        raise UndefinedObject(f'language "{named}" does not exist')
+    return None
+
+
 def _has_parameter(rights: Rights, _name: str, text: str) -> bool:
     """has_parameter_privilege(). As in PostgreSQL, it asks about more than every role may set, which nobody can grant
     here."""
@@ -193,9 +219,9 @@ for _kind, _find in (
 _define("has_any_column_privilege", partial(_has, "column", lookup.relation_oid, _all_columns))
 for _column in (TEXT, SMALLINT):
     _define("has_column_privilege", _has_column, _column)
-_define("has_type_privilege", lambda rights, _type, text: bool(_asked(rights, text, ("usage",))))
+_define("has_type_privilege", _has_type)
 _define("has_tablespace_privilege", lambda rights, _space, _text: rights.role is Role.ADMIN)
-_define("has_language_privilege", lambda rights, _language, text: bool(_asked(rights, text, ("usage",))))
+_define("has_language_privilege", _has_language)
 _define("has_parameter_privilege", _has_parameter)
 _define("pg_has_role", _has_role)
 

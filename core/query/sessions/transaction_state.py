@@ -199,7 +199,8 @@ class TransactionState(TransactionFields):
 
     def _with_newest_rights(self, rows: RowTransaction, catalog: Catalog) -> Catalog:
         catalogs, transaction = self._tables.catalogs, rows.transaction
-        newest = catalogs.unchanged() or catalogs.local()  # a follower has caught up before the statement
+        # This asks no other node: a follower has caught up before the statement.
+        newest = catalogs.unchanged() or catalogs.as_of(self._tables.store.engine.visible_timestamp)
         if newest.version == catalog.stored_version or self._followed == (catalog.version, newest.version):
             return catalog
         from phantomdb.core.access.newer_rights import with_newer_rights

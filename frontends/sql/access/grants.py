@@ -6,24 +6,41 @@ from collections.abc import Iterator
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core.access.grants import with_default_grants, with_grants
+from phantomdb.core.access.grants import with_default_grants, with_grants_on
 from phantomdb.core.access.privileges import PRIVILEGES, class_of
 from phantomdb.core.access.rights import column_ids, denied, grants_of, memberships, rights_of
 from phantomdb.core.access.roles import ADMINS
-from phantomdb.core.catalog.objects import Database, DefaultGrant, Grant, Schema, Securable, Sequence, Table, View
+from phantomdb.core.access.usages import LANGUAGES, language_usage, type_usage
+from phantomdb.core.catalog.objects import (
+    Database,
+    DefaultGrant,
+    Domain,
+    Grant,
+    Grantable,
+    Schema,
+    Sequence,
+    Table,
+    Usage,
+    View,
+)
+from phantomdb.core.catalog.system.types import oid_of_name
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidGrantOperation,
     SyntaxFailure,
     UndefinedColumn,
+    UndefinedFunction,
+    UndefinedObject,
     WrongObjectType,
 )
+from phantomdb.core.functions.registry import overloads
 from phantomdb.core.query.notices import warning
-from phantomdb.core.roles import OWNER, PUBLIC, Role
+from phantomdb.core.roles import BUILT_IN, OWNER, PUBLIC, Role
 from phantomdb.frontends.sql.access.roles import (
     add,
     current_role,
     grantees,
+    is_restoring,
     name_of,
     named_grantor,
     owner_named,
@@ -46,9 +63,12 @@ _CLASSES = {
     "OBJECT_SEQUENCE": "sequence",
     "OBJECT_SCHEMA": "schema",
     "OBJECT_DATABASE": "database",
+    "OBJECT_TYPE": "type",
+    "OBJECT_DOMAIN": "type",
+    "OBJECT_LANGUAGE": "language",
     **dict.fromkeys(KINDS, "function"),
 }
-_FOR_DEFINITIONS = ("OBJECT_TYPE", "OBJECT_DOMAIN", "OBJECT_LANGUAGE")
+_OTHER_LANGUAGES = "c internal plperl plperlu plpython3u pltcl pltclu plv8".split()  # which a dump may name
 _KNOWN = {privilege for privileges in PRIVILEGES.values() for privilege in privileges}
 
 
@@ -57,11 +77,8 @@ def bind_grant(ddl: DdlContext, node: pg.GrantStmt) -> None:
     is_grant = "is_grant" in node
     ddl.definition.tag = "GRANT" if is_grant else "REVOKE"
     named, cascade = named_grantor(ddl, node), node["behavior"] == "DROP_CASCADE"
-    if node["objtype"] in _FOR_DEFINITIONS:
-        for name in node["objects"] if node["objtype"] != "OBJECT_LANGUAGE" else ():
-            find_object(ddl, node["objtype"], name)
     roles = _roles(ddl, node)
-    for item in _objects(ddl, node) if node["objtype"] not in _FOR_DEFINITIONS else ():
+    for item in _objects(ddl, node):
         by_column: dict[int, list[str]] = {}
         for privilege, column in dict.fromkeys(_privileges(ddl, node, class_of(item), item)):
             by_column.setdefault(column, []).append(privilege)
@@ -71,13 +88,13 @@ def bind_grant(ddl: DdlContext, node: pg.GrantStmt) -> None:
             if allowed != wanted:
                 _report_missing_option(ddl, node, item, column, has_some=bool(allowed))
             grants += [Grant(role, name, column, grantor, "grant_option" in node) for role in roles for name in allowed]
-        add(ddl, partial(with_grants, number=item.id, grants=grants, are_granted=is_grant, cascade=cascade))
+        add(ddl, partial(with_grants_on, target=item, grants=grants, are_granted=is_grant, cascade=cascade))
         if is_grant and grants and isinstance(item, Table | View):
             _warn_of_hidden_rows(ddl, item)
 
 
 def _grantor(
-    ddl: DdlContext, item: Securable, column: int, wanted: list[str], named: str | None, *, is_grant: bool
+    ddl: DdlContext, item: Grantable, column: int, wanted: list[str], named: str | None, *, is_grant: bool
 ) -> tuple[str, list[str]]:
     """Returns the role in whose name the session grants or revokes, which is empty for the owner, and the `wanted`
     privileges for which it has the option. As in PostgreSQL, that is the nearest of the session's roles with the most
@@ -93,7 +110,7 @@ def _grantor(
     def allowed(role: str) -> list[str]:
         return [name for name in wanted if role == owner or (role, name) in held]
 
-    if rights is not None and not rights.owns(item) and not isinstance(item, Schema | Database):
+    if rights is not None and not rights.owns(item) and not isinstance(item, Schema | Database | Usage):
         rights.require_use(item)
     roles = [owner] if rights is None else list(memberships(ddl.names.catalog, str(rights.role), only_inherited=True))
     if named is not None:
@@ -107,7 +124,7 @@ def _grantor(
 
 
 def _report_missing_option(
-    ddl: DdlContext, node: pg.GrantStmt, item: Securable, column: int, *, has_some: bool
+    ddl: DdlContext, node: pg.GrantStmt, item: Grantable, column: int, *, has_some: bool
 ) -> None:
     """Warns that the session lacks a grant option. As in PostgreSQL, ALL means those that it has, and a role without
     any privilege gets InsufficientPrivilege."""
@@ -124,11 +141,14 @@ def _report_missing_option(
     ddl.notice(warning(f"{'not all' if has_some else 'no'} privileges {what} for {target}", state))
 
 
-def _creators(ddl: DdlContext, chosen: dict[str, pg.DefElem]) -> list[str]:
-    """Returns the roles behind FOR ROLE, or else the current one. The admin is an empty name."""
+def _creators(ddl: DdlContext, chosen: dict[str, pg.DefElem], *, is_grant: bool) -> list[str]:
+    """Returns the roles behind FOR ROLE, or else the current one. The admin is an empty name. It stands for a missing
+    role only in a dump, where it gets that role's objects, too."""
     written = specifications_in(chosen["roles"]["arg"]["List"]["items"]) if "roles" in chosen else []
     named = list(map(name_of, written)) or [current_role()]
-    owners = [owner_named(ddl, name, "FOR ROLE") or OWNER for name in named]
+    harm = "" if is_grant else "its new objects keep these privileges"
+    found = [owner_named(ddl, name, "FOR ROLE", harm) for name in named]
+    owners = [owner or OWNER for owner in found if owner or is_restoring(ddl)]
     for owner in owners:
         ddl.require_member(owner, f'must be member of role "{owner}"')
     return ["" if owner == OWNER else owner for owner in owners]
@@ -139,12 +159,7 @@ def bind_default_privileges(ddl: DdlContext, node: pg.AlterDefaultPrivilegesStmt
     ddl.definition.tag = "ALTER DEFAULT PRIVILEGES"
     action, chosen = node["action"], options(node.get("options", ()))
     roles = _roles(ddl, action)
-    creators = _creators(ddl, chosen)
-    takes_privileges = "is_grant" not in action and "grant_option" not in action
-    if takes_privileges and "schemas" not in chosen and not set(roles).isdisjoint(creators):
-        ddl.notice(warning("the owner of a new object has all privileges on it here; REVOKE them on the object"))
-    if action["objtype"] in _FOR_DEFINITIONS:
-        return
+    creators = _creators(ddl, chosen, is_grant="is_grant" in action)
     kind, schemas = _CLASSES[action["objtype"]], [0]
     if "schemas" in chosen:
         if kind == "schema":
@@ -170,16 +185,19 @@ def bind_default_privileges(ddl: DdlContext, node: pg.AlterDefaultPrivilegesStmt
 def _roles(ddl: DdlContext, node: pg.GrantStmt) -> list[str]:
     """Returns the roles whose grants change."""
     kind, roles = node["objtype"], grantees(ddl, node["grantees"])
-    if kind in _FOR_DEFINITIONS:
-        ddl.notice(f"privileges on a {kind.removeprefix('OBJECT_').lower()} have no effect here: every role may use it")
-    elif kind not in _CLASSES:
+    if kind not in _CLASSES:
         raise FeatureNotSupported(f"privileges on {kind.removeprefix('OBJECT_').replace('_', ' ')} are not supported")
     if "grant_option" in node and "is_grant" in node and PUBLIC in roles:
         raise InvalidGrantOperation("grant options can only be granted to roles")
+    for role in roles if "is_grant" not in node and "grant_option" not in node else ():
+        if role in BUILT_IN and role not in ADMINS:
+            ddl.notice(
+                warning(f'role "{role}" keeps what it may do without a grant; use a role of CREATE ROLE', "01006")
+            )
     return [role for role in roles if role not in ADMINS]
 
 
-def _objects(ddl: DdlContext, node: pg.GrantStmt) -> Iterator[Securable]:
+def _objects(ddl: DdlContext, node: pg.GrantStmt) -> Iterator[Grantable]:
     kind, names, catalog = node["objtype"], ddl.names, ddl.names.catalog
     for item in node["objects"]:
         if (name := _system_name(ddl, node, item)) is not None:
@@ -199,7 +217,16 @@ def _objects(ddl: DdlContext, node: pg.GrantStmt) -> Iterator[Securable]:
                     if isinstance(relation, Sequence) is (kind == "OBJECT_SEQUENCE")
                 )
         elif kind in KINDS:
-            yield existing_function(ddl, item["ObjectWithArgs"], kind)
+            yield _function(ddl, kind, item["ObjectWithArgs"])
+        elif _CLASSES[kind] == "type":
+            yield _type(ddl, kind, item)
+        elif kind == "OBJECT_LANGUAGE":
+            if (language := text_of(item)) in LANGUAGES:
+                yield language_usage(names.database, language)
+            elif language in _OTHER_LANGUAGES or is_restoring(ddl):
+                ddl.notice(f'privileges on language "{language}" have no effect here: no role can use it')
+            else:
+                raise UndefinedObject(f'language "{language}" does not exist')
         elif kind == "OBJECT_SCHEMA":
             yield names.schema(text_of(item))
         elif kind == "OBJECT_DATABASE":
@@ -210,6 +237,32 @@ def _objects(ddl: DdlContext, node: pg.GrantStmt) -> Iterator[Securable]:
             if kind == "OBJECT_SEQUENCE" and not isinstance(relation, Sequence):
                 raise WrongObjectType(f'"{relation.name}" is not a sequence', table=relation.name)
             yield relation
+
+
+def _function(ddl: DdlContext, kind: str, node: pg.ObjectWithArgs) -> Grantable:
+    try:
+        return existing_function(ddl, node, kind)
+    except UndefinedFunction as error:
+        *schemas, name = names_of(node["objname"])
+        if schemas in ([], ["pg_catalog"]) and overloads(name):
+            error.detail = f"The privileges on the built-in function {name}() cannot be changed."
+        raise
+
+
+def _type(ddl: DdlContext, kind: str, node: pg.Node) -> Usage:
+    """Returns the grants on a user's type, or on that of the rows of a table or view."""
+    names, path = ddl.names, names_of(node["List"]["items"])
+    try:
+        item = find_object(ddl, "OBJECT_TYPE", node)
+    except UndefinedObject:
+        if (item := names.catalog.find_composite(names.path(names.schema_in(path)), path[-1])) is None:
+            if oid_of_name(path[-1]) is None:
+                raise
+            raise FeatureNotSupported(f'the privileges on the built-in type "{path[-1]}" cannot be changed') from None
+    assert item is not None
+    if kind == "OBJECT_DOMAIN" and not isinstance(item, Domain):
+        raise WrongObjectType(f'"{item.name}" is not a domain')
+    return type_usage(names.catalog, item.id)
 
 
 def _system_name(ddl: DdlContext, node: pg.GrantStmt, item: pg.Node) -> str | None:
@@ -232,7 +285,7 @@ def _require_open(ddl: DdlContext, node: pg.GrantStmt, name: str) -> None:
     ddl.notice(f'every role may read "{name}" already')
 
 
-def _privileges(ddl: DdlContext, node: pg.GrantStmt, kind: str, item: Securable | None) -> Iterator[tuple[str, int]]:
+def _privileges(ddl: DdlContext, node: pg.GrantStmt, kind: str, item: Grantable | None) -> Iterator[tuple[str, int]]:
     """Yields (privilege, column or 0) of each that the statement names."""
     for named in [entry["AccessPriv"] for entry in node.get("privileges", ())] or [{}]:
         privilege = named.get("priv_name", "")
@@ -251,7 +304,7 @@ def _privileges(ddl: DdlContext, node: pg.GrantStmt, kind: str, item: Securable 
             yield from ((one, column) for one in ([privilege] if privilege else allowed))
 
 
-def _column(item: Securable | None, name: str) -> int:
+def _column(item: Grantable | None, name: str) -> int:
     if not isinstance(item, Table | View):
         raise InvalidGrantOperation("column privileges are only valid for relations")
     if isinstance(item, Table) and item.is_flexible:

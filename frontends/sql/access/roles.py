@@ -176,6 +176,8 @@ def _bind_options(ddl: DdlContext, name: str, chosen: dict[str, pg.DefElem], *, 
                 "user needs to own its database, and CREATEDB or CREATEROLE if it makes databases or roles",
                 position=position,
             )
+        if option == "superuser" and name in ADMINS:
+            ddl.notice(warning("NOSUPERUSER has no effect on the admin, who may do everything"))
         if option == "connectionlimit" and option_text(value) != "-1":
             raise FeatureNotSupported(
                 "CONNECTION LIMIT is not supported: the options of the server limit each key", position=position

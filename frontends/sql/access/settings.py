@@ -11,6 +11,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Database, RoleSetting
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.query.notices import warning
 from phantomdb.frontends.sql.access.roles import add, require_alterable, role_in
 from phantomdb.frontends.sql.definitions.databases import database_named
 from phantomdb.frontends.sql.definitions.steps import DdlContext
@@ -18,6 +19,13 @@ from phantomdb.frontends.sql.settings import stored_setting
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
+
+
+def _setting(ddl: DdlContext, node: pg.VariableSetStmt) -> tuple[str, str | None]:
+    name, value = stored_setting(node, ddl.queries.configuration)
+    if name == "temp_file_limit" and value not in (None, "-1"):
+        ddl.notice(warning("temp_file_limit has no effect here: the option query_temporary_bytes limits all sessions"))
+    return name, value
 
 
 def bind_role_setting(ddl: DdlContext, node: pg.AlterRoleSetStmt) -> None:
@@ -31,7 +39,7 @@ def bind_role_setting(ddl: DdlContext, node: pg.AlterRoleSetStmt) -> None:
     name, body = role_in(ddl, node["role"]), node["setstmt"]
     where = database_named(ddl, node["database"]).id if "database" in node else 0
     require_alterable(ddl, name)
-    setting, value = stored_setting(body, ddl.queries.configuration)
+    setting, value = _setting(ddl, body)
 
     def change(catalog: Catalog) -> Catalog:
         role = role_definition(catalog, name)
@@ -50,7 +58,7 @@ def bind_database_setting(ddl: DdlContext, node: pg.AlterDatabaseSetStmt) -> Non
     """Binds ALTER DATABASE ... SET and RESET."""
     database, body = database_named(ddl, node["dbname"]), node["setstmt"]
     ddl.require_owner(database)
-    name, value = stored_setting(body, ddl.queries.configuration)
+    name, value = _setting(ddl, body)
 
     def apply(catalog: Catalog) -> Change:
         stored = catalog.objects[database.id]

@@ -239,6 +239,8 @@ class Names:
     def _type(self, find: Callable[[Sequence[int], str], T | None], path: list[str], position: int | None) -> T | None:
         """Returns what _meant() does, also where the type that is hidden is of another kind."""
         found = self._meant(find, path[-1], self.schema_in(path, position), position)
+        if found is not None and self.rights is not None and self.routine is None:
+            self.rights.require("connect", self.database)  # a type tells its labels and fields
         if found is None or len(path) > 1 or self.is_trusted(found):
             return found
         others = (

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from phantomdb.core.access.usages import type_usage
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.domains import add_check as add_domain_check
 from phantomdb.core.catalog.domains import create_domain
@@ -22,7 +23,7 @@ from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import SyntaxFailure, UndefinedObject
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Type
-from phantomdb.frontends.sql.binding.datatypes import domain_of, stored_type
+from phantomdb.frontends.sql.binding.datatypes import domain_of, element_domain_of, stored_type
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, only
 from phantomdb.frontends.sql.definitions.steps import DdlContext
@@ -38,6 +39,9 @@ def bind_create_domain(ddl: DdlContext, node: pg.CreateDomainStmt) -> None:
     name = QualifiedName.joined(ddl.names, names_of(node["domainname"]))
     type_ = ddl.names.collated(stored_type(node["typeName"], ddl.names), node)
     below = domain_of(node["typeName"], ddl.names)
+    base = below or element_domain_of(node["typeName"], ddl.names) or type_.innermost.user_type
+    if ddl.rights is not None and base is not None and base.id:  # the stored domain does not tell which one was named
+        ddl.rights.require("usage", type_usage(ddl.names.catalog, base.id))
     domain = Domain(0, ddl.names.creation_schema(name.schema).id, name.name, type_)
     if below is not None:
         domain = replace(domain, is_nullable=below.is_nullable, default=below.default, checks=below.checks)

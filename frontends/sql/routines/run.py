@@ -384,7 +384,12 @@ def run_block(sql: BaseSqlSession, text: str) -> None:
     function = Function(0, 0, "inline_code_block", (), VOID, text, language="plpgsql")
 
     def work() -> None:
-        blocks, key = sql.session.engine.shared(Blocks), (sql.names().database.id, text)
+        database = sql.names().database
+        if database.usages:
+            from phantomdb.core.access.usages import language_usage
+
+            sql.session.identity.rights.require("usage", language_usage(database, function.language))
+        blocks, key = sql.session.engine.shared(Blocks), (database.id, text)
         program = blocks.get(key) or compiled(function, _NOTHING)
         if len(text) <= LONGEST_CACHED_BLOCK:
             blocks.put(key, program)

@@ -377,6 +377,14 @@ def set_value(
     if (name, shown) in _OF_THE_ADMIN and not is_reset:  # the admin has set that default
         with nullcontext() if is_tried else session.failing():
             session.identity.require(Role.ADMIN, _OF_THE_ADMIN[name, shown])
+    if (
+        name == "temp_file_limit"
+        and not is_reset
+        and configuration
+        and configuration.defaults.get(name, shown) != shown
+    ):
+        with nullcontext() if is_tried else session.failing():
+            session.identity.require(Role.ADMIN, "change the temp_file_limit of its connection")
     if name == "client_encoding" and shown != "UTF8" and not (configuration and configuration.converts_text):
         raise FeatureNotSupported(f'client_encoding "{value}": outside PostgreSQL\'s protocol it is always UTF8')
 

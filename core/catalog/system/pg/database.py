@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import NamedTuple
 
+from phantomdb.core.access.usages import language_usage
 from phantomdb.core.catalog.collations import collation_oid
 from phantomdb.core.catalog.extensions import ALWAYS_THERE, EXTENSION_OF, EXTENSIONS
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, SYSTEM_SCHEMA_ID, Domain, Function, Table, View
@@ -16,7 +17,7 @@ from phantomdb.core.catalog.system.definitions import expressions_of
 from phantomdb.core.catalog.system.members import Member
 from phantomdb.core.catalog.system.objects import Directory
 from phantomdb.core.catalog.system.oids import oid
-from phantomdb.core.catalog.system.ownership import acl_of, owned, owner_oid
+from phantomdb.core.catalog.system.ownership import acl_of, owned, owner_oid, usage_acl
 from phantomdb.core.catalog.system.table import CommonRows, Row, VirtualContext, table
 from phantomdb.core.catalog.system.types import per_registered_types
 
@@ -91,11 +92,13 @@ def _tablespaces(_context: VirtualContext) -> Iterator[Row]:
     """oid oid, lanname name, lanowner oid=10, lanispl bool, lanpltrusted bool,
     lanplcallfoid oid, laninline oid=0, lanvalidator oid=0, lanacl text[]""",
 )
-def _languages(_context: VirtualContext) -> Iterator[Row]:
+def _languages(context: VirtualContext) -> Iterator[Row]:
+    database = context.catalog.database(context.database)
     for name, number in oids.LANGUAGES.items():
         yield {
             "oid": number,
             "lanname": name,
+            "lanacl": database and usage_acl(language_usage(database, name)),
             "lanispl": name == "plpgsql",
             "lanpltrusted": name != "internal",
             "lanplcallfoid": oid_of_name_alone("plpgsql_call_handler") * (name == "plpgsql"),

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
+from phantomdb.core.access.usages import type_usage
 from phantomdb.core.catalog.collations import collation_oid
 from phantomdb.core.catalog.extensions import EXTENSION_OF_TYPE
 from phantomdb.core.catalog.objects import Domain
@@ -12,7 +13,7 @@ from phantomdb.core.catalog.system import oids
 from phantomdb.core.catalog.system.built_ins import oid_of_name_alone
 from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.oids import oid
-from phantomdb.core.catalog.system.ownership import owned
+from phantomdb.core.catalog.system.ownership import owned, usage_acl
 from phantomdb.core.catalog.system.pg.database import Homes, per_extensions
 from phantomdb.core.catalog.system.table import Row, VirtualContext, own, table
 from phantomdb.core.catalog.system.types import (
@@ -115,11 +116,15 @@ def _types(context: VirtualContext) -> Iterator[Row]:
         if isinstance(item, UserType):
             row = user_type_row(item)
             shared = owned(context.catalog, item, "typ") | {"typnamespace": oid(schema.id), "typacl": None}
-            made = _type(row, _typtype(item)) | shared
+            made = _type(row, _typtype(item)) | shared | {"typacl": partial(_acl, context, item.id)}
             if isinstance(item, Domain):
                 made |= _domain(context, item)
             yield made | {"typrelid": oid(item.id)} if made["typtype"] == "c" else made
             yield _type(array_row(row)) | shared
+
+
+def _acl(context: VirtualContext, number: int) -> list[str] | None:
+    return usage_acl(type_usage(context.catalog, number))
 
 
 def _domain(context: VirtualContext, domain: Domain) -> dict[str, object]:
