@@ -96,6 +96,7 @@ class GraphqlCache:
         self._resolvers: dict[tuple[str, str], Resolver] = {}
         self._announced: Bounded[str, str] = Bounded(CACHED_TEXTS)  # by SHA-256: texts that came with theirs
         self.stored = StoredOperations()
+        self.limits: Limits | None = None  # that the program has set for all sessions
 
     # ---------------------------------------------------------------- schemas
 

@@ -22,7 +22,7 @@ from phantomdb.core._ext.wire import json_writer
 from phantomdb.core._ext.wire.json_writer import ObjectShape, ValueShape
 from phantomdb.core.activity.history import TEXT_MAX
 from phantomdb.core.activity.texts import normalized
-from phantomdb.core.errors import PhantomError, RetryableConflict
+from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import MemoryBudgetExceeded
 from phantomdb.core.plans.facts import CONTEXT, facts
 from phantomdb.core.query.live.queries import BoundQuery, LiveQuery
@@ -33,23 +33,25 @@ from phantomdb.frontends.graphql.brief import TEXT_CHARACTERS_MAX, VARIABLES_BYT
 from phantomdb.frontends.graphql.cache import CACHED_CHARACTERS, CachedSchema, GraphqlCache
 from phantomdb.frontends.graphql.errors import MUTATION_REFUSED, NOT_SUBSCRIBED, RequestError, field_error, formatted
 from phantomdb.frontends.graphql.explain import explain_queries
-from phantomdb.frontends.graphql.fields.resolvers import CompiledResolver, resolver
+from phantomdb.frontends.graphql.fields.resolvers import CompiledResolver, require_own_name, resolver, role_names
 from phantomdb.frontends.graphql.lifting import with_locations
-from phantomdb.frontends.graphql.limits import Limits
+from phantomdb.frontends.graphql.limits import Limits, stricter
 from phantomdb.frontends.graphql.operations import CompiledOperation, Operation, Request, select_operation
 from phantomdb.frontends.graphql.planning.compiler import Run
 from phantomdb.frontends.graphql.schema.builder import Schema
-from phantomdb.frontends.graphql.stored import digest_of
+from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
 
 if TYPE_CHECKING:
     from phantomdb.core.activity.history import Statement as ObservedStatement
     from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.roles import AnyRole
     from phantomdb.core.tables.rows import RowTransaction
 
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
 SHOWN_BYTES = 500  # of a response in its repr
 ROUTED_VALUES_MAX = 200  # in a mutation's variables; with more, one trip more hardly counts
+_DEFAULT_LIMITS = Limits()
 
 
 class GraphqlResult(msgspec.Struct, eq=False):
@@ -125,18 +127,48 @@ class GraphqlFrontend:
 
 
 class GraphqlSession:
-    """GraphQL in one core session. `limits`: of each request. `stored`: by default those of the database.
-    `prepares_brief`: its queries are prepared for answer_at_once()."""
+    """GraphQL in one core session. `prepares_brief`: its queries are prepared for answer_at_once()."""
 
     def __init__(self, session: Session) -> None:
         self.session = session
-        self.limits = Limits()
         self._cache = session.engine.shared(GraphqlCache, session.engine)
-        self.stored = self._cache.stored
+        self._limits: Limits | None = None  # None: the database's
+        self._stored: StoredOperations | None = None  # likewise
         self.prepares_brief = False
         self._text: str | None = None  # of the operation that runs
         self._statement: ObservedStatement | None = None
         self._lifts = session.engine.shortcuts.are_on
+
+    @property
+    def limits(self) -> Limits:
+        """The limits of each request. Those that are set on Database.frontend() hold in all threads, sessions and
+        transactions. Those that are set on the frontend of one session or transaction replace them there."""
+        return self._limits or self._cache.limits or _DEFAULT_LIMITS
+
+    @limits.setter
+    def limits(self, limits: Limits) -> None:
+        if not isinstance(limits, Limits):
+            raise InvalidArgument(f"limits must be a phantomdb.frontends.graphql.limits.Limits, not {limits!r}")
+        if self.session.is_implicit:
+            self._cache.limits = limits
+        else:
+            self._limits = limits
+
+    def restrict(self, limits: Limits) -> None:
+        """Gives this session a server's limits. Those that the program has set for the database still hold."""
+        self._limits = limits if self._cache.limits is None else stricter(limits, self._cache.limits)
+
+    @property
+    def stored(self) -> StoredOperations:
+        """The stored operations. Like `limits`, they are set for the database or for one session."""
+        return self._cache.stored if self._stored is None else self._stored
+
+    @stored.setter
+    def stored(self, stored: StoredOperations) -> None:
+        if self.session.is_implicit:
+            self._cache.stored = stored
+        else:
+            self._stored = stored
 
     @property
     def schema(self) -> Schema:
@@ -145,12 +177,16 @@ class GraphqlSession:
 
     # ---------------------------------------------------------------- fields in Python, texts known by their hash
 
-    def field(self, type_name: str, *, roles: Iterable[str] = ()) -> Callable[[F], F]:
+    def field(self, type_name: str, *, roles: AnyRole | Iterable[AnyRole] | None = None) -> Callable[[F], F]:
         """Decorator: a function that computes a field of the rows of a type. resolvers.py describes these functions.
-        `roles`: of CREATE ROLE, which get a field of Query or Mutation."""
+        `roles`: those that get the field, with their members and the admin; see Resolver.is_for()."""
+        names = None if roles is None else role_names(roles)
 
         def register(function: F) -> F:
-            self._cache.add_resolver(resolver(type_name, function, roles))
+            new = resolver(type_name, function, names)
+            if names is not None and not new.is_root:
+                require_own_name(new, self.schema.entities.values())
+            self._cache.add_resolver(new)
             return function
 
         return register

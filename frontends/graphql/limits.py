@@ -12,7 +12,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 
-from graphql import GraphQLError
+from graphql import FieldNode, GraphQLError
+from msgspec.structs import asdict
 
 from phantomdb.core.support.structs import PublicStruct
 
@@ -30,7 +31,7 @@ WRITE_FEWER = "a mutation answers with each of its rows, so nothing has changed;
 
 
 class Limits(PublicStruct, frozen=True):
-    """The limits of each request of a session; None means no limit. Set GraphqlSession.limits."""
+    """The limits of each request; None means no limit. Set GraphqlSession.limits."""
 
     text_bytes: int | None = 1 << 20  # of the document                         document_too_large
     tokens: int | None = 20_000  # ... in it                               document_too_large
@@ -42,6 +43,17 @@ class Limits(PublicStruct, frozen=True):
     timeout_s: float | None = None  # of the whole request                    statement_timeout
     introspection: bool = True  # whether requests may use __schema and __type
     persisted_only: bool = False  # whether only documents run that persist() has stored
+
+
+def stricter(first: Limits, second: Limits) -> Limits:
+    """The limits that allow only what both allow."""
+    both = asdict(first)
+    for name, value in asdict(second).items():
+        if both[name] is None or (value is not None and value < both[name]):
+            both[name] = value
+    both["introspection"] = first.introspection and second.introspection
+    both["persisted_only"] = first.persisted_only or second.persisted_only
+    return Limits(**both)
 
 
 class Meter:
@@ -65,6 +77,13 @@ class Meter:
             yield
         finally:
             self._depth, self._rows = self._depth - 1, rows
+
+    def add_alias(self, node: FieldNode) -> None:
+        """For a field that its type has only once, such as `edges`: it counts if an alias may repeat it."""
+        if node.alias is not None:
+            self.field_count += 1
+            _require(self.field_count, self.limits.fields, TOO_MANY_FIELDS, "fields")
+            self.add_cost(self._rows)
 
     def add_list(self, count: object) -> None:
         """Counts the fields below once for each row of a list. `count`: the limit in the request, if any."""

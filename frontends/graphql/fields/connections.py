@@ -251,6 +251,7 @@ class _Shapes:
             if fields[0].name.value == "__typename":
                 members.append((name, WHOLE_ROW, WHOLE_ROW, ConstantShape(f'"{type_.name}"'), False))
             else:
+                self._compiler.meter.add_alias(fields[0])
                 index, shape, is_nullable = compilers[fields[0].name.value](fields)
                 members.append((name, index, WHOLE_ROW, shape, is_nullable))
         return ObjectShape(members)

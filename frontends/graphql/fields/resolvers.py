@@ -22,6 +22,7 @@ from __future__ import annotations
 
 import datetime
 import inspect
+import logging
 import types
 import typing
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -34,6 +35,7 @@ from msgspec import Struct
 from phantomdb.core._ext.wire.json_writer import ConvertedShape, JsonShape
 from phantomdb.core.errors.statements import InvalidDefinition
 from phantomdb.core.frontends import frontend
+from phantomdb.core.roles import BUILT_IN, OWNER, AnyRole, Role, role_named
 from phantomdb.core.values import INT, JSON, TIMESTAMPTZ, TYPES_BY_CLASS, UUID_TYPE, Type, array
 from phantomdb.frontends.graphql.library import argument, get_argument_values
 from phantomdb.frontends.graphql.planning.compiler import (
@@ -58,6 +60,8 @@ if TYPE_CHECKING:
 
 Function = Callable[..., Any]
 CONTEXT = "context"  # the parameter of a root field that is not an argument in GraphQL
+_ROOTS = "Query", "Mutation"
+log = logging.getLogger("phantomdb.graphql")
 
 _TYPES: dict[Any, Type] = {
     **TYPES_BY_CLASS,
@@ -92,16 +96,26 @@ class Resolver(Struct, frozen=True):
     type: Type
     is_nullable: bool
     takes_context: bool
-    roles: frozenset[str] = frozenset()
+    roles: frozenset[str] | None = None  # None: the decorator has no `roles`
+
+    @property
+    def is_root(self) -> bool:
+        return self.owner in _ROOTS
 
     def is_for(self, rights: Rights) -> bool:
-        """A root field can do anything, so a role of CREATE ROLE has it only if it is among `roles`, or inherits from
-        one that is."""
-        return (
-            self.owner not in ("Query", "Mutation")
-            or rights.level is not None
-            or not self.roles.isdisjoint(rights.names)
-        )
+        """Whether the role gets the field. Without `roles`, a field of rows is for all who may read its columns. A root
+        field can do anything, so a role of CREATE ROLE must be named. Programs rely on readers and writers having root
+        fields, so these lose one only if `roles` names a built-in role."""
+        if self.names_role(rights):
+            return True
+        if self.is_root:
+            return rights.level is not None and BUILT_IN.keys().isdisjoint(self.roles or ())
+        return self.roles is None
+
+    def names_role(self, rights: Rights) -> bool:
+        """Whether the role is the admin, is among `roles`, or inherits from one that is. A writer is a reader too."""
+        levels = [name for name, level in BUILT_IN.items() if level <= (rights.level or 0)]
+        return rights.level is Role.ADMIN or not rights.names.union(levels).isdisjoint(self.roles or ())
 
     @property
     def name(self) -> str:
@@ -121,12 +135,28 @@ class Resolver(Struct, frozen=True):
         return {self.arguments[name][0]: value for name, value in arguments.items()}
 
 
-def resolver(owner: str, function: Function, roles: Iterable[str] = ()) -> Resolver:
+def role_names(roles: AnyRole | Iterable[AnyRole]) -> frozenset[str]:
+    """The names of one role or several. Raises InvalidArgument for anything else."""
+    several = roles if isinstance(roles, Iterable) and not isinstance(roles, str) else [roles]
+    return frozenset(str(Role.ADMIN if role == OWNER else role_named(role)) for role in several)
+
+
+def require_own_name(resolver: Resolver, entities: Iterable[Entity]) -> None:
+    """Raises InvalidDefinition if a field with `roles` replaces a column, which conditions and aggregates would still
+    show to the other roles."""
+    if any(entity.type_name == resolver.owner and resolver.name in entity.attributes for entity in entities):
+        raise InvalidDefinition(
+            f"{resolver.owner}.{resolver.name} is a column, which `roles` cannot hide: give the function another "
+            "name, and GRANT SELECT on the columns that each role may read"
+        )
+
+
+def resolver(owner: str, function: Function, roles: frozenset[str] | None = None) -> Resolver:
     """Describes a Python function as a field of the type `owner`. Raises InvalidDefinition if an annotation is missing,
     or if GraphQL has no type for it."""
     hints = typing.get_type_hints(function)
     parameters = [item for item in inspect.signature(function).parameters.values() if item.name != CONTEXT]
-    is_root = owner in ("Query", "Mutation")
+    is_root = owner in _ROOTS
     attributes, arguments = [], {}
     for item in parameters:
         if item.kind in (item.VAR_POSITIONAL, item.VAR_KEYWORD):
@@ -153,7 +183,7 @@ def resolver(owner: str, function: Function, roles: Iterable[str] = ()) -> Resol
         type_,
         is_nullable,
         CONTEXT in inspect.signature(function).parameters,
-        frozenset([roles] if isinstance(roles, str) else roles),
+        roles,
     )
 
 
@@ -222,7 +252,13 @@ class ResolverField(SchemaField, Struct, frozen=True):
     def root(self, compiler: Compiler, name: str, nodes: Sequence[FieldNode], arguments: Arguments) -> CompiledResolver:
         root_type = compiler.schema.graphql.type_map[self.resolver.owner]
         definition = root_type.fields[nodes[0].name.value]  # type: ignore[attr-defined]
-        resolver = self.resolver
+        resolver, rights = self.resolver, compiler.schema.rights
+        if resolver.roles is not None and not resolver.names_role(rights):
+            message = (
+                f'the role "{rights.role}" uses {resolver.owner}.{resolver.name}, whose `roles` do not name it: add '
+                f'"admin" to them to keep readers and writers out, or "{rights.level}" to allow it'
+            )
+            compiler.schema.once(message, lambda: log.warning(message))
         return CompiledResolver(
             name, nodes, _shape(resolver, lambda value: value), resolver.is_nullable, resolver, definition
         )

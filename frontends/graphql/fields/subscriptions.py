@@ -395,5 +395,6 @@ def _object(
             continue
         index, shape = available[field]
         is_nullable = not isinstance(type_.fields[field].type, GraphQLNonNull)
+        compiler.meter.add_alias(fields[0])
         members.append((name, index, WHOLE_ROW, shape if isinstance(shape, JsonShape) else shape(fields), is_nullable))
     return ObjectShape(members)

@@ -52,7 +52,6 @@ class MutationWriter:
         self._run, self._schema = run, schema
         self._statement = RowStatement(run.rows)
         self._counts: dict[int, int] = {}
-        self._row_count = 0
         self._has_steps = False
 
     def finish(self, entity: Entity, keys: list[bytes]) -> list[bytes]:
@@ -154,9 +153,9 @@ class MutationWriter:
         return written
 
     def _require_room(self, count: int) -> None:
-        self._row_count += count
+        self._run.written_rows += count
         most = self._schema.limits.written_rows
-        if most is not None and self._row_count > most:
+        if most is not None and self._run.written_rows > most:
             raise GraphQLError(f"a request may write {most} rows", extensions={"code": TOO_MANY_ROWS})
 
     # ---------------------------------------------------------------- existing rows

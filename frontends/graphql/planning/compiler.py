@@ -71,6 +71,7 @@ class Run(Struct):
     rows: RowTransaction
     parameters: list[Any]
     variables: VariableValues
+    written_rows: int = 0  # by all its fields so far, for the limit of that name
 
 
 class CompiledField(Struct, frozen=True):

@@ -81,6 +81,7 @@ class Groups:
                 members.append((name, WHOLE_ROW, WHOLE_ROW, ConstantShape(f'"{inner.of_type.name}"'), False))
                 continue
             item = self.source.entity.attributes[attribute]
+            self.source.compiler.meter.add_alias(fields[0])
             column = self.key(item) if function == "key" else self.aggregate(function, attribute)
             shape = _COUNT if function == "countDistinct" else shape_of(column.type)
             if item.path and function != "countDistinct":

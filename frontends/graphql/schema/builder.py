@@ -157,6 +157,7 @@ class Schema(SchemaBase):
         """`previous` is an earlier schema with the same resolvers, whose unchanged parts are reused."""
         rights = rights_of(catalog, audience.role)
         self._resolvers = [resolver for resolver in resolvers if resolver.is_for(rights)]
+        self._withheld = {(resolver.owner, resolver.name) for resolver in resolvers if not resolver.is_for(rights)}
         self._inferred: dict[int, KnownFields] = {}  # of collections
 
         def remembered(table: Table) -> KnownFields:
@@ -348,7 +349,7 @@ class Schema(SchemaBase):
                     entity.grants is None or entity.attributes.keys() >= set(own.attributes)
                 ):
                     members[own.name] = computed_field(own, entity)
-            return members
+            return {name: field for name, field in members.items() if (entity.type_name, name) not in self._withheld}
 
         comment = entity.relation.comment if isinstance(entity.relation, Table) else ""
         return GraphQLObjectType(

@@ -85,7 +85,7 @@ class GraphqlRequests:
     def _graphql(self, session: Session, caller: Caller) -> GraphqlSession:
         graphql: GraphqlSession = frontend("graphql").session(session)
         is_admins_key = caller.key is not None and caller.role is Role.ADMIN
-        graphql.limits = self._limits(self._service.timeout_s(caller), is_admins_key)
+        graphql.restrict(self._limits(self._service.timeout_s(caller), is_admins_key))
         if self._stored is not None:
             graphql.stored = self._stored.value
         return graphql
