@@ -52,8 +52,7 @@ def http_config(app: ASGIApp, admission: Admission, tls: ssl.SSLContext | None =
         timeout_graceful_shutdown=options.shutdown_timeout_s,
         ws_max_size=limits.message_bytes,
         ws_per_message_deflate=False,  # it would take most of a connection's memory
-        proxy_headers=bool(options.trust_proxy),
-        forwarded_allow_ips=list(options.trust_proxy),
+        proxy_headers=False,  # the application reads them, under any web server
     )
     config.load()
     config.ssl = tls

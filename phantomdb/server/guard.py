@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING
 import msgspec
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors import DatabaseClosed, PhantomError
 from phantomdb.protocol.errors import Overloaded
 from phantomdb.server import failures
 from phantomdb.server.admission.authentication import Caller
@@ -57,7 +57,11 @@ class Guard:
         headers = _headers_of(scope)
         client = scope.get("client")
         started, status = time.perf_counter(), 0
-        caller = await self._service.callers.of(self._address(scope, headers), headers)
+        caller = (
+            DatabaseClosed()
+            if self._service.is_closing
+            else await self._service.callers.of(self._address(scope, headers), headers)
+        )
         scope.setdefault("state", {})["caller"] = caller
         ADDRESS.set(client[0] if client else "")
         EXPOSURE.set(self._exposure(scope, headers))

@@ -12,9 +12,9 @@ import logging
 import os
 import socket
 import ssl
-from collections.abc import AsyncIterator, Iterable, Mapping
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from contextlib import asynccontextmanager
-from typing import TYPE_CHECKING, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Protocol, cast, runtime_checkable
 
 from starlette.applications import Starlette
 from starlette.exceptions import HTTPException
@@ -22,16 +22,18 @@ from starlette.middleware import Middleware
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response
 from starlette.routing import BaseRoute
+from starlette.types import ASGIApp
 
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.frontends import frontend, installed
-from phantomdb.server import console, failures, wires
+from phantomdb.server import console, failures
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.backups import operations as backup
 from phantomdb.server.cluster import operations as cluster
 from phantomdb.server.cluster.relay import Relay
 from phantomdb.server.graphql import http as graphql
 from phantomdb.server.guard import Guard
+from phantomdb.server.lifetime import Lifetime
 from phantomdb.server.options import ServerOptions
 from phantomdb.server.routes import (
     access,
@@ -45,6 +47,7 @@ from phantomdb.server.routes import (
     sql,
     transactions,
 )
+from phantomdb.server.routes.databases import DatabasePaths
 from phantomdb.server.routes.openapi import with_description
 from phantomdb.server.routes.operations import routes
 from phantomdb.server.service import Service
@@ -94,32 +97,26 @@ def application(
     """An ASGI application over an open database. The caller still owns the database, and closes it after the server has
     ended. `listeners` has sockets for the frontends' protocols, by name (wires.py); a frontend without a protocol
     raises FeatureNotSupported. `host` is given if the server may join a cluster, and `admission`, in place of
-    `options`, if it has further ports. `home` is the name that `host` had in 0.1.0."""
+    `options`, if it has further ports. `home` is the name that `host` had in 0.1.0.
+
+    Backups and `listeners` start at once. They end with the ASGI lifespan, or when the database closes."""
     host = host or home
     argument: object = database
     if isinstance(argument, str | os.PathLike):
         raise TypeError(f"application() takes an open database: phantomdb.open({os.fspath(argument)!r})")
     service = Service(database, admission or Admission.of_folder(database.path, options or ServerOptions()), host)
     warn_of_exposure(database, service.options)
-    backups = None
-    if service.options.backup_to is not None:
-        from phantomdb.server.backups.schedule import Schedule
-
-        backups = Schedule(database.store, service.options, host)
+    if admission is None:
+        _warn_of_unused(service.options, is_node=host is not None)
+    elif options not in (None, admission.options):
+        log.warning("application() ignores `options`, since it takes those of `admission`")
 
     @asynccontextmanager
     async def lifespan(_app: Starlette) -> AsyncIterator[None]:
-        if backups is not None:
-            backups.start()
         try:
-            async with wires.offered(service, listeners or {}, tls):
-                yield
+            yield
         finally:
-            await service.close()
-            if backups is not None:
-                await asyncio.to_thread(backups.close)
-            if admission is None:
-                service.admission.close()
+            await asyncio.to_thread(lifetime.close)
 
     app = Starlette(
         routes=[
@@ -128,7 +125,9 @@ def application(
             *_routes_of_frontends(service),
         ],
         middleware=[
+            *_behind_proxies(service.options),
             *_cross_origin(service.options),
+            Middleware(DatabasePaths),
             Middleware(Guard, service=service),
             *([] if host is None else [Middleware(Relay, host=host)]),
         ],
@@ -140,8 +139,31 @@ def application(
             Exception: _broken,
         },
     )
-    app.state.service, app.state.backups = service, backups
+    lifetime = Lifetime(service, listeners or {}, tls, is_embedded=admission is None)  # last: nothing fails after it
+    app.state.service, app.state.backups, app.state.lifetime = service, lifetime.backups, lifetime
     return app
+
+
+def _warn_of_unused(options: ServerOptions, *, is_node: bool) -> None:
+    """Logs the options that only `phantomdb serve` can honour."""
+    if options.connections_max is not None:
+        log.warning(
+            "connections_max limits only WebSockets and readers' requests here: the web server that runs application() "
+            "accepts the connections, so set its limit too (uvicorn: limit_concurrency)"
+        )
+    for name, is_given in (("zone", options.zone is not None), ("lease_reads", not options.lease_reads)):
+        if is_given and not is_node:
+            log.warning("%s has no effect on application(): it is for the nodes that `phantomdb serve` runs", name)
+
+
+def _behind_proxies(options: ServerOptions) -> list[Middleware]:
+    """The middleware that takes the client's address and scheme from the headers of trusted proxies, if any."""
+    if not options.trust_proxy:
+        return []
+    from uvicorn.middleware.proxy_headers import ProxyHeadersMiddleware
+
+    # uvicorn has types of its own for ASGI.
+    return [Middleware(cast("Callable[..., ASGIApp]", ProxyHeadersMiddleware), trusted_hosts=list(options.trust_proxy))]
 
 
 def _routes_of_frontends(service: Service) -> list[BaseRoute]:

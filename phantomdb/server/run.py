@@ -173,6 +173,7 @@ def serve(
                 # Duplicates, because the application closes its sockets at the end.
                 copies = {name: life.enter_context(one.dup()) for name, one in others.items()}
                 app = application(database, None, copies, tls, database_host, admission)
+                life.callback(app.state.lifetime.close)  # also if the server never starts
                 if supervisor is None:
                     server = Server(http_config(app, admission, tls), ending, database_host.leave)
                 else:

@@ -29,7 +29,7 @@ from starlette.requests import HTTPConnection, Request
 from phantomdb.core import context
 from phantomdb.core._ext.storage.disk.files import forbid_disk_reads
 from phantomdb.core.activity.backends import Backends
-from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors import DatabaseClosed, PhantomError
 from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.core.support.budgets import Budget, run_within
@@ -42,6 +42,7 @@ from phantomdb.server.admission.turns import Turn
 from phantomdb.server.callers import ADDRESS, TRACE_PARENT, Callers
 from phantomdb.server.cluster.request_term import OnlyReads, in_term
 from phantomdb.server.failures import Forbidden
+from phantomdb.server.routes.databases import TARGET
 from phantomdb.server.routes.declared import route_of
 from phantomdb.server.routes.leases import Lease, Leases
 from phantomdb.server.users.allowances import Allowance, Allowances
@@ -102,6 +103,7 @@ class Service:
         self.leases = Leases(self.limits.transactions, self.callers, self._roll_back)
         self.streams = Quota(Capacity(self.options.results_max), "streams", "--results-max")
         self.flows: set[Flow[Any]] = set()
+        self.working: dict[Cancellation, Session] = {}  # the requests that are in a thread
         self.cursors: dict[str, Any] = {}  # results read page by page, by token (pages.py)
         self.subscription_count = 0  # of GraphQL, that are open
         self.is_closing = False
@@ -291,7 +293,8 @@ class Service:
             turn.end()
 
     async def take_turn(self, caller: Caller, cancellation: Cancellation, may_hold_locks: bool = False) -> Turn:
-        """Wait for a turn, which the caller must end. Raises Overloaded or StatementCancelled."""
+        """Wait for a turn, which the caller must end. Raises Overloaded, StatementCancelled or DatabaseClosed."""
+        self.require_open()
         turn = Turn(self.limits.turns, caller.is_reader, caller.user and caller.user.subject)
         if turn.try_start():
             return turn
@@ -307,6 +310,7 @@ class Service:
                 async with asyncio.timeout(self.limits.request_timeout_s):
                     await woken.wait()
             cancellation.check()
+            self.require_open()
         except BaseException as error:
             turn.end()
             if isinstance(error, TimeoutError):
@@ -354,17 +358,30 @@ class Service:
         if not self.is_closing:
             self.pool.submit(session.close)
 
-    async def close(self) -> None:
-        """Ends what still runs, and waits for it."""
+    def require_open(self) -> None:
+        if self.is_closing:
+            raise DatabaseClosed
+
+    def close(self) -> None:
+        """Rolls back transactions, and waits for running requests, which are cancelled after shutdown_timeout_s. It
+        needs no event loop, since a mounted application is closed by whichever thread closes the database."""
         self.is_closing = True
         for flow in list(self.flows):
             flow.close()
-        sessions = self.leases.close()
-        await asyncio.to_thread(self.pool.shutdown)
-        for session in sessions:
+        sessions = set(self.leases.close())
+        busy = sessions.intersection(self.working.copy().values())
+        for session in sessions - busy:  # first, since requests may wait for their locks
+            session.close()
+        deadline = time.monotonic() + self.options.shutdown_timeout_s
+        while self.working and time.monotonic() < deadline:
+            time.sleep(PATIENCE_S)
+        for cancellation in self.working.copy():
+            cancellation.cancel()
+        self.pool.shutdown()
+        for session in busy:
             session.close()
         if self._traces is not None:
-            await asyncio.to_thread(self._traces.shutdown)
+            self._traces.shutdown()
 
 
 class RequestSession:
@@ -375,7 +392,7 @@ class RequestSession:
         self._cancellation, self._address, self._trace_parent = cancellation, ADDRESS.get(), TRACE_PARENT.get()
         self._max_staleness_s, self._term = MAX_STALENESS_S.get(), TERM.get()  # read in the request's task
         self._schemas = None if caller.user is None else EXPOSURE.get().schemas
-        self._budget = service.budget(caller)
+        self._target, self._budget = TARGET.get(), service.budget(caller)
         self._session: Session | None = None  # once it is made
         if lease is not None:
             service.leases.take(lease)
@@ -385,7 +402,9 @@ class RequestSession:
         caller = self._caller
         if (session := self._session) is None:
             claims = caller.claims if caller.user is None else caller.user.claims
-            session = self._session = self._service.database.session(user=caller.name, role=caller.role, claims=claims)
+            session = self._session = self._service.database.session(
+                self._target.database, caller.name, caller.role, claims
+            )
         session.identity.exposed_schemas = self._schemas
         session.backend.protocol, session.backend.address = "http", self._address
         session.backend.trace_parent = self._trace_parent
@@ -410,6 +429,8 @@ class RequestSession:
         forbid_disk_reads(True)
         thread.may_wait = False
         try:
+            if self._target.is_named:
+                self._target.require(self._service.database.queries.tables.catalogs.local(), self._caller)
             return run_within(self._budget, partial(work, self._own_session()))
         except AT_ONCE_ERRORS:
             return None
@@ -431,15 +452,21 @@ class RequestSession:
         session.within = self._cancellation
         if near is not None:
             session.commits = OnlyReads()
+        self._service.working[self._cancellation] = session
         try:
+            self._service.require_open()  # only now, so that close() either sees this request or stops it
             # for reads outside a statement, such as a document cursor's
             with (
                 in_term(self._term, session, self._cancellation),
                 context.use(context.StatementContext(cancellation=self._cancellation)),
             ):
-                yield session
+                if self._target.is_named and self._lease is None:
+                    self._target.require(session.permanent_catalog(), self._caller)
+                with self._target.in_schema(session):
+                    yield session
         finally:
             session.within = None
+            del self._service.working[self._cancellation]
             if self._lease is None:
                 session.close()
 

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 import socket
 import ssl
-from collections.abc import AsyncIterator, Mapping
-from contextlib import asynccontextmanager
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import FeatureNotSupported
@@ -30,10 +29,10 @@ def scheme_of(name: str, *, has_tls: bool) -> str:
     return f"{name}s" if has_tls and (name == "http" or isinstance(frontend(name), WireFrontend)) else name
 
 
-@asynccontextmanager
-async def offered(
+@contextmanager
+def offered(
     service: Service, listeners: Mapping[str, socket.socket], tls: ssl.SSLContext | None = None
-) -> AsyncIterator[None]:
+) -> Iterator[None]:
     """Serves each named frontend on its socket, and closes it at the end, when running requests have been answered."""
     if not listeners:
         yield
@@ -52,6 +51,6 @@ async def offered(
     try:
         yield
     finally:
-        await asyncio.to_thread(server.close, service.options.shutdown_timeout_s)
+        server.close(service.options.shutdown_timeout_s)
         for listener in listeners.values():
             listener.close()

@@ -6,7 +6,9 @@ import logging
 import math
 import threading
 import time
-from collections.abc import Iterable
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
@@ -15,6 +17,7 @@ from phantomdb.core.backups.contents import Contents
 from phantomdb.core.backups.places import PATIENCE_S, place_at
 from phantomdb.core.backups.writer import NoRoomForBase, Writer
 from phantomdb.core.errors import DiskFull, FeedLost, FileAlreadyExists, PhantomError, SnapshotTooOld, StorageError
+from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.storage.history import note_home
 from phantomdb.core.storage.timestamps import moment_of
 
@@ -55,23 +58,20 @@ class Schedule:
         self._thread = threading.Thread(target=self._run, name="phantomdb-backups", daemon=True)
 
     def start(self) -> None:
-        self._thread.start()
+        if self._store.is_attached:
+            advice = "give backup_to to the process that owns the folder: phantomdb serve DIR --backup-to PLACE"
+            self._note(FeatureNotSupported(f"an attached process makes no backups; {advice}"))
+        else:
+            self._thread.start()
 
     def close(self) -> None:
+        if self._store.is_attached:
+            return
         self._ending.set()
         self._woken.set()
         self._thread.join(END_S)
         if not self._has_ended_well:
-            log.error(
-                "backup",
-                extra={
-                    "facts": {
-                        "to": self.place.name,
-                        "age_s": self.age_s,
-                        "error": "the server stops before the backups have all commits",
-                    }
-                },
-            )
+            self._log("the server stops before the backups have all commits", age_s=self.age_s)
 
     def want_base(self) -> None:
         self.is_base_wanted = True
@@ -243,8 +243,45 @@ class Schedule:
         message = str(error) if is_ours else "internal error; the server's log has the traceback"
         self._failures += 1
         if message != self.error:
-            log.error("backup", extra={"facts": {"to": self.place.name, "error": message}}, exc_info=not is_ours)
+            self._log(message, exc_info=not is_ours)
         self.error = message
+
+    def _log(self, error: str, *, exc_info: bool = False, **more: object) -> None:
+        """Our log takes the first line as the event. The second is for that of a program, which shows no facts."""
+        facts = {"to": self.place.name, **more, "error": error}
+        log.error("backup\nto %s: %s", self.place.name, error, extra={"facts": facts}, exc_info=exc_info)
+
+
+class Schedules:
+    """The running schedules of one database. Applications that name the same place share one, since two writers would
+    take it from each other; uvicorn.run("main:app"), for one, makes the application twice."""
+
+    def __init__(self) -> None:
+        self._mutex = threading.Lock()
+        self._by_place: dict[str, Schedule] = {}
+        self._users: Counter[str] = Counter()
+
+    @contextmanager
+    def running(self, store: LocalStore, options: ServerOptions, host: DatabaseHost | None) -> Iterator[Schedule]:
+        new = Schedule(store, options, host)
+        name = new.place.name
+        with self._mutex:
+            if (schedule := self._by_place.setdefault(name, new)) is new:
+                new.start()
+            elif _times(schedule.options) != _times(options):
+                log.warning("another application already makes backups to %s; its backup_..._s options hold", name)
+            self._users[name] += 1
+        try:
+            yield schedule
+        finally:
+            with self._mutex:
+                self._users[name] -= 1
+                if not self._users[name]:
+                    self._by_place.pop(name).close()
+
+
+def _times(options: ServerOptions) -> tuple[float, float, float]:
+    return options.backup_every_s, options.backup_changes_s, options.backup_keep_s
 
 
 def _age_s(timestamp: int) -> float:

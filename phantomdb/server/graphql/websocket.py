@@ -49,7 +49,7 @@ REASON_BYTES = 120  # a close frame has room for 123
 
 BAD_MESSAGE, NOT_INITIALISED, FORBIDDEN, WRONG_PROTOCOL = 4400, 4401, 4403, 4406
 INIT_TOO_LATE, ID_IN_USE, INITIALISED_TWICE, TOO_MANY = 4408, 4409, 4429, 4429
-TRY_AGAIN = 1013
+TOO_LARGE, TRY_AGAIN = 1009, 1013
 log = logging.getLogger("phantomdb.server")
 
 
@@ -173,6 +173,8 @@ class GraphqlSocket:
         if message["type"] == "websocket.disconnect":
             raise WebSocketDisconnect(message["code"])
         text = message.get("bytes") or (message.get("text") or "").encode()
+        if len(text) > (most := self._service.limits.message_bytes):  # another web server does not know our limit
+            raise _Broken(TOO_LARGE, f"A message may have at most {most:,} bytes")
         decoded = _decoded(_decoder, text)
         request_bytes = len(decoded.payload) if isinstance(decoded, Subscribe) else 0
         if len(text) - request_bytes > CONTROL_BYTES_MAX:

@@ -16,6 +16,7 @@ from phantomdb.core.errors import GroupUnavailable
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.indexes.searchable import searchables
 from phantomdb.core.query.planning.counts import row_count
+from phantomdb.server.routes.databases import TARGET
 from phantomdb.server.routes.json_values import encode
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 
@@ -101,12 +102,16 @@ class CatalogAnswer(msgspec.Struct):
 
 
 async def get(call: Call[None]) -> Response:
-    return Response(await call.service.run(call.request, lambda session: encode(described(session))), media_type=JSON)
+    only_own = TARGET.get().is_named
+    text = await call.service.run(call.request, lambda session: encode(described(session, only_own=only_own)))
+    return Response(text, media_type=JSON)
 
 
-def described(session: Session) -> CatalogAnswer:
+def described(session: Session, *, only_own: bool = False) -> CatalogAnswer:
+    """All databases, or only that of the session."""
     catalog = session.catalog
-    return CatalogAnswer([_database(session, catalog, database) for database in catalog.databases()])
+    databases = [one for one in catalog.databases() if not only_own or one.name == session.name]
+    return CatalogAnswer([_database(session, catalog, database) for database in databases])
 
 
 def _database(session: Session, catalog: Catalog, database: Database) -> CatalogDatabase:

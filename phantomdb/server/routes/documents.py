@@ -23,10 +23,11 @@ from bson.errors import BSONError
 from pymongo.errors import PyMongoError
 from starlette.responses import Response
 
-from phantomdb.core.catalog.objects import DEFAULT_DATABASE
+from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.core.errors import PhantomError
 from phantomdb.server.failures import Invalid, NotFound, RequestError
 from phantomdb.server.routes.bodies import decoder_for
+from phantomdb.server.routes.databases import TARGET
 from phantomdb.server.routes.document_files import MEDIA_TYPES, Document, write_documents
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 from phantomdb.server.routes.pages import Pages
@@ -179,7 +180,9 @@ def _offer(call: Call[Any], collection: str, document: object) -> None:
         return
     from phantomdb.frontends.document.sharding import hash_slot_of
 
-    if (hash_slot := hash_slot_of(call.service.database.queries, DEFAULT_DATABASE, collection, document)) is not None:
+    if (target := TARGET.get()).schema not in (None, DEFAULT_SCHEMA):
+        return
+    if (hash_slot := hash_slot_of(call.service.database.queries, target.database, collection, document)) is not None:
         offer(hash_slot, False)
 
 

@@ -19,6 +19,7 @@ from phantomdb.core.support.bounded import Bounded
 from phantomdb.server.callers import ADDRESS
 from phantomdb.server.failures import NotFound, RequestError
 from phantomdb.server.node.receipts import TokenReceipt
+from phantomdb.server.routes.databases import TARGET, prefix_of
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
@@ -91,9 +92,13 @@ class Leases:
         return self._outcomes.get((token, caller))
 
     def named(self, request: Request, caller: Caller) -> Lease | None:
-        """The lease that a request names, if any. Raises NotFound."""
-        token = request.headers.get(HEADER)
-        return None if token is None else self.find(token, caller)
+        """The lease that a request names, if any. Raises NotFound, also if it is of another database."""
+        if (token := request.headers.get(HEADER)) is None:
+            return None
+        lease = self.find(token, caller)
+        if (name := lease.session.name) != TARGET.get().database:
+            raise NotFound(f'this transaction is in the database "{name}": send its requests to {prefix_of(name)}/...')
+        return lease
 
     def find(self, token: str, caller: Caller) -> Lease:
         """Raises NotFound if there is none, or it belongs to another caller."""
@@ -146,10 +151,8 @@ class Leases:
             self._outcomes.put((lease.token, lease.caller), outcome)
 
     def close(self) -> list[Session]:
-        """The sessions that are left, to be closed."""
+        """The sessions that are left, to be closed. Any thread may call this, so the timers stay, and find nothing."""
         leases, self._leases = list(self._leases.values()), {}
         for lease in leases:
             self._end(lease, None)
-            if lease.timer is not None:
-                lease.timer.cancel()
         return [lease.session for lease in leases]

@@ -13,6 +13,7 @@ from phantomdb import __version__
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 
 _REFERENCE = "#/components/schemas/{name}"
+_DATABASES = "These paths are of the database main. Those for data are also below /databases/NAME, for any other."
 
 
 class ErrorFacts(msgspec.Struct, omit_defaults=True):
@@ -55,7 +56,7 @@ def description(operations: Iterable[HttpOperation]) -> dict[str, Any]:
         paths.setdefault(path, {})[operation.method.lower()] = _operation(operation, schemas)
     return {
         "openapi": "3.1.0",
-        "info": {"title": "PhantomDB", "version": __version__},
+        "info": {"title": "PhantomDB", "version": __version__, "description": _DATABASES},
         "paths": paths,
         "components": {"schemas": components, "securitySchemes": {"key": {"type": "http", "scheme": "bearer"}}},
         "security": [{}, {"key": []}],

@@ -18,6 +18,7 @@ from starlette.responses import Response
 
 from phantomdb.core.errors.statements import InvalidTransactionState
 from phantomdb.core.files.export import write as transfer
+from phantomdb.server.routes.databases import TARGET
 from phantomdb.server.routes.json_values import converted, encode, lines
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 from phantomdb.server.routes.pages import Pages
@@ -74,13 +75,14 @@ async def _offer(call: Call[Statement], offer: Callable[[int, bool], None]) -> N
     from phantomdb.frontends.sql.routes import NotLearned, TextRoutes
 
     service, text, parameters = call.service, call.body.sql, call.body.parameters
-    routes, role = service.database.queries.shared(TextRoutes), service.caller(call.request).role
-    find = partial(routes.find, role, text, partial(getitem, parameters))
+    routes = service.database.queries.shared(TextRoutes)
+    names = TARGET.get().database, service.caller(call.request).role
+    find = partial(routes.find, names, text, partial(getitem, parameters))
     try:
         destination = find()
     except NotLearned:
         await service.run(
-            call.request, lambda session: routes.learn(role, session.frontend("sql"), text, lambda _: parameters)
+            call.request, lambda session: routes.learn(names, session.frontend("sql"), text, lambda _: parameters)
         )
         destination = None
         with suppress(NotLearned):

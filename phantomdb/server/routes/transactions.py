@@ -58,8 +58,8 @@ async def begin(call: Call[Begin]) -> Response:
     longest_s = service.options.transaction_lease_s_max
     duration_s = min(max(body.lease_s or service.options.transaction_lease_s, 0.1), longest_s)
 
-    def work(_session: Session) -> Session:
-        session = service.database.session(user=caller.name, role=caller.role, claims=caller.claims)
+    def work(of_request: Session) -> Session:
+        session = service.database.session(of_request.name, caller.name, caller.role, caller.claims)
         session.begin(body.isolation, read_only=body.read_only)
         return session
 

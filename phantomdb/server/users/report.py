@@ -16,8 +16,9 @@ from msgspec import Struct
 from phantomdb.core.access.reach import Reach, reach_of
 from phantomdb.core.access.rights import rights_of
 from phantomdb.core.access.roles import require_role
-from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, Function, Table
+from phantomdb.core.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA, Function, Table
 from phantomdb.core.roles import BUILT_IN, OWNER, PUBLIC, Role, role_named
+from phantomdb.server.routes.databases import admits_users, prefix_of
 from phantomdb.server.users.exposure import COLLECTIONS, GRAPHQL, Exposure
 
 if TYPE_CHECKING:
@@ -25,7 +26,6 @@ if TYPE_CHECKING:
     from phantomdb.core.database import Database
     from phantomdb.server.options import ServerOptions
 
-MAIN = "main"  # the database of all HTTP requests
 log = logging.getLogger("phantomdb.server")
 
 
@@ -69,9 +69,9 @@ def warn_of_exposure(database: Database, options: ServerOptions) -> None:
         return
     exposure = Exposure.of(options)
     catalog = database.queries.tables.catalogs.local()  # a node starts before its cluster has a leader
-    main = catalog.database(MAIN)
+    databases = catalog.databases()
     for name in sorted(exposure.schemas or ()):
-        if main is not None and catalog.schema(main.id, name) is None:
+        if databases and all(catalog.schema(one.id, name) is None for one in databases):
             log.warning('--user-schema names "%s", and there is no such schema yet', name)
     by_function: dict[str, list[str]] = {}
     for function, role in _exposed_definers(catalog, options):
@@ -98,7 +98,7 @@ def _exposed_definers(catalog: Catalog, options: ServerOptions) -> Iterator[tupl
     }
     for role in _users_roles(catalog, options) if GRAPHQL in exposure.open_routes else ():
         if any(rights_of(catalog, role).may("execute", function) for function, _ in definers.values()):
-            offered = _graphql_fields(catalog, exposure, role)
+            offered = _graphql_routes(catalog, exposure, role)
             yield from ((name, role) for number, (_, name) in definers.items() if number in offered)
 
 
@@ -115,25 +115,35 @@ def _users_roles(catalog: Catalog, options: ServerOptions) -> list[str]:
     return [name for name in _own_roles(catalog) if options.jwt_keys is not None or name == options.anonymous_role]
 
 
-def _graphql_fields(catalog: Catalog, exposure: Exposure, role: str) -> dict[int, str]:
+def _prefixes(catalog: Catalog, role: str) -> dict[str, str]:
+    """The databases that users with this role get, each with what stands before its routes."""
+    names = [one.name for one in catalog.databases() if admits_users(catalog, one.name, role)]
+    return {name: "" if name == DEFAULT_DATABASE else prefix_of(name) for name in names}
+
+
+def _graphql_routes(catalog: Catalog, exposure: Exposure, role: str) -> dict[int, str]:
     from phantomdb.frontends.graphql.limits import Limits
     from phantomdb.frontends.graphql.schema.base import Audience
     from phantomdb.frontends.graphql.schema.builder import Schema
 
-    return Schema.offered(catalog, Audience(MAIN, role, (DEFAULT_SCHEMA,), Limits(), exposure.schemas))
+    routes: dict[int, str] = {}
+    for database, prefix in _prefixes(catalog, role).items():
+        fields = Schema.offered(catalog, Audience(database, role, (DEFAULT_SCHEMA,), Limits(), exposure.schemas))
+        routes |= {number: f"{prefix}/{GRAPHQL} {name}" for number, name in fields.items()}
+    return routes
 
 
 def _routes(database: Database, catalog: Catalog, exposure: Exposure, role: str) -> dict[int, list[str]]:
     """By the id of an object."""
     routes: dict[int, list[str]] = {}
     if GRAPHQL in exposure.open_routes:
-        routes = {number: [f"/{GRAPHQL} {name}"] for number, name in _graphql_fields(catalog, exposure, role).items()}
-    if COLLECTIONS in exposure.open_routes:
-        with database.session(role=role) as session:
+        routes = {number: [route] for number, route in _graphql_routes(catalog, exposure, role).items()}
+    for database_name, prefix in _prefixes(catalog, role).items() if COLLECTIONS in exposure.open_routes else ():
+        with database.session(database_name, role=role) as session:
             session.identity.exposed_schemas = exposure.schemas
             for name in session.documents.list_collection_names():
-                if isinstance(table := catalog.find_table(MAIN, DEFAULT_SCHEMA, name), Table):
-                    routes.setdefault(table.id, []).append(f"/{COLLECTIONS}/{name}")
+                if isinstance(table := catalog.find_table(database_name, DEFAULT_SCHEMA, name), Table):
+                    routes.setdefault(table.id, []).append(f"{prefix}/{COLLECTIONS}/{name}")
     return routes
 
 

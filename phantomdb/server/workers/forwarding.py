@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 OWNER = 0  # beside the numbers of workers
 OF_OWNER = "/metrics", "/backup", "/cluster"
-_IN_PATH = re.compile(r"/(?:pages|transactions)/(\d{1,9})\.")
+_IN_PATH = re.compile(r"(?:/databases/.+?)?/(?:pages|transactions)/(\d{1,9})\.")
 _IN_HEADER = re.compile(rb"(\d{1,9})\.")
 _HEADER = HEADER.encode()
 _OF_SCOPE = "http_version", "method", "scheme", "path", "raw_path", "query_string", "root_path", "client", "server"

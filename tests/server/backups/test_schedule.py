@@ -56,7 +56,9 @@ def has(archive: Path, moment: datetime) -> bool:
 def errors(caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> Callable[[], str]:
     """What the schedule has logged."""
     monkeypatch.setattr(schedule.log, "handlers", [caplog.handler])
-    return lambda: str([vars(record)["facts"].get("error") for record in caplog.records if record.msg == "backup"])
+    return lambda: str(
+        [vars(record)["facts"].get("error") for record in caplog.records if str(record.msg).startswith("backup")]
+    )
 
 
 def test_a_dropped_table_comes_back_and_the_last_commits_are_saved_at_the_end(tmp_path: Path) -> None:
