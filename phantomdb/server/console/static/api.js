@@ -5,7 +5,19 @@ import {dialog, element} from "./dom.js"
 const ROOT = new URL("..", import.meta.url)      // a proxy may have put the server below a path
 
 /** The address of a route. */
-export const at = path => new URL(path.startsWith(ROOT.pathname) ? path : path.slice(1), ROOT)
+export const at = path => new URL(path.slice(1), ROOT)
+
+/** The route of the next page. `next` has the path at which the server is mounted, but not that of a proxy. */
+export const pageRoute = next => next.slice(next.lastIndexOf("/pages/"))
+
+/** What stands before the routes of a database, or before the collections of one of its schemas. */
+export function prefixOf(database, schema = "public") {
+    if (schema !== "public") return `/databases/${segment(database)}/schemas/${segment(schema)}`
+    return database === "main" ? "" : `/databases/${segment(database)}`
+}
+
+/** A browser would resolve "." and "..", and so reach another database. With a NUL they name none. */
+const segment = name => encodeURIComponent(/^\.\.?$/.test(name) ? `${name}\0` : name)
 
 /** A number whose text is not what JavaScript would write: 1.50, or more than 2**53. */
 export class Numeral extends Number {
@@ -106,10 +118,10 @@ function askForKey(isRefused) {
 export const onlyReading = sql => `SET TRANSACTION READ ONLY;\n${sql}`
 
 /** The answer to a statement. `onlyReads`: it may not change anything. */
-export async function runSql(sql, {parameters = [], limit, signal, onlyReads = false} = {}) {
+export async function runSql(sql, {database = "main", parameters = [], limit, signal, onlyReads = false} = {}) {
     const text = onlyReads ? onlyReading(sql) : sql
     try {
-        return await request("POST", "/sql", {sql: text, parameters, limit}, signal)
+        return await request("POST", `${prefixOf(database)}/sql`, {sql: text, parameters, limit}, signal)
     } catch (error) {
         if (error.position) error.position = Math.max(error.position - (text.length - sql.length), 1)
         throw error

@@ -35,17 +35,32 @@ export class Catalog {
 
     get relations() { return this.databases.flatMap(database => database.relations) }
 
+    /** The names that a query in one database can use. */
+    of(database) { return {database, relations: this.relations.filter(relation => relation.database === database)} }
+
     find(database, schema, name) {
         return this.relations.find(relation =>
             relation.database === database && relation.schema === schema && relation.name === name)
     }
 }
 
-/** Its name in a statement. */
-export const sqlName = relation => [
-    ...relation.database === "main" ? [] : [relation.database],
-    ...relation.database === "main" && relation.schema === "public" ? [] : [relation.schema],
-    relation.name].map(quoted).join(".")
+/** Its name in a statement that runs in its database. Without a schema, a name with pg_ may be a system table's. */
+export const sqlName = ({schema, name}) =>
+    (schema === "public" && !name.startsWith("pg_") ? [name] : [schema, name]).map(quoted).join(".")
+
+/** Its name for people, with the database and the schema unless they are the usual ones. */
+export const fullName = ({database, schema, name}) =>
+    `${database === "main" ? "" : `${database}: `}${schema === "public" ? "" : `${schema}.`}${name}`
+
+export const newAddress = database => database === "main" ? "#/new" : `#/new/${encodeURIComponent(database)}`
+
+/** The choice of a page's database, or nothing while there is only one. `chosen` may have been dropped. */
+export function databaseChooser(catalog, chosen, choose) {
+    const names = [...new Set([...catalog.databases.map(({name}) => name), chosen])]
+    return names.length < 2 ? "" : element("label", {class: "database"}, "Database",
+        element("select", {id: "database", onchange: ({target}) => choose(target.value)},
+            names.map(name => element("option", {value: name, selected: name === chosen}, name))))
+}
 
 export const addressOf = ({database, schema, name}, filter) =>
     "#/" + ["data", database, schema, name].map(encodeURIComponent).join("/")

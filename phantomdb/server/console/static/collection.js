@@ -1,6 +1,6 @@
 // Documents of a collection as rows. A value is written as JSON; a whole document can be replaced.
 
-import {parse, request} from "./api.js"
+import {parse, prefixOf, request} from "./api.js"
 import {announce, dialog} from "./dom.js"
 import {Editor} from "./editor.js"
 import {Changed, actions, goOn, isGone, leadsTo} from "./records.js"
@@ -14,7 +14,7 @@ export class Documents {
     constructor(catalog, relation) {
         this.catalog = catalog
         this.relation = relation
-        this.path = `/collections/${encodeURIComponent(relation.name)}`
+        this.path = `${prefixOf(relation.database, relation.schema)}/collections/${encodeURIComponent(relation.name)}`
     }
 
     async read({offset, limit, filter, sorted, signal}) {

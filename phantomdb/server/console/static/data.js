@@ -4,7 +4,7 @@
 //          ^                                       |
 //          '----------- a click changes it --------'
 
-import {addressOf} from "./catalog.js"
+import {addressOf, fullName} from "./catalog.js"
 import {Documents} from "./collection.js"
 import {Tabs, announce, button, element, remembered} from "./dom.js"
 import {Grid} from "./grid.js"
@@ -26,6 +26,7 @@ const clock = new Intl.DateTimeFormat(undefined, {timeStyle: "short"})
 export class DataPage {
     constructor(catalog, relation) {
         this.relation = relation
+        this.database = relation.database
         this.view = new View()
         this.source = relation.kind === "collection" ? new Documents(catalog, relation) : new Rows(catalog, relation)
         this.grid = new Grid(relation.name, {
@@ -62,8 +63,8 @@ export class DataPage {
         this.tabs.list.addEventListener("click", () => this.go({tab: this.tabs.chosen}))
         this.tabs.list.addEventListener("keyup", () => this.go({tab: this.tabs.chosen}))
         this.element = element("div", {class: "data"}, element("div", {class: "bar title"},
-            element("h1", {}, relation.name), element("span", {class: "kind"}, relation.kind), this.tabs.list, where),
-        this.tabs.panel)
+            element("h1", {}, fullName(relation)), element("span", {class: "kind"}, relation.kind),
+            this.tabs.list, where), this.tabs.panel)
     }
 
     // ---------------------------------------------------------------- the address
@@ -76,10 +77,10 @@ export class DataPage {
         this.filter.value = this.view.filter
         this.search.show(this.view)
         if (this.tabs.chosen !== this.view.tab && this.view.tab in this.tabs.panels) this.tabs.choose(this.view.tab)
-        document.title = `${this.relation.name} · PhantomDB`
+        document.title = `${fullName(this.relation)} · PhantomDB`
         if (!isFirst && `${before.with({tab: ""})}` === `${this.view.with({tab: ""})}`) return
         await this.load({takesFocus: isFirst})
-        if (isFirst && this.relation.database === "main") this.follow(remembered.get("live", true))
+        if (isFirst) this.follow(remembered.get("live", true))
     }
 
     /** Navigates to another view of the table, which is shown once the address changes. `again`: reload if it is the

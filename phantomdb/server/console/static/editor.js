@@ -7,7 +7,7 @@ import {
     Compartment, EditorState, EditorView, HighlightStyle, PostgreSQL, Prec, acceptCompletion, basicSetup,
     ensureSyntaxTree, keymap, placeholder, setDiagnostics, sql, syntaxHighlighting, tags,
 } from "./vendor/codemirror.js"
-import {request} from "./api.js"
+import {prefixOf, request} from "./api.js"
 
 const LOOK = EditorView.theme({
     "&": {height: "100%", backgroundColor: "var(--paper)", color: "var(--ink)", fontSize: "13.5px"},
@@ -73,8 +73,8 @@ export class Editor {
     /** Switches the language. `hint` is shown while the editor is empty. */
     async speak(language, catalog, label, hint = "") {
         this.speaks = language
-        const support = await LANGUAGES[language](catalog)
-        if (this.speaks !== language) return                   // changed again while it was loading
+        const loading = this.loading = LANGUAGES[language](catalog), support = await loading
+        if (this.loading !== loading) return                   // changed again while it was loading
         this.view.dispatch({effects: [this.language.reconfigure(support), this.words.reconfigure(worded(label, hint))]})
     }
 
@@ -115,8 +115,7 @@ const worded = (label, hint) => [EditorView.contentAttributes.of({"aria-label": 
 const LANGUAGES = {
     sql(catalog) {
         const schema = {}
-        for (const {database, schema: within, name, columns} of catalog.relations) {
-            if (database !== "main") continue
+        for (const {schema: within, name, columns} of catalog.relations) {
             const named = columns.map(column => ({label: column.name, detail: column.type, type: "property"}))
             ;(schema[within] ??= {})[name] = {self: {label: name, type: "class", detail: "table"}, children: named}
         }
@@ -129,10 +128,11 @@ const LANGUAGES = {
         return [javascriptLanguage, javascriptLanguage.data.of({autocomplete: documentNames(catalog, METHODS)})]
     },
 
-    async graphql() {
+    async graphql({database}) {
         const {graphql, buildClientSchema} = await import("./vendor/codemirror-graphql.js")
         try {
-            return graphql(buildClientSchema((await request("POST", "/graphql", {query: INTROSPECTION})).data))
+            const {data} = await request("POST", `${prefixOf(database)}/graphql`, {query: INTROSPECTION})
+            return graphql(buildClientSchema(data))
         } catch {
             return graphql()                                   // without completion; running says what is wrong
         }
@@ -147,7 +147,8 @@ const documentNames = (catalog, methods) => context => {
     const word = context.matchBefore(/[$\w]*$/)
     if (!word || word.from === word.to && !context.explicit && context.matchBefore(/\.$/) === null) return null
     const before = context.state.sliceDoc(0, word.from)
-    const names = catalog.relations.filter(relation => relation.kind !== "view").map(relation => relation.name)
+    const relations = catalog.relations.filter(({kind, schema}) => kind !== "view" && schema === "public")
+    const names = relations.map(relation => relation.name)
     const name = before.match(/(?:^|db\.)\s*([\w]+)\s*\./)?.[1]
     const option = type => label => ({label, type})
     let options
@@ -155,7 +156,7 @@ const documentNames = (catalog, methods) => context => {
         const isMethod = /\w\.$/.test(before) && !/(^|\s)db\.$/.test(before)
         options = isMethod ? methods.map(option("function")) : names.map(option("class"))
     } else {
-        const fields = catalog.relations.find(relation => relation.name === name)?.columns ?? []
+        const fields = relations.find(relation => relation.name === name)?.columns ?? []
         options = [...fields.map(({name, type}) => ({label: name, type: "property", detail: type})),
             ...OPERATORS.map(option("keyword"))]
     }

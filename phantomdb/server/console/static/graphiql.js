@@ -4,6 +4,7 @@ import {key} from "./api.js"
 
 const {React, ReactDOM, GraphiQL, graphqlWs} = globalThis
 const url = new URL("graphql", location.href)
+const [, database] = /\/databases\/([^/]+)\/graphql$/.exec(url.pathname) ?? []
 const fetcher = GraphiQL.createFetcher({
     url: url.href,
     headers: key() ? {Authorization: `Bearer ${key()}`} : {},
@@ -41,4 +42,5 @@ const first = await firstQuery()
 ReactDOM.createRoot(document.getElementById("graphiql")).render(React.createElement(GraphiQL, {
     fetcher,
     defaultQuery: `# The schema is at the left.\n# Ctrl-Space completes, Ctrl-Enter runs.\n\n${first}`,
-}, React.createElement(GraphiQL.Logo, {}, React.createElement("a", {href: "./"}, "PhantomDB"))))
+}, React.createElement(GraphiQL.Logo, {}, React.createElement("a", {href: database ? "../../" : "./"},
+    database ? `PhantomDB: ${decodeURIComponent(database)}` : "PhantomDB"))))

@@ -1,10 +1,11 @@
 // The console: a page for queries, and one for each table and collection. The address says which is shown, and how.
 //
 //     #/query?language=sql&text=...        #/data/DATABASE/SCHEMA/NAME?filter=...        #/nodes        view.js
-//     #/server/activity
+//     #/query?database=NAME&...            #/new/DATABASE                                #/server/activity
 
+import {at, prefixOf} from "./api.js"
 import {BackupsPage} from "./backups.js"
-import {Catalog, CatalogList, addressOf} from "./catalog.js"
+import {Catalog, CatalogList, newAddress} from "./catalog.js"
 import {DataPage} from "./data.js"
 import {dialog, element, remembered} from "./dom.js"
 import {NewPage} from "./new.js"
@@ -24,10 +25,10 @@ const PAGES = {
         const relation = catalog.find(...names)
         return relation ? new DataPage(catalog, relation) : missing(names.at(-1))
     },
-    new: () => new NewPage(catalog),
+    new: ([database]) => new NewPage(catalog, database || "main"),
     nodes: () => new NodesPage(),
     query: () => queries ??= new QueryPage(catalog),
-    server: ([name, subject]) => new ServerPage(name, subject),
+    server: ([name, subject]) => new ServerPage(catalog, name, subject),
 }
 
 function route() {
@@ -46,6 +47,9 @@ function route() {
     }
     list.show(`#${path}`)
     shown.show?.(search)
+    const database = shown.database ?? "main"
+    document.getElementById("to-graphiql").href = at(`${prefixOf(database)}/graphiql`)
+    document.querySelector("#catalog .plus").href = newAddress(database)
 }
 
 const missing = name => ({element: element("p", {class: "empty"}, catalog.isRead ? `There is no ${name} any more.`

@@ -1,7 +1,7 @@
 // The page for creating a table, from a file or by hand.
 
-import {request, runSql} from "./api.js"
-import {addressOf, quoted} from "./catalog.js"
+import {prefixOf, request, runSql} from "./api.js"
+import {addressOf, databaseChooser, newAddress, quoted} from "./catalog.js"
 import {Tabs, button, element} from "./dom.js"
 import {Grid} from "./grid.js"
 
@@ -10,11 +10,13 @@ const TYPES = ["text", "integer", "bigint", "numeric", "double precision", "bool
 const MODES = {create: "a new table", append: "more rows of a table", replace: "a table's rows, replacing them"}
 
 export class NewPage {
-    constructor(catalog) {
-        const tabs = new Tabs("How", {file: {label: "From a file", show: () => fromFile(catalog)},
-            hand: {label: "By hand", show: () => byHand(catalog)}})
+    constructor(catalog, database = "main") {
+        this.database = database
+        const chooser = databaseChooser(catalog, database, chosen => { location.hash = newAddress(chosen) })
+        const tabs = new Tabs("How", {file: {label: "From a file", show: () => fromFile(catalog, database)},
+            hand: {label: "By hand", show: () => byHand(catalog, database)}})
         this.element = element("div", {class: "new"},
-            element("div", {class: "bar title"}, element("h1", {}, "New table"), tabs.list), tabs.panel)
+            element("div", {class: "bar title"}, element("h1", {}, "New table"), tabs.list, chooser), tabs.panel)
     }
 
     show() { document.title = "New table · PhantomDB" }
@@ -24,10 +26,10 @@ const field = (label, input, id) => element("p", {class: "field"}, element("labe
     Object.assign(input, {id}))
 
 /** Goes to the page of a table that was just created. */
-async function open(catalog, name) {
+async function open(catalog, database, name) {
     await catalog.load()
     dispatchEvent(new Event("catalogchange"))
-    const relation = catalog.relations.find(one => one.name === name)
+    const relation = catalog.find(database, "public", name)
     if (relation) location.hash = addressOf(relation)
 }
 
@@ -36,7 +38,7 @@ async function open(catalog, name) {
 // The options for reading a file that the server's notes suggest. "sheet=NAME" is only a placeholder.
 const OPTIONS = /\b(?:dates|decimal|header|null|sheet|skip)=(?!NAME\b)[^\s:,)]+/g
 
-function fromFile(catalog) {
+function fromFile(catalog, database) {
     let file = null, trial = null, options = new Set()
     const input = element("input", {type: "file", class: "unseen", onchange: () => take(input.files[0])})
     const table = element("input", {required: true, spellcheck: "false", list: "existing", onchange: look})
@@ -60,8 +62,8 @@ function fromFile(catalog) {
         look()
     }
 
-    const send = (more, signal) => request("POST", `/import?${new URLSearchParams({table: quoted(table.value),
-        file: file.name, mode: mode.value, ...more})}${
+    const send = (more, signal) => request("POST", `${prefixOf(database)}/import?${new URLSearchParams({
+        table: quoted(table.value), file: file.name, mode: mode.value, ...more})}${
         [...options].map(option => `&${option}`).join("")}`, file, signal)
 
     /** A button for each option that is in use, or that the server has suggested. */
@@ -107,7 +109,7 @@ function fromFile(catalog) {
         notes.textContent = "Loading …"
         try {
             await send({})
-            await open(catalog, table.value)
+            await open(catalog, database, table.value)
         } catch (error) {
             notes.textContent = ""
             problem.textContent = error.message
@@ -115,13 +117,14 @@ function fromFile(catalog) {
         }
     }}, drop,
     element("div", {class: "fields"}, field("Its rows become", mode, "mode"), field("named", table, "table"), load),
-    element("datalist", {id: "existing"}, catalog.relations.map(({name}) => element("option", {value: name}))),
+    element("datalist", {id: "existing"}, catalog.of(database).relations.filter(({schema}) => schema === "public")
+        .map(({name}) => element("option", {value: name}))),
     problem, notes, choices, sample)
 }
 
 // ---------------------------------------------------------------- by hand
 
-function byHand(catalog) {
+function byHand(catalog, database) {
     const name = element("input", {required: true, spellcheck: "false", oninput: preview})
     const lines = element("tbody"), text = element("pre", {"aria-label": "The statement"})
     const problem = element("p", {class: "problem", role: "alert"})
@@ -157,8 +160,8 @@ function byHand(catalog) {
         event.preventDefault()
         problem.textContent = ""
         try {
-            await runSql(statement())
-            await open(catalog, name.value.trim())
+            await runSql(statement(), {database})
+            await open(catalog, database, name.value.trim())
         } catch (error) {
             problem.textContent = error.message
         }

@@ -3,7 +3,8 @@
 // The address holds the statement whose answer is shown, so Back, Reload and a shared link show the same. The statement
 // is then run again, but read-only; one that would write waits for "Run".
 
-import {Failure, onlyReading, request, runSql} from "./api.js"
+import {Failure, onlyReading, pageRoute, prefixOf, request, runSql} from "./api.js"
+import {databaseChooser} from "./catalog.js"
 import {announce, button, dialog, element, remembered} from "./dom.js"
 import {Editor} from "./editor.js"
 import {Identity} from "./identity.js"
@@ -25,6 +26,8 @@ const PATIENCE_MS = 150              // after this, an animation shows that the 
 export class QueryPage {
     constructor(catalog) {
         this.catalog = catalog
+        this.database = "main"
+        this.chooser = element("span", {class: "choice"})
         this.texts = remembered.get("texts", {})
         this.editor = new Editor({label: "Query", onChange: text => this.#keep(text), keys: [
             {key: "Mod-Enter", run: () => { this.run(); return true }},
@@ -40,7 +43,7 @@ export class QueryPage {
         this.upper = element("div", {class: "upper"}, this.editor.element, this.problem)
         this.identity = new Identity()
         const bar = element("div", {class: "bar"}, this.languages, this.runs, this.plans,
-            button("History", () => this.history(), {title: "Alt-H"}), this.identity.element)
+            button("History", () => this.history(), {title: "Alt-H"}), this.identity.element, this.chooser)
         this.element = element("div", {class: "query"}, element("h1", {class: "unseen"}, "Query"), bar, this.upper,
             divider(this.upper), this.answer)
         this.view = {}
@@ -55,6 +58,7 @@ export class QueryPage {
         this.editor.focus()
         const parameters = new URLSearchParams(search)
         const language = parameters.get("language"), text = parameters.get("text")
+        if (search) this.#use(parameters.get("database") ?? "main")
         if (!search && this.shown) history.replaceState(null, "", `#/query${this.shown}`)
         if (!(language in LABELS) || !text || this.shown === `?${search}`) return
         this.shown = `?${search}`
@@ -68,12 +72,22 @@ export class QueryPage {
         this.run({plans: parameters.has("plan"), onlyReads: true, text})
     }
 
+    /** Changes the database. The answer goes, since it would pass for one of the new database. */
+    #use(database) {
+        if (database === this.database) return
+        this.running?.abort()
+        Object.assign(this, {database, hasAnswer: false, shown: `?${new URLSearchParams({database})}`})
+        this.answer.classList.remove("past")
+        this.#clear()
+        this.learn()
+    }
+
     /** Puts the current view into the address. For the same statement it replaces the history entry. */
     #address(text, plans) {
         const isNew = this.shown === undefined || new URLSearchParams(this.shown).get("text") !== text
         if (isNew && this.view.view) this.view = {view: this.view.view}
-        const parts = [["language", this.language], ["text", text], plans && ["plan", "yes"],
-            ...Object.entries(this.view)]
+        const parts = [this.database !== "main" && ["database", this.database], ["language", this.language],
+            ["text", text], plans && ["plan", "yes"], ...Object.entries(this.view)]
         const shown = `?${new URLSearchParams(parts.filter(Boolean))}`
         if (shown.length > ADDRESS_MAX || shown === this.shown) return
         this.shown = shown
@@ -93,9 +107,13 @@ export class QueryPage {
 
     /** Gives the editor the catalog's current names. */
     learn() {
-        this.editor.speak(this.language, this.catalog, LABELS[this.language], HINTS[this.language])
+        this.chooser.replaceChildren(databaseChooser(this.catalog, this.database, database => {
+            history.replaceState(null, "", `#/query${this.shown ?? "?database=main"}`)      // for Back
+            location.hash = `#/query?${new URLSearchParams({database})}`
+        }))
+        this.editor.speak(this.language, this.catalog.of(this.database), LABELS[this.language], HINTS[this.language])
         if (!this.hasAnswer && this.catalog.isRead) {
-            this.answer.replaceChildren(overview(this.catalog, (language, text) => {
+            this.answer.replaceChildren(overview(this.catalog, this.database, (language, text) => {
                 this.speak(language)
                 this.editor.text = text
                 this.run({text})
@@ -129,8 +147,8 @@ export class QueryPage {
         this.#address(text, plans)
         const {signal} = running, show = answer => { if (!signal.aborted) this.#show(answer) }
         try {
-            const answer = await RUN[this.language](text,
-                {plans, onlyReads, signal, show, catalog: this.catalog, role: this.identity.role})
+            const answer = await RUN[this.language](text, {plans, onlyReads, signal, show,
+                catalog: this.catalog, database: this.database, role: this.identity.role})
             if (answer) show(answer)
         } catch (error) {
             if (error.name === "AbortError") announce("Stopped")
@@ -200,18 +218,19 @@ const READS = /^\s*(select|with|values|table)\b/i, WRITES = /\b(insert|update|de
 const isRead = text => READS.test(text) && !WRITES.test(text) && !/;\s*\S/.test(text)      // and a single statement
 
 const RUN = {
-    async sql(text, {plans, onlyReads, signal}) {
+    async sql(text, {database, plans, onlyReads, signal}) {
         if (onlyReads && !isRead(text)) throw new Error(WAITS)
-        if (plans) return explained(text, onlyReads, signal)
-        const answer = await runSql(text, {limit: PAGE, onlyReads, signal})
+        if (plans) return explained(text, database, onlyReads, signal)
+        const answer = await runSql(text, {database, limit: PAGE, onlyReads, signal})
         return paged({columns: answer.columns, rows: answer.rows, count: answer.row_count, timeMs: answer.time_ms,
             tag: answer.tag, note: answer.notices?.join(" · "),
-            file: isRead(text) && {path: "/sql", body: {sql: onlyReading(text)}}}, answer.next, page => page.rows)
+            file: isRead(text) && {path: `${prefixOf(database)}/sql`, body: {sql: onlyReading(text)}}},
+        answer.next, page => page.rows)
     },
 
-    async documents(text, {onlyReads, signal, catalog}) {
+    async documents(text, {database, onlyReads, signal, catalog}) {
         const {readQuery, isReading} = await import("./documents.js")
-        const query = readQuery(text), {path, body, collection, method} = query
+        const query = readQuery(text), {body, collection, method} = query, path = prefixOf(database) + query.path
         if (onlyReads && !isReading(query)) throw new Error(WAITS)
         const started = performance.now()
         const answer = await request("POST", path, body, signal)
@@ -219,7 +238,7 @@ const RUN = {
         const results = answer.documents ?? (answer.document ? [answer.document] : null)
         if (!results) return {document: answer, timeMs, tag: method}
         const fields = method.startsWith("find") && !body.projection
-            ? catalog.relations.find(relation => relation.name === collection)?.columns : []
+            ? catalog.find(database, "public", collection)?.columns : []
         const {columns, rows} = asRows(results, fields)
         const file = answer.documents && isReading(query) && {path, body}
         return paged({columns, rows, timeMs, document: results, file}, answer.next, ({documents}) => {
@@ -228,17 +247,17 @@ const RUN = {
         })
     },
 
-    async graphql(text, {onlyReads, signal, show, role}) {
+    async graphql(text, {database, onlyReads, signal, show, role}) {
         if (onlyReads && /\bmutation\b/.test(text)) throw new Error(WAITS)
         if (/^\s*subscription\b/.test(text)) {                 // until "Stop"
             if (role) throw new Error("A subscription cannot run as another role. Try it as a query.")
             const {subscribe} = await import("./live.js")
             const stopped = new Promise((_resolve, reject) => signal.addEventListener("abort",
                 () => reject(new DOMException("", "AbortError"))))
-            return Promise.race([stopped, subscribe(text, {}, result => show(graphqlAnswer(result)), signal)])
+            return Promise.race([stopped, subscribe(database, text, {}, result => show(graphqlAnswer(result)), signal)])
         }
         const started = performance.now()
-        const answer = await request("POST", "/graphql", {query: text}, signal)
+        const answer = await request("POST", `${prefixOf(database)}/graphql`, {query: text}, signal)
         const [error] = answer.errors ?? []
         if (error && !answer.data) throw new Failure({...error, position: positionOf(text, error.locations?.[0])}, 200)
         return graphqlAnswer(answer, performance.now() - started)
@@ -261,7 +280,7 @@ function positionOf(text, location) {
 function paged(answer, next, read) {
     if (next) {
         answer.more = async () => {
-            const page = await request("GET", next)
+            const page = await request("GET", pageRoute(next))
             next = page.next
             if (!next) delete answer.more
             return read(page)
@@ -284,11 +303,11 @@ function firstList(value) {
 }
 
 /** A statement that changes something is planned, and not run. */
-async function explained(text, onlyReads, signal) {
+async function explained(text, database, onlyReads, signal) {
     const runs = isRead(text)
     const before = runs ? "EXPLAIN (ANALYZE, FORMAT JSON) " : "EXPLAIN (FORMAT JSON) "
     try {
-        const answer = await runSql(before + text, {onlyReads, signal})
+        const answer = await runSql(before + text, {database, onlyReads, signal})
         const [[value]] = answer.rows
         const [plan] = typeof value === "string" ? JSON.parse(value) : value
         return {plan, timeMs: answer.time_ms, note: runs ? undefined : "planned, not run", document: plan}

@@ -1,6 +1,6 @@
 // Rows of tables and views, by SQL. Values travel as text with a cast, so none loses digits.
 
-import {onlyReading, runSql} from "./api.js"
+import {onlyReading, prefixOf, runSql} from "./api.js"
 import {quoted, sqlName} from "./catalog.js"
 import {announce, dialog, element} from "./dom.js"
 import {Changed, actions, goOn, isGone, leadsTo, literal} from "./records.js"
@@ -40,7 +40,7 @@ export class Rows {
     async read({offset, limit, signal, ...view}) {
         const search = searchSql(this.relation, view)
         const text = this.#text(view, search, this.#names + (search ? `, round((${search.value})::numeric, 4)` : ""))
-        const {rows} = await runSql(`${text} LIMIT ${limit} OFFSET ${offset}`, {signal, onlyReads: true})
+        const {rows} = await this.#run(`${text} LIMIT ${limit} OFFSET ${offset}`, {signal, onlyReads: true})
         const computed = search ? [{name: search.name, type: "numeric", isComputed: true}] : []
         return {columns: [...this.columns, ...computed], rows}
     }
@@ -50,7 +50,7 @@ export class Rows {
         const search = searchSql(this.relation, view)
         const names = this.relation.columns.map(({name}) => name).filter(name => !view.hidden.includes(name))
         const sql = onlyReading(this.#text(view, search, names.map(quoted).join(", ")))
-        return {path: "/sql", body: {sql}}
+        return {path: `${prefixOf(this.relation.database)}/sql`, body: {sql}}
     }
 
     #text({filter, sorted}, search, names) {
@@ -59,6 +59,8 @@ export class Rows {
         return [`SELECT ${names || "*"} FROM ${sqlName(this.relation)}`, where(filter, search),
             order.length && `ORDER BY ${order.join(", ")}`].filter(Boolean).join(" ")
     }
+
+    #run(sql, options) { return runSql(sql, {...options, database: this.relation.database}) }
 
     get #names() { return this.columns.map(({name}) => quoted(name)).join(", ") }
 
@@ -80,7 +82,7 @@ export class Rows {
     /** The most frequent values of a column, with their counts. */
     async values({name}, view, limit, signal) {
         const search = searchSql(this.relation, view)
-        const {rows} = await runSql(`SELECT ${quoted(name)}, count(*) FROM ${sqlName(this.relation)}
+        const {rows} = await this.#run(`SELECT ${quoted(name)}, count(*) FROM ${sqlName(this.relation)}
             ${where(view.filter, search)} GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT ${limit}`, {signal, onlyReads: true})
         return rows
     }
@@ -101,7 +103,7 @@ export class Rows {
     /** The row with this key as it is now. */
     async #again(row) {
         const parameters = [], condition = this.#isRow(row, [], parameters)
-        const {rows} = await runSql(`SELECT ${this.#names} FROM ${sqlName(this.relation)}
+        const {rows} = await this.#run(`SELECT ${this.#names} FROM ${sqlName(this.relation)}
             WHERE ${condition}`, {parameters})
         if (!rows.length) throw isGone
         return rows[0]
@@ -111,7 +113,7 @@ export class Rows {
     async save(row, at, text) {
         const column = this.columns[at], parameters = []
         const value = this.#parameter(text, column, parameters), condition = this.#isRow(row, [column], parameters)
-        const {rows} = await runSql(`UPDATE ${sqlName(this.relation)} SET ${quoted(column.name)} = ${value}
+        const {rows} = await this.#run(`UPDATE ${sqlName(this.relation)} SET ${quoted(column.name)} = ${value}
             WHERE ${condition} RETURNING ${this.#names}`, {parameters})
         if (!rows.length) {
             const now = await this.#again(row)
@@ -124,7 +126,7 @@ export class Rows {
     open(row, done) {
         const remove = async () => {
             const parameters = [], condition = this.#isRow(row, this.columns, parameters)
-            const answer = await runSql(`DELETE FROM ${sqlName(this.relation)} WHERE ${condition}`, {parameters})
+            const answer = await this.#run(`DELETE FROM ${sqlName(this.relation)} WHERE ${condition}`, {parameters})
             if (answer.row_count) return
             const before = row
             row = await this.#again(row)
@@ -148,7 +150,7 @@ export class Rows {
             const values = filled.map(([column, input]) => this.#parameter(input.value, column, parameters))
             const names = filled.map(([{name}]) => quoted(name)).join(", ")
             const row = filled.length ? `(${names}) VALUES (${values.join(", ")})` : "DEFAULT VALUES"
-            return runSql(`INSERT INTO ${sqlName(this.relation)} ${row}`, {parameters})
+            return this.#run(`INSERT INTO ${sqlName(this.relation)} ${row}`, {parameters})
         }
         dialog(`New in ${this.relation.name}`, element("dl", {class: "record"}, fields.map(([{name, type}, input]) =>
             [element("dt", {}, element("label", {for: input.id, title: type}, name)), element("dd", {}, input)])),

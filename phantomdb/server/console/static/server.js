@@ -13,7 +13,8 @@ const SHOWN = 50                     // statements
 const OWN = "SELECT 'console' AS console"
 const count = new Intl.NumberFormat("en", {maximumFractionDigits: 0})
 
-const rowsOf = async text => (await runSql(`${OWN}, ${text}`, {limit: 1000})).rows.map(row => row.slice(1))
+const rowsOf = async (text, database) =>
+    (await runSql(`${OWN}, ${text}`, {database, limit: 1000})).rows.map(row => row.slice(1))
 const statement = text => element("code", {}, text)
 const aside = (...parts) => element("p", {class: "aside"}, ...parts)
 
@@ -21,6 +22,17 @@ function duration(ms) {
     if (ms == null) return ""
     return ms < 1000 ? `${ms.toFixed(ms < 10 ? 2 : 0)} ms` : ms < 120_000 ? `${(ms / 1000).toFixed(1)} s`
         : `${count.format(ms / 60_000)} min`
+}
+
+/** The grants on the tables of a database; none if the caller may not connect to it. */
+async function grantsIn(database) {
+    const rows = await rowsOf(`grantee, table_schema || '.' || table_name,
+        string_agg(privilege_type, ', ' ORDER BY privilege_type) FROM information_schema.table_privileges
+        WHERE grantee <> grantor GROUP BY 2, 3 ORDER BY 2, 3`, database).catch(error => {
+        if (error.status !== 403) throw error
+        return []
+    })
+    return rows.map(([role, table, rights]) => [role, database === "main" ? table : `${database}: ${table}`, rights])
 }
 
 const SECTIONS = {
@@ -56,13 +68,12 @@ const SECTIONS = {
                 () => act("SELECT pg_stat_statements_reset()", "Reset"))))]
     }},
 
-    roles: {label: "Roles and keys", async read() {
+    roles: {label: "Roles and keys", async read(_act, _subject, catalog) {
         const [roles, grants, keys] = await Promise.all([
             rowsOf(`r.rolname, r.rolbypassrls, (SELECT string_agg(g.rolname, ', ' ORDER BY g.rolname)
                 FROM pg_auth_members m JOIN pg_roles g ON g.oid = m.roleid WHERE m.member = r.oid)
                 FROM pg_roles r WHERE r.rolname !~ '^pg_' ORDER BY r.rolname`),
-            rowsOf(`grantee, table_schema || '.' || table_name, string_agg(privilege_type, ', ' ORDER BY privilege_type)
-                FROM information_schema.table_privileges WHERE grantee <> grantor GROUP BY 2, 3 ORDER BY 2, 3`),
+            Promise.all(catalog.databases.map(({name}) => grantsIn(name))).then(lists => lists.flat()),
             request("GET", "/keys").then(answer => answer.keys, error => {
                 if (error.status !== 403) throw error
             })])
@@ -87,7 +98,8 @@ function confirmed(question, effect, label, act) {
 }
 
 export class ServerPage {
-    constructor(name, subject) {
+    constructor(catalog, name, subject) {
+        this.catalog = catalog
         this.subject = subject
         this.section = Object.hasOwn(SECTIONS, name) ? SECTIONS[name] : SECTIONS.activity
         this.problem = element("p", {class: "problem", role: "alert"})
@@ -107,7 +119,7 @@ export class ServerPage {
 
     async #read() {
         try {
-            const parts = await this.section.read((text, done) => this.#act(text, done), this.subject)
+            const parts = await this.section.read((text, done) => this.#act(text, done), this.subject, this.catalog)
             const focused = this.content.contains(document.activeElement) && document.activeElement.ariaLabel
             this.content.replaceChildren(...parts.flat())
             this.problem.textContent = ""
