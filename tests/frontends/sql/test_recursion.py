@@ -1,4 +1,4 @@
-"""Recursive queries in forms that PostgreSQL refuses: one that ends has its answer, and any other PostgreSQL's error."""
+"""Recursive queries that PostgreSQL refuses: one that ends has its answer, and any other gets its error."""
 
 from __future__ import annotations
 
@@ -44,6 +44,8 @@ def test_one_that_does_not_end_is_refused_without_a_timeout(db: Database, step: 
 )
 def test_one_that_ends_has_its_answer(db: Database, step: str) -> None:
     assert db.sql(COUNT % step).scalar() == 5
+    with db.session() as session:
+        assert session.sql(f"SET phantomdb.executor = vector; {COUNT % step}").scalar() == 5
 
 
 def test_a_form_that_postgresql_takes_has_no_limit(db: Database) -> None:
