@@ -6,6 +6,7 @@
 #   make test       build, lint, types, layers, and the fast tests
 #   make test-slow  the tests that take seconds each: real servers and clusters, crashes, random cases
 #   make test-long  every test, for many hours: sweeps, long runs, packaging, the checked builds, other Pythons
+#   make fuzz       our compiled parsers under atheris and AddressSanitizer, each for FUZZ_SECONDS; needs clang
 #   make bench      asv suite, then PhantomDB beside SQLite, LMDB, LevelDB and RocksDB
 #   make docs       the manual as a site, in build/site; a broken link fails
 #   make wheel      a manylinux wheel for this Python and processor, in dist
@@ -73,6 +74,7 @@ WATCHDOG := -o faulthandler_timeout=600 -o faulthandler_exit_on_timeout=true
 # What `test-fast` runs. The variants (portable, jitter, python) add the slow tests.
 SELECTION := -m "not long and not slow"
 WITH_SLOW := -m "not long"
+FUZZ_SECONDS ?= 60
 BENCH_ARGS ?= --engines lmdb,plyvel,rocksdict,phantomdb --scale 0.2 --runs 3
 # what a caller set for another environment must not leak into ours
 unexport PYTHONPATH PYTHONHOME PYTHONDONTWRITEBYTECODE
@@ -81,10 +83,10 @@ unexport PYTHONPATH PYTHONHOME PYTHONDONTWRITEBYTECODE
 .DELETE_ON_ERROR:
 .PHONY: help build extensions build-tested demo serve cluster test test-fast test-slow test-long test-long-sample \
         test-debug test-shortcuts test-spread test-attached test-portable test-jitter test-address test-lowest \
-        test-newest test-python engines lint format bench docs wheel debug lock upgrade clean distclean
+        test-newest test-python engines fuzz lint format bench docs wheel debug lock upgrade clean distclean
 
 help:
-	@sed -n '3,16s/^# *//p' Makefile
+	@sed -n '3,17s/^# *//p' Makefile
 
 # The environment: build tools first, since the project is built without isolation (its extensions are compiled once,
 # here, and not again in a temporary folder).
@@ -257,10 +259,14 @@ build/engines/.installed: $(LOCK) | build-tested
 
 engines: build/engines/.installed
 
-$(VENV)/.bench $(VENV)/.cross $(VENV)/.docs $(VENV)/.wheel: $(VENV)/.%: pyproject.toml $(LOCK) $(VENV)/.installed
+$(VENV)/.bench $(VENV)/.cross $(VENV)/.docs $(VENV)/.fuzz $(VENV)/.wheel: $(VENV)/.%: pyproject.toml $(LOCK) $(VENV)/.installed
 	@echo "== what make $* needs"
 	@$(INSTALL) --no-build-isolation -e '.[$*]'
 	@touch $@
+
+fuzz: build-tested $(VENV)/.fuzz
+	@echo "== fuzzing"
+	@$(BIN)/python -m tests.fuzz $(FUZZ_SECONDS)
 
 docs: $(VENV)/.docs
 	@echo "== the manual: build/site/index.html"
@@ -288,7 +294,7 @@ COMPILE = UV_CUSTOM_COMPILE_COMMAND="make lock" $(BIN)/uv pip compile -q --unive
 lock upgrade: | $(VENV)/.environment
 	@$(PIP) install -q uv
 	@$(COMPILE) $(if $(filter upgrade,$@),--upgrade) --extra test --extra demo --extra bench \
-	  --extra cross --extra docs --extra engines --extra wheel pyproject.toml -o $(LOCK) >/dev/null
+	  --extra cross --extra docs --extra engines --extra fuzz --extra wheel pyproject.toml -o $(LOCK) >/dev/null
 	@mkdir -p build; rm -f build/lowest.txt          # else its versions would stay
 	@$(COMPILE) --no-deps --resolution lowest-direct pyproject.toml -o build/lowest.txt >/dev/null
 	@printf '%s\n' $(RANGE_TOOLS) | $(COMPILE) $(if $(filter upgrade,$@),--upgrade) -c build/lowest.txt pyproject.toml - \
@@ -297,7 +303,7 @@ lock upgrade: | $(VENV)/.environment
 clean:
 	rm -rf build dist clients/javascript/dist *.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache asv_bench/.asv
 	find core frontends cluster tests asv_bench phantomdb -name '*.so' -delete -o -name __pycache__ -prune -exec rm -rf {} +
-	rm -f $(VENV)/.installed $(VENV)/.tools-for-tests $(VENV)/.bench $(VENV)/.cross $(VENV)/.docs $(VENV)/.wheel
+	rm -f $(addprefix $(VENV)/.,installed tools-for-tests bench cross docs fuzz wheel)
 
 distclean: clean
 	rm -rf $(VENV) clients/javascript/node_modules
