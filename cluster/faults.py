@@ -13,9 +13,10 @@ from phantomdb.cluster.members import node_of
 from phantomdb.core.errors import CorruptionError, StorageError, WritesStopped
 
 # `copying`: its replica of the root is far behind, and is being replaced or filled again.
-Fault = Literal["stopping", "disk_full", "disk_fails", "differs", "clock", "copying"]
+# `cut_off`: it can get no timestamp grants, while other nodes can.
+Fault = Literal["stopping", "disk_full", "disk_fails", "differs", "clock", "copying", "cut_off"]
 FAULTS: tuple[Fault, ...] = get_args(Fault)
-PASSING: tuple[Fault, ...] = "stopping", "copying"  # temporary: the map keeps the node's replicas where they are
+PASSING: tuple[Fault, ...] = "stopping", "copying", "cut_off"  # temporary: the map leaves the node its replicas
 OF_DISKS: tuple[Fault, ...] = "disk_full", "disk_fails"
 REASONS: dict[Fault, str] = {
     "stopping": "it is stopping",
@@ -24,8 +25,16 @@ REASONS: dict[Fault, str] = {
     "differs": "its data differs from the others'",
     "clock": "its clock is wrong",
     "copying": "it is far behind, and gets the others' data",
+    "cut_off": "it is cut off from the cluster's leader",
 }
 STORE_ERRORS = StorageError, WritesStopped, CorruptionError  # of one replica's files; another node may do better
+
+
+def unfit_nodes(faults: Mapping[int, Fault]) -> frozenset[int]:
+    """Return the nodes that should not lead. A wrong clock does not count while a node is cut off: it stops no commit,
+    and its node may be the only one that can take over."""
+    tolerated = "clock" if "cut_off" in faults.values() else None
+    return frozenset(node for node, fault in faults.items() if fault != tolerated)
 
 
 def failures_survived(sound: Collection[int], voter_sets: Iterable[Sequence[int]], faults: Mapping[int, Fault]) -> int:

@@ -436,12 +436,17 @@ class Leader:
 
     # ---- handing over ----------------------------------------------------------------------------
 
+    def is_silent(self, replica: int, now: float) -> bool:
+        """Return whether the replica has not answered for too long to take over. It may seem connected all the same, if
+        its link works one way only."""
+        return now - self._heard(replica, now) > self.raft.settings.election_max_s
+
     def transfer(self, transferee: int, now: float) -> None:
         self.stay_awake(now)
         transferee = transferee or self._best()
         if transferee not in self.raft.members.voters or transferee == self.raft.replica:
             raise ChangeRefused(f"replica {transferee} is not one of the other voters")
-        if now - self._heard(transferee, now) > self.raft.settings.election_max_s:
+        if self.is_silent(transferee, now):
             raise ChangeRefused(f"replica {transferee} does not answer")
         self.transferee, self.has_sent_take_over = transferee, False
         self.transfer_until = now + self.raft.settings.election_min_s

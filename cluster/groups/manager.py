@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.cluster.faults import PASSING, STORE_ERRORS, Fault
+from phantomdb.cluster.faults import PASSING, STORE_ERRORS, Fault, unfit_nodes
 from phantomdb.cluster.frames import ReplicaReport, Report
 from phantomdb.cluster.groups import balancer, placement, reconciler
 from phantomdb.cluster.groups import map as maps
@@ -149,7 +149,7 @@ class GroupManager:
         """Record the faults of all nodes, this one included."""
         if faults != self._faults:
             self._faults = faults
-            self.node.note_unfit(frozenset(faults))
+            self.node.note_unfit(unfit_nodes(faults))
             self._is_due.set()
 
     def note_error(self, replica: LocalReplica, error: Exception) -> bool:
@@ -255,12 +255,12 @@ class GroupManager:
     def _end_term(self, number: int, raft: Raft, now: float) -> bool:
         """Begin to give up the leadership of a group, if the current map still asks for that. Return whether the change
         has begun."""
-        group = self.map.by_number[number]
+        group = self.map.by_number.get(number)
         self._leaving_since.pop(number, None)
-        change = reconciler.next_members(group, raft)
+        change = reconciler.next_members(group, raft) if group else None
         if change and raft.replica not in change[0]:
             raft.change(*change, now)
-        elif successor := self._successor(group, raft):
+        elif successor := self._successor(group, raft) if group else reconciler.fit_successor(raft):
             raft.transfer(successor, now)
             self._tried_at[number] = now
             self._stays_until[number] = now + 4 * STAY_S  # commits wait during each attempt
@@ -348,6 +348,7 @@ class GroupManager:
                 if isinstance(error, STORE_ERRORS):
                     self.node.note_store_error(error)
         self._problem = problem
+        self._leave_unmapped(group_map)
         if group_map.groups and not self.node.raft.settings.quiet_s:
             self.node.post(self._let_root_be_quiet)
         if group_map.groups or self.held():
@@ -366,6 +367,15 @@ class GroupManager:
             or any(replica.raft.members.learners for replica in self.held())
             or any(group.leaving or group.is_splitting or group.is_new for group in group_map.groups)
         )
+
+    def _leave_unmapped(self, group_map: GroupMap) -> None:
+        """While this node is unfit, hand over the groups that its map lacks. A node that has not reached the root's
+        leader since its start may have an old map, or none."""
+        for replica in self.held() if self._is_leaving() else ():
+            number = replica.group
+            is_due = replica.is_leading and time.monotonic() > self._tried_at.get(number, -inf) + RETRY_S
+            if is_due and number not in group_map.by_number:
+                self.leave(number, partial(self._end_term, number))
 
     def _is_leaving(self) -> bool:
         """Return whether this node has a fault, and still leads a group that another node could lead."""

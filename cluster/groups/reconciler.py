@@ -40,6 +40,8 @@ def current(raft: Raft) -> tuple[int, ...]:
 def _has_caught_up(raft: Raft, replica: int) -> bool:
     if raft.leading is None or replica == raft.replica or replica not in current(raft):
         return False
+    if raft.leading.is_silent(replica, raft.leading.ticked):
+        return False
     return (raft.leading.released - raft.leading.peers[replica].match) >> LOGICAL_BITS <= LAG_MS_MAX
 
 

@@ -16,7 +16,7 @@ from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.transactions.host import AgentHost
-from phantomdb.cluster.transactions.leadership import Leadership, Leaderships
+from phantomdb.cluster.transactions.leadership import READY_S, Leadership, Leaderships
 from phantomdb.cluster.transactions.tasks import Coro, Tasks
 from phantomdb.core.errors import PhantomError
 
@@ -81,19 +81,23 @@ class Drainer:
         only in the leader's memory. The call does nothing if this node does not lead, or is leaving already."""
         with suppress(PhantomError, ChangeRefused, LogFull):
             leadership = self._leaderships.of(group, is_upkeep=True)
-            participant = await leadership.participant()
-            if leadership not in self._leaving:
-                self._leaving.add(leadership)
-                usual = self._host.now() + PATIENCE_S
-                try:
+            if leadership in self._leaving:
+                return
+            self._leaving.add(leadership)
+            usual = self._host.now() + PATIENCE_S
+            try:
+                if leadership.ready.is_done or await self._tasks.within(READY_S, leadership.ready):
+                    participant = leadership.ready.result()
                     await self.run(
                         leadership,
                         lambda: {*participant.holders()},
                         partial(self._end_term, leadership, begin),
                         lambda: self._host.now() >= (self.deadline or usual),
                     )
-                finally:
-                    self._leaving.discard(leadership)
+                else:  # it holds nothing yet, and may never get the grant with which its term begins
+                    await self._end_term(leadership, begin)
+            finally:
+                self._leaving.discard(leadership)
 
     async def _end_term(self, leadership: Leadership, begin: Leave) -> None:
         leadership.replica.is_due = True

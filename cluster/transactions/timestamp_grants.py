@@ -30,9 +30,15 @@ class TimestampGrants:
         self.lease = RootLease(self._root, host.now)
         self._next: Future[TimestampGrant] | None = None  # for the calls that came after the last request was sent
         self._is_asking = self._needs_range = False
+        self._missed = 0  # the newest entry of the root for which a grant has waited in vain
         self._arriving: list[
             tuple[int, Future[None], float]
         ] = []  # (entry that is not visible yet, its future, deadline)
+
+    @property
+    def is_lagging(self) -> bool:
+        """Whether a grant has failed for lack of an entry that this node's replica of the root still lacks."""
+        return self._root.visible < self._missed
 
     def take(self, needs_range: bool = False) -> Future[TimestampGrant]:
         """Return the future for a grant that is requested after this call, and is adopted. The future fails with
@@ -88,5 +94,6 @@ class TimestampGrants:
             if index <= visible:
                 future.set(None)
             elif now > deadline:
+                self._missed = max(self._missed, index)
                 future.fail(NotLeader(f"node {self._host.number} has not caught up with the cluster yet"))
         self._arriving = [waiting for waiting in self._arriving if not waiting[1].is_done]

@@ -39,6 +39,7 @@ FAULTS = {
     "disk_full": "has a disk that is full or nearly full, and leaves leading to the others: make room",
     "disk_fails": "has a failing or read-only disk, or damaged files, and leaves leading to the others: see its log",
     "clock": "has a wrong clock; it goes by the cluster's time, and leaves leading to the others: correct the clock",
+    "cut_off": "is cut off from the leader, and leaves leading to the others: check the network between the two",
 }
 REPLICA_MARKS = {"leader": "leads", "follower": "holds", "joining": "joins", "leaving": "leaves"}
 REPLICA_PROBLEMS = {"silent": "silent", "catching_up": "catches up", "lost": "lost", "differs": "differs"}

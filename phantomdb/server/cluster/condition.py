@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import logging
 import time
+from math import inf
 from pathlib import Path
 
 import msgspec
@@ -14,6 +15,7 @@ import msgspec
 from phantomdb.cluster.faults import FAULTS, Fault
 from phantomdb.server import keys
 from phantomdb.server.cluster.cluster_time import ClusterTime
+from phantomdb.server.cluster.root_contact import RootContact
 
 WRONG_CLOCK_S = 5.0  # a clock that is so far from the cluster's time is a fault
 KNOWN_S = 75.0  # a report expires after this; among the most nodes, each is asked about once a minute
@@ -30,16 +32,18 @@ class Condition(msgspec.Struct, frozen=True):
     fault: str | None = None  # a Fault, or empty; None from older versions, which do not look for one
     agreed_clock: float | None = None  # the cluster's time of day, if the node knows it
     has_lock_table: bool = False  # False from versions up to 0.2.0
+    contact_s: float = inf  # RootContact.lasted_s; older versions do not tell, and are taken to have contact
 
 
 class Conditions:
     """What one node knows of the condition of all. `reserve_bytes` is the free space that a node should have. Health
-    keeps `fault` and `free_bytes` up to date."""
+    keeps `fault`, `contact` and `free_bytes` up to date."""
 
     def __init__(self, replica: int, secrets: Path, reserve_bytes: int) -> None:
         self._replica, self._secrets, self.reserve_bytes = replica, secrets, reserve_bytes
         self.time = ClusterTime(replica)
         self.fault: Fault | None = None
+        self.contact = RootContact()
         self.free_bytes = reserve_bytes
         self._others: dict[int, tuple[float, Condition]] = {}  # with the time at which it was heard
         self.with_lock_table = {replica}  # the nodes whose versions are known to have locks on tables, and on rows
@@ -48,14 +52,18 @@ class Conditions:
         file = self._secrets / keys.FILE_NAME
         changed_ns, data = (file.stat().st_mtime_ns, file.read_bytes()) if file.exists() else (0, b"")
         machine_s, agreed_s = self.time.machine_s(), self.time.agreed_s()
+        fault, contact_s = self.fault or "", self.contact.lasted_s
         return Condition(
-            machine_s, self.free_bytes, changed_ns, data, committed, differs, self.fault or "", agreed_s, True
+            machine_s, self.free_bytes, changed_ns, data, committed, differs, fault, agreed_s, True, contact_s
         )
 
     def learn(self, replica: int, data: bytes, asked_ns: int | None = None) -> Condition:
         """Record the condition that another node has packed. `asked_ns`: if it is an answer, the monotonic time of the
         question; only then is it known when the node has read its clock."""
         condition = msgspec.msgpack.decode(data, type=Condition)
+        was_cut_off = replica in self._others and self._others[replica][1].fault == "cut_off"
+        if was_cut_off and not (condition.fault or condition.contact_s):  # it has restarted, and not found out yet
+            condition = msgspec.structs.replace(condition, fault="cut_off")
         self._others[replica] = time.monotonic(), condition
         (self.with_lock_table.add if condition.has_lock_table else self.with_lock_table.discard)(replica)
         if asked_ns is not None:
@@ -77,6 +85,10 @@ class Conditions:
     def differing(self) -> set[int]:
         """The other nodes that last said that their data differs."""
         return {replica for replica, (_, condition) in list(self._others.items()) if condition.differs}
+
+    def contacts(self) -> list[tuple[float, float]]:
+        """Return the period (from, until) of contact with the root's leader that each other node has last reported."""
+        return [(heard - condition.contact_s, heard) for heard, condition in list(self._others.values())]
 
     def faults(self) -> dict[int, Fault]:
         """Return the fault of each node that has one, this node included."""

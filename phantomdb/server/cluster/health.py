@@ -1,6 +1,6 @@
 """A node's health: it looks for its own fault, tells the others, and gives up what it leads while it has one.
 
-    disks, stores, clock, a signal --> its fault --> gossip --> every node's `unfit`
+    disks, links, clock, a signal ---> its fault --> gossip --> every node's `unfit`
                                            |                        '--> no leadership and no new replica for them
                                            '--> its groups go (groups/manager.py), and then the root (handover.py)
 
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from phantomdb.cluster.groups.manager import GroupManager
     from phantomdb.cluster.identity import Identity
     from phantomdb.cluster.replica import LocalReplica
-    from phantomdb.cluster.transactions.draining import Drainer
+    from phantomdb.cluster.transactions.agent import Agent
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.server.cluster.gossip import Gossip
     from phantomdb.server.cluster.handover import Handover
@@ -64,10 +64,11 @@ class Health:
     the rest."""
 
     def __init__(
-        self, identity: Identity, groups: GroupManager, gossip: Gossip, draining: Drainer, handover: Handover
+        self, identity: Identity, groups: GroupManager, gossip: Gossip, agent: Agent, handover: Handover
     ) -> None:
         self._identity, self._groups, self._node, self._gossip = identity, groups, groups.node, gossip
-        self._conditions, self._draining, self._handover = gossip.conditions, draining, handover
+        self._conditions, self._draining, self._handover = gossip.conditions, agent.draining, handover
+        self._grants, self._contact = agent.grants, gossip.conditions.contact
         self.time = gossip.conditions.time
         self.detail = ""  # of the fault, for people
         self._disk: tuple[Fault, str, float] | None = None  # its last fault, the detail, and until when it holds
@@ -137,6 +138,7 @@ class Health:
     def look(self) -> None:
         now = time.monotonic()
         self._keep_time(now)
+        self._contact.update(now, self._can_get_grants(), self._conditions.contacts())
         fault, self.detail = self._find_fault(now)
         if fault != self.fault:
             self._conditions.fault = fault
@@ -176,11 +178,21 @@ class Health:
             return self._disk[0], self._disk[1]
         if self._identity.differs:
             return "differs", ""
-        if abs(ahead_s := self.time.ahead_s) >= WRONG_CLOCK_S:
+        if abs(ahead_s := self.time.ahead_s) >= WRONG_CLOCK_S and not self._is_cut_off():
             return "clock", f"{abs(ahead_s):,.0f} s {'ahead' if ahead_s > 0 else 'behind'}"
         if root.raft.is_recovering or root.is_held_back:
             return "copying", ""
-        return None, ""
+        return "cut_off" if self._is_cut_off() else None, ""
+
+    def _can_get_grants(self) -> bool:
+        """Whether the root's leader is connected both ways, and its entries arrive. This asks for no grant, which would
+        keep an idle cluster awake."""
+        node = self._node
+        return node.raft.leader in (node.number, *node.connected) and not self._grants.is_lagging
+
+    def _is_cut_off(self) -> bool:
+        """Only groups suffer from a node that is cut off, and an election of this node to lead the root ends that."""
+        return self._contact.is_cut_off and bool(self._groups.held()) and not self._node.raft.leading
 
     def _look_at_disks(self, now: float) -> tuple[Fault, str] | None:
         replicas = list(self._node.replicas.values())
@@ -209,7 +221,7 @@ class Health:
 
     def _deadline(self, now: float) -> float | None:
         """When hand-overs stop waiting for open transactions; None: each has its usual patience."""
-        if self.fault == "differs" or self._node.store_error(HOLD_S) is not None:
+        if self.fault == "differs" or self._is_cut_off() or self._node.store_error(HOLD_S) is not None:
             return now
         if self.fault == "stopping":
             return self._stop_by
@@ -237,7 +249,7 @@ class Health:
                     log.log(logging.INFO if self._stop_by else logging.WARNING, "cluster", extra={"facts": facts})
 
     def _is_root_due(self) -> bool:
-        return self.fault is not None and _can_leave(self._node.root) and not self._is_ending.is_set()
+        return self._node.number in self._node.unfit and _can_leave(self._node.root) and not self._is_ending.is_set()
 
 
 def _can_leave(replica: LocalReplica) -> bool:

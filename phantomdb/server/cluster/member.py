@@ -127,7 +127,7 @@ class Member:
         self.comparison = Comparison(served, identity, self.node, self.gossip)
         self.group_comparison = GroupComparison(self.groups, self.transactions)
         self.handover = Handover(self.node, self.transactions, lambda: served.database.queries.shared(Backends))
-        self.health = Health(identity, self.groups, self.gossip, self.transactions.agent.draining, self.handover)
+        self.health = Health(identity, self.groups, self.gossip, self.transactions.agent, self.handover)
         self._restoring = Restoring()
         self._fresh_at = float("-inf")  # all commits before this time are readable here
         self._had_leader_at = time.monotonic()

@@ -26,7 +26,7 @@ class Node(msgspec.Struct):
     nodes have different data and none has a majority. `compared_s`: time since all its data was last found equal to the
     others'. `fault`: why it leads nothing that another node can lead: stopping; disk_full, also nearly; disk_fails, it
     is read-only, hangs, or has damaged files; differs; clock, 5 s or more from the cluster's time; copying, it is far
-    behind."""
+    behind; cut_off, it cannot reach the leader or get its commits, while others can."""
 
     node: int
     address: str | None

@@ -46,6 +46,15 @@ def test_draining_aborts_a_transaction_that_takes_too_long() -> None:
         assert scene.end_of(record) == "aborted"
 
 
+def test_a_leader_leaves_though_it_cannot_get_its_first_grant() -> None:
+    with script() as scene:
+        scene.cut([1, 2], [1, 2])
+        scene.lead(B, 2)
+        assert scene.participant(B) is None
+        leave(scene, B)
+        scene.until(lambda: has_left(scene, B), 3)
+
+
 def test_overlapping_transactions_all_commit_and_draining_ends() -> None:
     with script() as scene:
         scene.lead(B, 2)

@@ -17,7 +17,9 @@ const PROBLEMS = {
     catching_up: "catching up", went_back: "went back; catching up", differs: "differs; being rebuilt",
     disagrees: "differs; no majority",
 }
-const FAULTS = {stopping: "stopping", disk_full: "disk full", disk_fails: "disk fails", clock: "wrong clock"}
+const FAULTS = {
+    stopping: "stopping", disk_full: "disk full", disk_fails: "disk fails", clock: "wrong clock", cut_off: "cut off",
+}
 const data = node => FAULTS[node.fault] ?? PROBLEMS[node.problem]
     ?? (node.compared_s == null ? "not compared yet" : `equal ${Math.round(node.compared_s)} s ago`)
 
