@@ -15,7 +15,7 @@ class Batch:
 
     @property
     def needs_grant(self) -> bool:
-        """Whether one of them has run without a timestamp grant."""
+        """Whether one of them needs a new timestamp grant."""
     def __len__(self) -> int: ...
     def append(
         self, commit_small: Callable[[SmallCommit, Engine], int], root: Engine, term: int, appended: Appended
@@ -61,5 +61,5 @@ class CommitQueues:
     def add(self, commit: SmallCommit, done: Callable[[PhantomError | None], object], needs_grant: bool) -> bool:
         """Queues a commit, and returns True; returns False if this node does not lead the group.
 
-        Call hand_over() soon. The node's loop calls `done`, perhaps even before that. `needs_grant` says that the
-        transaction has run without a timestamp grant."""
+        Call hand_over() soon. The node's loop calls `done`, perhaps even before that. `needs_grant` may be False only
+        if the node has a timestamp grant that it asked for after the client had asked to commit."""

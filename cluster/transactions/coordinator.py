@@ -1,5 +1,6 @@
 """The coordinator: the node on which a transaction runs takes it through its groups.
 
+    timestamp grant   unless the root is the primary               it lies above every snapshot so far
     prepare           in all groups but the primary, at once       any failure aborts
     commit            at the primary, above all prepares           this decides; the caller is answered
     resolve intents   in the prepared groups                       nobody waits for this step
@@ -10,7 +11,7 @@ answer to the commit is lost, the coordinator assumes no outcome: it asks the pr
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import TypeVar
 
@@ -56,12 +57,13 @@ INTERRUPTED = "a node of the cluster was lost during the commit, and nothing of 
 
 
 class Attempt:
-    """One attempt to commit. `term` is the root's term in which the transaction took its locks."""
+    """One attempt to commit. `term` is the root's term in which the transaction took its locks. `has_lost_locks` tells
+    whether its node has lost them since."""
 
-    __slots__ = ("asked", "is_large", "name", "term", "work")
+    __slots__ = ("asked", "has_lost_locks", "is_large", "name", "term", "work")
 
-    def __init__(self, name: bytes, work: WorkByGroup, term: int) -> None:
-        self.name, self.work, self.term = name, work, term
+    def __init__(self, name: bytes, work: WorkByGroup, term: int, has_lost_locks: Callable[[], bool]) -> None:
+        self.name, self.work, self.term, self.has_lost_locks = name, work, term, has_lost_locks
         self.asked: set[int] = set()  # the groups in which it may be prepared
         self.is_large = False
 
@@ -202,10 +204,10 @@ class Coordinator:
 
     # ---- commit ----------------------------------------------------------------------------------
 
-    def begin(self, work: WorkByGroup, term: int) -> Attempt:
+    def begin(self, work: WorkByGroup, term: int, has_lost_locks: Callable[[], bool] = bool) -> Attempt:
         """Begin an attempt to commit. Thread-safe. Then call stage() for each of the work's pieces, and
         commit() or abort()."""
-        return Attempt(messages.name_of(work.snapshot, self._node, next(self._numbers)), work, term)
+        return Attempt(messages.name_of(work.snapshot, self._node, next(self._numbers)), work, term, has_lost_locks)
 
     async def stage(self, attempt: Attempt, piece: Mapping[int, bytes]) -> None:
         """Send one piece of a large transaction to its groups."""
@@ -254,7 +256,11 @@ class Coordinator:
         work, parts, grants = attempt.work, attempt.work.parts, self._grants
         primary, above = _primary_of(work), 0
         others = {group: part for group, part in parts.items() if group not in (primary, ROOT)}
-        if (others or primary != ROOT) and grants.newest.ts < work.snapshot and self._oracle.is_running:
+        if primary != ROOT:  # in an earlier range, the commit would appear in snapshots that were taken before it
+            await grants.take(needs_range=True)
+            if attempt.has_lost_locks():  # the grant may have waited for a link to come back
+                raise NotLeader
+        elif others and grants.newest.ts < work.snapshot and self._oracle.is_running:
             await grants.take()  # costs nothing at the root's leader, and saves the group a request
         if others:
             above = await self._prepare(attempt, others, primary)

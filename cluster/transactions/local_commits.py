@@ -89,11 +89,13 @@ class LocalCommits(CommitQueues):
     async def _begin(self, group: int, batch: Batch) -> Future[None] | None:
         """Append a batch, with as many timestamp grants as it needs. Return the future for the majority of its last
         commit, or None if nothing was appended."""
-        needs_grant, majority = batch.needs_grant, None
+        needs_grant, majority, term = batch.needs_grant, None, self._root.store.term
         try:
             while batch:
                 if needs_grant:
                     await self._grants.take(needs_range=True)
+                    if term.is_over:  # the grant has waited for a link to come back, and their locks are gone
+                        raise NotLeader
                 majority, needs_grant = self._append(group, batch) or majority, True
         except PhantomError:
             while batch:

@@ -13,6 +13,7 @@ from phantomdb.cluster.groups.map import GroupMap
 from phantomdb.cluster.locks.remote import RemoteTerm
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions import tasks
+from phantomdb.cluster.transactions.coordinator import Attempt
 from phantomdb.cluster.transactions.leadership import Leadership
 from phantomdb.cluster.transactions.messages import Moved
 from phantomdb.cluster.transactions.requests import NoAnswer
@@ -141,13 +142,15 @@ class ClusterRouter(RouterFields):
         if not self._release_here(holder, groups):
             self._transactions.submit(self._coordinator.release(holder, groups))
 
+    def _begin(self, work: WorkByGroup) -> Attempt:
+        term = self._root.store.term
+        return self._coordinator.begin(work, self._root.raft.term, lambda: term.is_over)
+
     def commit(self, work: WorkByGroup) -> int:
         """Commit, and return the timestamp. Once the commit is on its way, a cancellation does not stop it, so the call
         waits GRACE_S more for the program to learn the outcome."""
         coordinator = self._coordinator
-        if work.holder:  # all its statements may have run under the lease on the root
-            self._transactions.take_deferred_grant()
-        attempt = coordinator.begin(work, self._root.raft.term)
+        attempt = self._begin(work)
         try:
             for piece in work.pieces or ():
                 stopping.check()
@@ -157,7 +160,7 @@ class ClusterRouter(RouterFields):
             self._transactions.submit(coordinator.abort(attempt))
             raise
         try:
-            return self._transactions.wait(coordinator.commit(attempt), grace_s=GRACE_S)
+            timestamp = self._transactions.wait(coordinator.commit(attempt), grace_s=GRACE_S)
         except Moved:
             self._groups.refresh()
             raise HashSlotsMoved from None
@@ -165,13 +168,13 @@ class ClusterRouter(RouterFields):
             raise CommitUnknown(
                 "the statement was stopped before its commit had an outcome; it may take effect yet, or not at all"
             ) from None
+        self._transactions.caller.owes_grant = False  # a snapshot with this commit has all earlier ones
+        return timestamp
 
-    async def committing(self, work: WorkByGroup, needs_grant: bool) -> int:
+    async def committing(self, work: WorkByGroup) -> int:
         """Commit work without pieces, as a coroutine for Transactions.submit(). The work's snapshot should stay open
-        meanwhile. `needs_grant` says that the transaction has run without a timestamp grant."""
-        attempt = self._coordinator.begin(work, self._root.raft.term)
-        if needs_grant:
-            await self._grants.take()
+        meanwhile."""
+        attempt = self._begin(work)
         try:
             return await self._coordinator.commit(attempt)
         except Moved:

@@ -225,7 +225,8 @@ class Routing:
     def _with_unlocked_reads(self, work: WorkByGroup, core: TransactionCore) -> WorkByGroup:
         if core.routed is None:
             return work
-        since, reads = self.present(), core.routed.unlocked_reads(self._engine)
+        # Not present(), which may cost a timestamp grant beside that of the commit.
+        since, reads = self.rules.newest(), core.routed.unlocked_reads(self._engine)
         return replace(work, unlocked=Part(since, 0, 0, 0, reads, b"")) if reads else work
 
     def validate_and_lock_anywhere(self, core: TransactionCore) -> int | None:

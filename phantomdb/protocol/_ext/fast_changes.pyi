@@ -21,7 +21,7 @@ class FastChanges:
     """
 
     may_write: bool
-    commit_routed: Callable[[TransactionCore, Callable[[PhantomError | None], object], bool], bool] | None
+    commit_routed: Callable[[TransactionCore, Callable[[PhantomError | None], object]], bool] | None
     routed_failed: Callable[[list[object], PhantomError], object]
     def __init__(
         self,
@@ -59,6 +59,5 @@ class FastChanges:
         parameters: list[object],
         transaction: TransactionCore,
         answer: tuple[object, ...],
-        needs_grant: bool,
     ) -> bool | None:
         """Does what begin() does, by `commit_routed`, for a call "run". Its receipt lies beside its rows."""

@@ -145,8 +145,7 @@ cdef class FastChanges:
         self.expect(position, number, data)
         return True
 
-    def begin_routed(self, number, statement, parameters, TransactionCore transaction not None, tuple answer not None,
-                     needs_grant):
+    def begin_routed(self, number, statement, parameters, TransactionCore transaction not None, tuple answer not None):
         cdef _RoutedChange change = _RoutedChange.__new__(_RoutedChange)
         cdef bint is_begun = False
         cdef bytes data
@@ -158,7 +157,7 @@ cdef class FastChanges:
                 return None
             change.changes, change.message = self, self.message(number, data)
             change.number, change.statement, change.parameters = number, statement, parameters
-            if not (is_begun := self.commit_routed(transaction, change, needs_grant)):
+            if not (is_begun := self.commit_routed(transaction, change)):
                 return None
         finally:
             if not is_begun:

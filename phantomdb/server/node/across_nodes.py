@@ -38,7 +38,7 @@ class AcrossNodes:
         self._closing = threading.Lock()  # the node's loop outlives this one
         self.has_work = False  # for hand_over()
         self._arrived: list[Resume] = []  # in this round of the loop, as the next
-        self._commits: list[tuple[WorkByGroup, bool, Callable[[Future[int]], None]]] = []  # for a coordinator
+        self._commits: list[tuple[WorkByGroup, Callable[[Future[int]], None]]] = []  # for a coordinator
         self._local_commits = LocalCommits(member.transactions.agent, member.transactions.submit)
         self._granted: deque[tuple[list[Resume], bool]] = deque()
 
@@ -52,8 +52,8 @@ class AcrossNodes:
         self._local_commits.hand_over()
         if self._commits:
             commits, self._commits = self._commits, []
-            for work, needs_grant, done in commits:
-                transactions.submit(self._member.router.committing(work, needs_grant), done)
+            for work, done in commits:
+                transactions.submit(self._member.router.committing(work), done)
         if self._arrived:
             arrived, self._arrived = self._arrived, []
             transactions.submit(transactions.catching_up(), partial(self._note_grant, arrived))
@@ -75,19 +75,18 @@ class AcrossNodes:
             for resume in arrived:
                 resume(has_tick)
 
-    def commit(self, core: TransactionCore, done: Done, needs_grant: bool) -> bool:
+    def commit(self, core: TransactionCore, done: Done) -> bool:
         """Begins to commit, and ends the transaction. The node's loop then calls `done`. After any error but
-        CommitUnknown nothing was committed. `needs_grant`: it has run without one. False: it is too large for this
-        way."""
+        CommitUnknown nothing was committed. False: it is too large for this way."""
         routing = core.engine.routing
         assert routing is not None
         self.has_work = True
-        if (small := routing.small_commit(core)) and self._local_commits.add(small, done, needs_grant):
+        if (small := routing.small_commit(core)) and self._local_commits.add(small, done, True):
             core.rollback()
             return True
         work = routing.work_of(core)
         if work.pieces is None:
-            self._commits.append((work, needs_grant, partial(_end, core, done)))
+            self._commits.append((work, partial(_end, core, done)))
         return work.pieces is None
 
     def prepare_local(self, core: TransactionCore) -> SmallCommit | None:
@@ -97,7 +96,8 @@ class AcrossNodes:
         return small if small and self._local_commits.leads(small.group) else None
 
     def commit_local(self, commit: SmallCommit, done: Done, needs_grant: bool) -> None:
-        """Begins to commit as commit() does. The transaction stays open, and keeps its locks."""
+        """Begins to commit as commit() does. The transaction stays open, and keeps its locks. For `needs_grant` see
+        LocalCommits.add()."""
         self.has_work = True
         if not self._local_commits.add(commit, done, needs_grant):
             done(NotLeader())

@@ -108,7 +108,7 @@ class FastCalls:
         elif type(fast) is FastChange:
             is_sharded = self._store.is_sharded and bool(fast.catalog.table(fast.table).spread_by)
             routed = number if is_sharded or self._store.term.is_remote else None
-            self._answers.learn(number, classes, None, b"", "", partial(self._change, fast, routed, is_sharded))
+            self._answers.learn(number, classes, None, b"", "", partial(self._change, fast, routed))
         elif text in _CONTROL:
             self._answers.learn(number, classes, None, b"", "", partial(self._control, text))
 
@@ -126,10 +126,10 @@ class FastCalls:
         return Rows(None, None, rows, result.tag, result.row_count, state=self._answers.state).wire()
 
     def _change(
-        self, change: FastChange, routed: int | None, is_sharded: bool, number: object, parameters: list[object]
+        self, change: FastChange, routed: int | None, number: object, parameters: list[object]
     ) -> Wire | bool | None:
-        """`routed`: the statement's number, if other nodes may commit it. `is_sharded`: its table is. True: the
-        answer comes as soon as the disk has the change."""
+        """`routed`: the statement's number, if other nodes may commit it. True: the answer comes as soon as the disk
+        has the change."""
         answers = self._answers
         if answers.is_inside:
             return self._inside(change, number, parameters)
@@ -140,7 +140,7 @@ class FastCalls:
         answer.state, answer.taken_values = answers.state, self._calls.take_values()
         if routed is None:
             return self._changes.begin(number, transaction, answer.wire())
-        return self._changes.begin_routed(number, routed, parameters, transaction, answer.wire(), is_sharded)
+        return self._changes.begin_routed(number, routed, parameters, transaction, answer.wire())
 
     def _routed_failed(self, call: Message, error: PhantomError) -> None:
         peer = self._peer

@@ -63,6 +63,7 @@ class Transaction:
     is_past: bool = False  # it reads AS OF an earlier moment
     snapshot: int = 0  # of its last statement
     first_snapshot: int = 0  # that had a timestamp grant, unless an earlier one had none
+    snapshots: list[tuple[float, int]] = field(default_factory=list)  # (when it was taken, timestamp)
     leased_reads: list[tuple[Key, int, float]] = field(default_factory=list)  # (.., snapshot, its statement's start)
     reads: list[tuple[Key, int, int | None]] = field(default_factory=list)  # (.., snapshot, the writer that it saw)
     guarded: list[tuple[Key, int]] = field(default_factory=list)  # nobody else may write it from then to the commit
@@ -123,6 +124,7 @@ class History:
         self._check_locks()
         self._check_real_time()
         self._check_leased_reads()
+        self._check_snapshots()
 
     def _check_order(self) -> None:
         if len({*self.committed.values()}) < len(self.committed):
@@ -191,6 +193,16 @@ class History:
                 for ts, writer in self._versions[key.stored]:
                     if ts > snapshot and known.get(writer, inf) < began:
                         raise Violation(f"real time: {one.number} has read {key} without the earlier {writer}")
+
+    def _check_snapshots(self) -> None:
+        """No snapshot has a transaction that asked to commit after the snapshot was taken, whatever it reads."""
+        taken = sorted((when, ts, one.number) for one in self._transactions for when, ts in one.snapshots)
+        newest, at = (0, 0), 0
+        for one in sorted(self._transactions, key=lambda one: one.asked_to_commit):
+            while at < len(taken) and taken[at][0] < one.asked_to_commit:
+                newest, at = max(newest, taken[at][1:]), at + 1
+            if self.committed.get(one.number, inf) <= newest[0]:
+                raise Violation(f"snapshots: that of {newest[1]} has {one.number}, which asked to commit later")
 
     def _newest_seen(self, one: Transaction) -> int:
         return max((self.committed[seen] for _, _, seen in one.reads if seen is not None), default=0)

@@ -71,7 +71,7 @@ class Session:
         self._deleted: set[Key] = set()
         self._held: set[int] = set()
         self._unlocked: set[Key] = set()  # parents in the root that only a group holds
-        self._needs_grant = False  # before its commit
+        self._was_leased = False  # a statement has run without a timestamp grant
         self._snapshots = ExitStack()
 
     async def begin(self, age: int = 0) -> None:
@@ -80,12 +80,13 @@ class Session:
         if not (root.raft.lease_until > self.node.now() and agent.oracle.is_running):
             await agent.grants.take()
         self._take_snapshot(age)
-        record.first_snapshot = record.first_snapshot or (0 if self._needs_grant else record.snapshot)
+        record.first_snapshot = record.first_snapshot or (0 if self._was_leased else record.snapshot)
 
     def _take_snapshot(self, age: int = 0) -> None:
         root, record = self._root, self.record
         self._term = root.raft.term
         record.snapshot = max(self._agent.grants.now, root.store.engine.visible_timestamp) - age
+        record.snapshots.append((self.node.world.now, record.snapshot))
         record.is_past = age > 0
         keys = KeySpace(root.store.engine, ord("k"))
         self._in_root = self._snapshots.enter_context(keys.snapshot_at(record.snapshot))
@@ -103,7 +104,7 @@ class Session:
             values = [self._read_here(key) for key in keys]
         except NOT_HERE:
             return False
-        self._needs_grant = True
+        self._was_leased = True
         for key, value in zip(keys, values, strict=True):
             self._note(key, value)
             record.leased_reads.append((key, record.snapshot, began))
@@ -309,8 +310,6 @@ class Session:
                 pieces = [self._work(keys, has_reads=False).parts for keys in groups]
                 rest = self._work({key for key in record.writes if key.group == ROOT}, {ROOT, *work.parts})
                 work = WorkByGroup(work.snapshot, rest.parts, (ROOT,), work.holder)
-            if self._needs_grant:
-                await self._agent.grants.take()
             if self._unlocked:
                 work = replace(work, unlocked=Part(work.snapshot, 0, 0, 0, batch_of(self._unlocked, _AS_PARENT), b""))
             attempt = coordinator.begin(work, self._term)

@@ -24,6 +24,7 @@ from phantomdb.core.errors import CommitUnknown, GroupUnavailable, RetryableConf
 from phantomdb.core.storage.memory_disk import MemoryFile
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.sharding.router import Step
+from phantomdb.core.storage.transactions import Isolation
 from phantomdb.testing.invariants import Violation
 from phantomdb.testing.transactions import simulation
 from phantomdb.testing.transactions.history import Key
@@ -187,10 +188,12 @@ def test_a_new_leader_holds_what_was_prepared(key: Key) -> None:
 
 def test_a_new_leader_stamps_above_what_the_old_one_let_be_read() -> None:
     with script() as scene:
-        writer, commit = scene.paused([], [B1], node=3)
+        scene.hold("commit", source=3)  # with a grant from before the read
+        writer = scene.start_change([], [B1], node=3)
+        scene.until(lambda: scene.held)
         scene.look(B1, node=5)
         scene.lead(B, 3)
-        commit()
+        scene.let_go()
         assert scene.end_of(writer) == "committed"
 
 
@@ -287,6 +290,18 @@ def test_the_roots_leader_sees_what_groups_have_committed() -> None:
         for _ in range(3):  # a new bound in the root would hide a mistake
             record = scene.change([], [B1])
             assert scene.look(B1, node=1) == [record.number]
+
+
+@pytest.mark.parametrize("isolation", ["read committed", "snapshot", "serializable"])
+def test_a_snapshot_lacks_the_later_commit_of_an_older_transaction(isolation: Isolation) -> None:
+    with script() as scene:
+        for writes in ([A1], [A1, B1], [B1, R1]):
+            writer, commit = scene.paused([], writes, isolation=isolation)
+            reader = scene.change([], [], node=3)
+            scene.wait(0.01)
+            commit()
+            assert scene.end_of(writer) == "committed" and writer.told_ts > reader.snapshot
+            scene.until(scene.is_at_rest)
 
 
 def test_a_call_does_not_take_a_grant_that_was_asked_for_before_it() -> None:
@@ -583,6 +598,10 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
     "a group's new leader takes no tick": (
         Mutant(ParticipantServer, "_begin", "(await self._grants.take(needs_range=True)).ts", "0", "reads"),
         test_a_new_leader_stamps_above_what_the_old_one_let_be_read,
+    ),
+    "a commit goes by the grant of its snapshot": (
+        Mutant(Coordinator, "_decide", "await grants.take(needs_range=True)", "pass", "snapshots"),
+        partial(test_a_snapshot_lacks_the_later_commit_of_an_older_transaction, "snapshot"),
     ),
     # reads
     "a leader reads without its lease": (

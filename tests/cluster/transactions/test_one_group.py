@@ -147,12 +147,12 @@ def requests_of(monkeypatch: pytest.MonkeyPatch) -> Callable[[Callable[[], objec
 
 
 @pytest.mark.parametrize(("level", "role"), [*((level, "") for level in LEVELS), (LEVELS[0], "clerk")])
-def test_a_transaction_at_its_rows_asks_for_one_grant_and_nothing_else(
+def test_a_transaction_at_its_rows_asks_only_for_the_grants_of_its_commit_and_of_a_lasting_snapshot(
     shop: Shop, requests_of: Callable[..., Counter[str]], level: str, role: str
 ) -> None:
     link, numbers = shop.regular(level, role), itertools.count(0, 10)
     rounds = [requests_of(lambda: [shop.order(link, next(numbers), 10) for _ in range(5)]) for _ in range(ROUNDS)]
-    assert min([sent.pop("tick", 0) for sent in rounds]) <= 7 and not any(rounds)
+    assert min([sent.pop("tick", 0) for sent in rounds]) <= (7 if level == LEVELS[0] else 12) and not any(rounds)
     assert shop.rows("SELECT DISTINCT amount FROM stock WHERE w = %s", shop.w) == [(100 - 5 * ROUNDS,)]
     assert shop.rows("SELECT count(*) FROM line") == [(50 * ROUNDS,)]
 
