@@ -7,9 +7,17 @@ from __future__ import annotations
 
 from phantomdb.core.errors.statements import InvalidRecursion
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import COMMON, facts
 from phantomdb.core.plans.rewrite import parts_among, walk
 
 ROUNDS_MAX = 100_000
+
+
+def has_irregular_recursion(tree: plan.Node) -> bool:
+    """Whether the plan needs the row executor, since DuckDB cannot count rounds."""
+    return bool(facts(tree).traits & COMMON) and any(
+        is_irregular(table) for node in parts_among(tree, {plan.With}) for table in node.tables
+    )
 
 
 def is_irregular(table: plan.CommonTable) -> bool:

@@ -47,7 +47,6 @@ from phantomdb.core.plans.facts import (
     facts,
     has_guarded_subquery,
 )
-from phantomdb.core.plans.recursion import is_irregular
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.result import TO_STORE, Result, Row, RowStream, result_of
 from phantomdb.core.query.sessions.earlier_view import StatementStart, since
@@ -265,7 +264,7 @@ class QueryExecutor:
         result: list[Row] | None = None
         if only is None and not is_own:
             result = prepared.rows(core, parameters, rows, None, check)
-        elif only == "vector" and not _needs_row_executor(prepared.query):
+        elif only == "vector" and not _needs_session(prepared.query):
             return None
         elif row_plan := prepared.variant(parameters, core).row_plan(core, is_forced=only == "row", is_own=is_own):
             result = self._by_plan(prepared, row_plan, rows, parameters, may_give_up=only is None)
@@ -438,10 +437,7 @@ class QueryExecutor:
         return self._batches(query, rows, parameters, is_streamed=True)
 
 
-def _needs_row_executor(query: plan.Query) -> bool:
-    """Whether the query locks or changes rows, calls a function that must run in the thread of its session, or has a
-    recursion whose rounds must be counted."""
+def _needs_session(query: plan.Query) -> bool:
+    """Whether the query locks or changes rows, or calls a function that must run in the thread of its session."""
     traits = facts(query.plan).traits
-    if any(is_irregular(table) for part in walk(query.plan) if isinstance(part, plan.With) for table in part.tables):
-        return True
     return bool(traits & (LOCKS | MODIFIES) or (traits & ROUTINE and traits & RECORD))

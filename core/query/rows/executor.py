@@ -48,6 +48,7 @@ from phantomdb.core.plans.facts import (
     WRITES,
     facts,
 )
+from phantomdb.core.plans.recursion import has_irregular_recursion
 from phantomdb.core.plans.rewrite import outermost, parts_among, walk
 from phantomdb.core.query.planning.optimizer import optimize
 from phantomdb.core.query.planning.optimizer.constants import constant_truth
@@ -169,7 +170,7 @@ def prepare(
             if isinstance(table := catalog.get(scan.table), Table):
                 engine.statistics.of(table, core)
     asks = facts(query.plan).traits
-    is_forced = is_forced or bool(asks & (RECORD | EFFECTS))
+    is_forced = is_forced or bool(asks & (RECORD | EFFECTS)) or has_irregular_recursion(query.plan)
     preparer = _Preparer(catalog, engine, query, is_forced=is_forced)
     preparer.delegates_groups, preparer.counts_trips = delegates_groups, counts_trips
     try:

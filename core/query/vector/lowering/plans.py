@@ -67,7 +67,6 @@ from phantomdb.core.plans.plan import (
     WindowCall,
     With,
 )
-from phantomdb.core.plans.recursion import is_irregular
 from phantomdb.core.query.planning.averages import with_late_divisions
 from phantomdb.core.query.planning.digits import column_definitions, is_free
 from phantomdb.core.query.vector.lowering.expressions import Environment, ExpressionPrinter, conjuncts_of, has_sort_key
@@ -455,8 +454,6 @@ class _Printer(Struct, dict=True):
         outputs = [(column.id, f"c{column.id}") for column in table.outputs]
         text = self.select(table.plan, outputs)
         if table.recursive is not None:
-            if is_irregular(table):
-                raise FeatureNotSupported("this recursive query is for the row executor, which counts its rounds")
             if not table.is_union_all and needs_keys(table.outputs):
                 raise FeatureNotSupported("WITH RECURSIVE ... UNION of documents; use UNION ALL")
             step = self.select(
