@@ -37,13 +37,16 @@ def parse(text: str, patterns: Sequence[str], *, has_modifiers: bool) -> tuple[P
     """In `patterns`, a longer pattern stands before a shorter one that begins it. `has_modifiers`: FM and TM before a
     pattern and TH after it belong to the pattern; otherwise they may be patterns of their own."""
     parts, at = [], 0
+    by_letter: dict[str, list[str]] = {}
+    for known in patterns:
+        by_letter.setdefault(known[0], []).append(known)
     while at < len(text):
         fills = translates = False
         if has_modifiers:
             modifier = text[at : at + 2]
             if modifier in ("FM", "fm", "TM", "tm"):
                 fills, translates, at = modifier in ("FM", "fm"), modifier in ("TM", "tm"), at + 2
-        pattern = next((pattern for pattern in patterns if text.startswith(pattern, at)), None)
+        pattern = next((one for one in by_letter.get(text[at : at + 1], ()) if text.startswith(one, at)), None)
         if pattern is not None:
             at += len(pattern)
             ordinal = ""

@@ -72,6 +72,8 @@ def has_all(items: Sequence[object], wanted: Sequence[object], key: Key, *, is_n
     there = elements(items, key)
     if isinstance(sought, frozenset) and len(sought) > len(there):
         return False
+    if isinstance(there, list) and len(there) >= LONG_ARRAY:
+        return all(item in there for item in sought)  # unlike map(), this can be interrupted
     return all(map(there.__contains__, sought))
 
 

@@ -13,6 +13,7 @@ from phantomdb.core.functions.json.documents import inner
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Like, scalar
 from phantomdb.core.values import INT, JSON
+from phantomdb.core.values.numbers import capped_int
 
 
 def _with_element(items: list[object] | None, index: int | None, item: object) -> list[object]:
@@ -55,7 +56,8 @@ def _set(document: object, path: list[str], value: object) -> object:
         raise InvalidParameterValue("cannot replace existing key; a scalar of a document has no members")
     if not is_number:
         raise InvalidParameterValue(f'path element "{key}" is not an integer')
-    index = int(key) if int(key) >= 0 else len(document) + int(key)
+    index = capped_int(key)
+    index += len(document) if index < 0 else 0
     if not 0 <= index < MAX_ITEMS:
         raise InvalidParameterValue(f'path element "{key}" is out of range')
     items = document + [None] * (index + 1 - len(document))

@@ -9,6 +9,7 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors.statements import InvalidParameterValue, QueryError
 from phantomdb.core.storage.timestamps import timestamp_of
 from phantomdb.core.values import INTERVAL, TEXT, TIMESTAMPTZ, Interval, casts
+from phantomdb.core.values.numbers import capped_int
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
@@ -23,7 +24,7 @@ def past_timestamp(value: object, now: datetime.datetime, store: LocalStore) -> 
     """Does timestamp_from() for a statement that is about to read. Raises ClockWasAhead if the time cannot be
     trusted."""
     timestamp = timestamp_from(value, now)
-    if not isinstance(value, int) and not (isinstance(value, str) and value.strip().isdigit()):
+    if not isinstance(value, int) and not (isinstance(value, str) and value.strip().isdecimal()):
         store.check_timestamp(timestamp)
     return timestamp
 
@@ -33,8 +34,8 @@ def timestamp_from(value: object, now: datetime.datetime) -> int:
     ('-10s', an interval)."""
     if isinstance(value, str):
         text = value.strip()
-        if text.isdigit():
-            return timestamp_of(int(text))
+        if text.isdecimal():
+            return timestamp_of(capped_int(text))
         for type_ in (TIMESTAMPTZ, INTERVAL):
             try:
                 value = casts.cast(text.lstrip("-") if type_ is INTERVAL else text, TEXT, type_, True)

@@ -15,11 +15,13 @@ from __future__ import annotations
 import os
 import threading
 import time
+from collections.abc import Callable
 from contextlib import suppress
+from typing import TypeVar
 
+from phantomdb.core._ext.rows import call_checks
 from phantomdb.core._ext.rows.call_checks import (
     ThreadLimits,
-    check_call,
     enforcing,
     forget_other_threads,
     set_watchdog,
@@ -29,8 +31,9 @@ from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.support.system import own_clock
 
-__all__ = ["cancel_fast", "check_call", "enforcing", "watch"]
+__all__ = ["cancel_fast", "check_call", "enforcing", "left_if_cancelled", "watch"]
 
+T = TypeVar("T")
 INTERVAL_S = 0.05  # between two looks at the threads
 OVERRUN_S = 0.02  # of the processor, in one call
 IDLE_LOOKS = 20
@@ -48,6 +51,7 @@ class _Watchdog:
     def __init__(self) -> None:
         self._running = threading.Lock()  # held while there is a thread
         self._idle_looks = 0
+        self.left_behind: set[object] = set()  # the calls of left_if_cancelled() that run for nobody
         # The call of each thread that must stop, and the thread's processor time when it was first seen.
         self._calls: dict[ThreadLimits, tuple[object, float]] = {}
 
@@ -90,7 +94,7 @@ class _Watchdog:
 
     def leave_to_parent(self) -> None:
         """Forgets the threads that a forked child lacks."""
-        self._running, self._calls = threading.Lock(), {}
+        self._running, self._calls, self.left_behind = threading.Lock(), {}, set()
         forget_other_threads()
 
 
@@ -109,6 +113,38 @@ def cancel_fast(session: object) -> None:
     for thread in threads.copy().values():
         thread.cancel_fast(session)
     watch()
+
+
+def check_call() -> None:
+    """Raises if the thread's statement must stop, also if that is a fast one, or is being planned. It is for compiled
+    loops and for waits, which the watchdog cannot interrupt."""
+    call_checks.check_call()
+    if (block := threads[threading.get_ident()].block) is not None:
+        block.limit.check_unless_caught()
+
+
+def left_if_cancelled(function: Callable[[], T]) -> T:
+    """Returns function(), which is a library's that releases the GIL but cannot be interrupted. It runs in a thread of
+    its own, which goes on if the statement stops. So that such threads cannot pile up, it first waits while there is
+    one for each processor."""
+    from concurrent.futures import ThreadPoolExecutor, wait
+
+    while len(_watchdog.left_behind) >= (os.cpu_count() or 1):
+        time.sleep(INTERVAL_S)
+        check_call()
+    pool = ThreadPoolExecutor(1, "phantomdb-library")
+    try:
+        future = pool.submit(function)
+    except RuntimeError:  # the system gives no thread, or Python is exiting
+        return function()
+    try:
+        while not wait([future], INTERVAL_S).done:
+            check_call()
+        return future.result()
+    finally:
+        pool.shutdown(wait=False)
+        _watchdog.left_behind.add(future)
+        future.add_done_callback(_watchdog.left_behind.discard)
 
 
 _watchdog = _Watchdog()

@@ -7,6 +7,7 @@ So it gets a long text only once the marks are in order.
 from __future__ import annotations
 
 import unicodedata
+from collections.abc import Iterator
 from itertools import groupby
 from typing import Literal
 
@@ -16,13 +17,22 @@ _PIECE = 256  # characters
 
 def normalize(form: Form, text: str) -> str:
     """Returns the same as unicodedata.normalize()."""
-    if len(text) > _PIECE and not text.isascii():
-        decomposed: Form = "NFKD" if "K" in form else "NFD"
-        pieces = [text[at : at + _PIECE] for at in range(0, len(text), _PIECE)]
-        if any(_has_only_marks(unicodedata.normalize(decomposed, piece)) for piece in pieces):
-            runs = groupby("".join([unicodedata.normalize(decomposed, piece) for piece in pieces]), _has_only_marks)
-            text = "".join(["".join(sorted(run, key=unicodedata.combining)) for _, run in runs])
+    decomposed: Form = "NFKD" if "K" in form else "NFD"
+    if len(text) > _PIECE and long_runs_of_marks(text, decomposed):
+        runs = groupby("".join(_pieces(text, decomposed)), _has_only_marks)
+        text = "".join(["".join(sorted(run, key=unicodedata.combining)) for _, run in runs])
     return unicodedata.normalize(form, text)
+
+
+def long_runs_of_marks(text: str, decomposed: Form = "NFD") -> list[int]:
+    """The rough lengths of the runs that have hundreds of combining marks."""
+    if text.isascii():
+        return []
+    return [sum(map(len, run)) for are_marks, run in groupby(_pieces(text, decomposed), _has_only_marks) if are_marks]
+
+
+def _pieces(text: str, decomposed: Form) -> Iterator[str]:
+    return (unicodedata.normalize(decomposed, text[at : at + _PIECE]) for at in range(0, len(text), _PIECE))
 
 
 def _has_only_marks(text: str) -> bool:

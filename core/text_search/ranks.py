@@ -22,7 +22,7 @@ Rank = Callable[[bytes, bytes, int, Weights | None], float]  # of a tsvector, a 
 
 def _check() -> None:
     context.current().check()
-    check_call()  # a fast statement has no cancellation in its context
+    check_call()  # the context has no cancellation on a fast path, nor during planning
 
 
 _RANKER = Ranker(_check)

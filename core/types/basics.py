@@ -63,7 +63,7 @@ class Bytea(Primitive):
             if len(digits) % 2:
                 raise InvalidParameterValue("invalid hexadecimal data: odd number of digits")
             return bytes.fromhex(digits)
-        if re.fullmatch(r"(?:[^\\]|\\\\|\\[0-3][0-7]{2})*", text, re.DOTALL) is None:
+        if re.fullmatch(r"(?:[^\\]++|\\\\|\\[0-3][0-7]{2})*+", text, re.DOTALL) is None:
             raise InvalidTextRepresentation("invalid input syntax for type bytea")
         pieces = re.split(r"(\\\\|\\[0-3][0-7]{2})", text)
         return b"".join(

@@ -14,7 +14,8 @@ from typing import TYPE_CHECKING, Any
 import icu
 
 from phantomdb.core._ext.text.collation_keys import JoinedKeys
-from phantomdb.core.errors.statements import InvalidParameterValue
+from phantomdb.core.errors.statements import InvalidParameterValue, ProgramLimitExceeded
+from phantomdb.core.support.normal_forms import long_runs_of_marks
 from phantomdb.core.support.pattern import pattern
 
 if TYPE_CHECKING:
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
 VERSION: str = icu.ICU_VERSION  # sort keys of different versions cannot be compared
 # ICU does not list these: older names of listed locales, and languages for which it has no order of their own.
 _OTHER_LOCALES = "pa_IN sr_BA sr_ME sr_RS zh_CN zh_HK zh_MO zh_SG zh_TW aa bal cu sgs ssy vo".split()
+MARKS_MAX = 10_000  # in a row. ICU takes the square of their number in steps, and holds the GIL.
 _LOCALE = pattern(r"[A-Za-z0-9_@=;-]{0,150}")
 
 
@@ -43,7 +45,15 @@ def collation_key(locale: str) -> Callable[[str], bytes]:
         key: Callable[[str], bytes] = icu.Collator.createInstance(parsed).getSortKey
     except icu.ICUError:
         raise InvalidParameterValue(f'could not open collator for locale "{locale}": check its keywords') from None
-    return key
+
+    def bounded_key(text: str) -> bytes:
+        if len(text) > MARKS_MAX and sum(run * run for run in long_runs_of_marks(text)) > MARKS_MAX**2:
+            raise ProgramLimitExceeded(
+                'the text has too many combining marks in a row for a collation of ICU; remove them, or use COLLATE "C"'
+            )
+        return key(text)
+
+    return bounded_key
 
 
 @lru_cache(maxsize=32)

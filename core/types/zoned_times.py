@@ -99,7 +99,7 @@ def _rounded(text: str, digits: int | None) -> str:
     if digits is None:
         return text
     clock, offset = split_clock(text)
-    step: int = 10 ** (6 - digits)
+    step: int = 10 ** (6 - max(min(digits, 6), 0))
     return write_clock((clock + step // 2) // step * step, offset)
 
 

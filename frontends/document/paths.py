@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, TypeAlias
 
+from phantomdb.core.values.numbers import capped_int
 from phantomdb.frontends.document.errors import BadValue, PathNotViable
 from phantomdb.frontends.document.values import MISSING, Document
 
@@ -24,8 +25,8 @@ def get(document: object, steps: tuple[str, ...]) -> Any:
     for step in steps:
         if isinstance(value, dict):
             value = value.get(step, MISSING)
-        elif isinstance(value, list) and step.isdigit() and int(step) < len(value):
-            value = value[int(step)]
+        elif isinstance(value, list) and step.isdecimal() and capped_int(step) < len(value):
+            value = value[capped_int(step)]
         else:
             return MISSING
     return value
@@ -126,9 +127,9 @@ class Route:
         return copy
 
     def _element(self, value: list[object], step: str, index: int, picked: ChosenElements, change: Change) -> object:
-        if not step.isdigit():
+        if not step.isdecimal():
             return self._not_viable(value, index)
-        position = int(step)
+        position = capped_int(step)
         is_last = index + 1 == len(self.steps)
         if position >= len(value):
             self._require_no_elements(index)

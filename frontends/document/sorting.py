@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
+from phantomdb.core.values.numbers import capped_int
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, FailedToParse
 from phantomdb.frontends.document.expressions.base import fail
@@ -136,8 +137,8 @@ def path_values(value: object, path: tuple[str, ...], is_in_array: bool = False)
     elif isinstance(value, dict):
         yield from path_values(value[path[0]], path[1:]) if path[0] in value else (MISSING,)
     elif isinstance(value, list | tuple) and not is_in_array:
-        if path[0].isdigit() and int(path[0]) < len(value):
-            yield from path_values(value[int(path[0])], path[1:])
+        if path[0].isdecimal() and capped_int(path[0]) < len(value):
+            yield from path_values(value[capped_int(path[0])], path[1:])
             return
         for item in value:
             yield from path_values(item, path, True)

@@ -27,6 +27,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import parameter_type
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.values import JSON, NULL, TEXT, Kind, Type
+from phantomdb.core.values.numbers import capped_int
 from phantomdb.frontends.sql import settings
 from phantomdb.frontends.sql._ext.passed_values import TypedValues
 from phantomdb.frontends.sql.binding import clauses
@@ -65,7 +66,7 @@ def parameters_of(
     if keys and not takes_marks:
         data = statement.text.encode()
         numbers = {
-            int(data[start + 1 : stop] or b"0") - 1
+            capped_int(data[start + 1 : stop].decode() or "0") - 1
             for kind, start, stop in sql_text.tokens(statement.text)
             if kind == sql_text.PARAMETER
         }

@@ -66,8 +66,7 @@ def set_watchdog(watch: Callable[[], None], own_clock: Callable[[], Callable[[],
     """A thread calls `watch` whenever it gets a deadline, and `own_clock` once."""
 
 def check_call() -> None:
-    """Raises if the thread's statement must stop, be it a fast one or not. It is for compiled loops and for waits,
-    which nothing interrupts."""
+    """The check with which each call of a function ends."""
 
 def forget_other_threads() -> None:
     """For a forked child, whose one thread also has a new clock."""

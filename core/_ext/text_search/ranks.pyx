@@ -28,6 +28,7 @@ cdef enum:
 cdef enum:
     NEAR_MAX = 100                   # positions that are further apart count almost nothing
     STEPS_BETWEEN_CHECKS = 1 << 20
+    UNCHECKED_LEXEMES = 64           # that one prefix finds
     UNCHECKED_ITEMS = 256            # of a query; with more, each rank begins with a check
     OCCURRENCES_MAX = 1 << 22        # about 200 MB
 
@@ -130,7 +131,7 @@ cdef class Occurrences:
     def __dealloc__(self):
         PyMem_Free(self.items)
 
-    cdef int collect(self, const Vector *vector, WindowMatcher matcher) except -1:
+    cdef int collect(self, const Vector *vector, WindowMatcher matcher, check) except -1:
         """Also tells the matcher of them."""
         cdef Py_ssize_t index, first, end, number, at, kept = 0
         cdef Item term
@@ -141,6 +142,8 @@ cdef class Occurrences:
             if term.kind != TERM:
                 continue
             first = find(vector, term.lexeme, term.size, term.is_prefix, &end)
+            if end - first > UNCHECKED_LEXEMES:
+                check()
             for number in range(first, end):
                 entry = entry_at(vector, number)
                 if self.count + entry.count > OCCURRENCES_MAX:
@@ -258,7 +261,7 @@ cdef class Ranker:
         of_weight[0], of_weight[1], of_weight[2], of_weight[3] = weights or DEFAULT_WEIGHTS
         if matcher.query.count > UNCHECKED_ITEMS:
             self._check()
-        found.collect(&opened, matcher)
+        found.collect(&opened, matcher, self._check)
         if not found.count:
             return 0.0
         while self._next_cover(matcher, found.count, &first, &last, &steps):

@@ -60,6 +60,7 @@ cdef class Matcher:
 @cython.final
 cdef class VectorMatcher(Matcher):
     cdef Vector vector
+    cdef object check                # may raise; None: there is none
 
 
 @cython.final

@@ -22,6 +22,7 @@ cdef enum:
     ALL_WEIGHTS = 15
     IS_PREFIX = 16
     IS_IN_PHRASE = 32
+    UNCHECKED_LEXEMES = 64           # that one prefix finds
     UNCHECKED_ITEMS = 256            # with more, the rows between two checks of the executor may take long
 
 
@@ -161,6 +162,8 @@ cdef class VectorMatcher(Matcher):
     cdef int _term(self, Py_ssize_t index, const Item *term, Places *places) except -1:
         cdef Py_ssize_t end, first = find(&self.vector, term.lexeme, term.size, term.is_prefix, &end), number, at
         cdef Entry entry
+        if end - first > UNCHECKED_LEXEMES and self.check is not None:
+            self.check()
         for number in range(first, end):
             entry = entry_at(&self.vector, number)
             if not entry.count:      # it has any weight, at any position
@@ -229,9 +232,10 @@ cdef class WindowMatcher(Matcher):
 
 
 def matches(check, bytes vector not None, bytes query not None):
-    """vector @@ query. For a long query it first calls `check`, which may raise."""
+    """vector @@ query. For a long query, and for each prefix of many lexemes, it calls `check`, which may raise."""
     cdef VectorMatcher matcher = VectorMatcher.__new__(VectorMatcher, query)
     if matcher.query.count > UNCHECKED_ITEMS:
         check()
+    matcher.check = check
     open_vector(&matcher.vector, vector)
     return matcher.evaluate()

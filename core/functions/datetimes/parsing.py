@@ -23,6 +23,7 @@ from phantomdb.core.functions.datetimes.formatting import DAYS, MONTHS, ROMAN_MO
 from phantomdb.core.functions.datetimes.usual_templates import usual_reader
 from phantomdb.core.functions.format_patterns import Part
 from phantomdb.core.support.pattern import pattern
+from phantomdb.core.values.numbers import capped_int
 
 _MAX_OFFSET_HOURS = 15
 _INT = pattern(r"[ \t\n\v\f\r]*[+-]?[0-9]+")
@@ -167,7 +168,7 @@ class _Reader:
             match = re.compile(r"\s*([+-]?\d+),\s*([+-]?\d{1,3})").match(self.text, self.at)
             if match is None:
                 raise InvalidDatetime('invalid input string for "Y,YYY"')
-            fields.put("year", int(match[1]) * 1000 + int(match[2]), part)
+            fields.put("year", capped_int(match[1]) * 1000 + int(match[2]), part)
             fields.year_digits, self.at = 4, match.end()
             self.ordinal(part)
         elif name in _NUMBERS:

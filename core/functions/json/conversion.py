@@ -17,6 +17,8 @@ from phantomdb.core.values.casts import Caster, fields_reader, writer
 from phantomdb.core.values.datetimes import write_timestamptz
 from phantomdb.core.values.dynamic_types import type_of
 
+_INT_DIGITS_MAX = 4300  # Python takes long to make a longer int, and refuses to write it
+
 
 def document_of(value: object, type_: Type) -> object:
     """Converts one value."""
@@ -65,7 +67,7 @@ def _converter_of_numbers(write: Callable[[object], str]) -> Caster:
     def convert(value: object) -> int | Decimal | str:
         text = write(value)
         number = Decimal(text)
-        if scale_of(number) if "e" in text else "." in text:
+        if (scale_of(number) if "e" in text else "." in text) or len(text) > _INT_DIGITS_MAX:
             return number
         return int(number) if number.is_finite() else text
 

@@ -24,6 +24,7 @@ T = TypeVar("T")
 
 _INDEX = pattern(r"[ \t\n\r\f\v]*[+-]?[0-9]+", re.ASCII)
 _CONTAINERS, _NUMBERS = (dict, list), (int, float, Decimal)
+_FEW_ELEMENTS = 8
 _INDENT = "    "
 # "set" adds or replaces a value; "replace" only replaces; "before" and "after" insert without replacing
 Change = Literal["set", "replace", "before", "after", "delete"]
@@ -86,6 +87,9 @@ def _contains(document: object, part: object) -> bool:
                 return False
         return True
     if isinstance(part, list):
+        if isinstance(document, list) and len(part) > _FEW_ELEMENTS:  # only those without an equal need a search
+            there = {json_bytes(item) for item in document}
+            part = [wanted for wanted in part if json_bytes(wanted) not in there]
         return isinstance(document, list) and all(
             any(_is_container(item) and _contains(item, wanted) for item in document)
             if _is_container(wanted)

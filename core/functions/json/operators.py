@@ -244,11 +244,18 @@ def _has_key(document: object, key: str) -> bool:
     return key in document if isinstance(document, list) else document == key
 
 
+def _for_keys(document: object) -> object:
+    """An array becomes an object with its texts as keys, so that it is not read again for each key."""
+    return dict.fromkeys(_names(document)) if isinstance(document, list) else document
+
+
 def _has_any(document: object, keys: list[str | None]) -> bool:
+    document = _for_keys(document)
     return any(_has_key(document, key) for key in keys if key is not None)
 
 
 def _has_all(document: object, keys: list[str | None]) -> bool:
+    document = _for_keys(document)
     return all(_has_key(document, key) for key in keys if key is not None)
 
 

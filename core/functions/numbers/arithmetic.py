@@ -35,7 +35,15 @@ from phantomdb.core.functions.duckdb_casts import (
 )
 from phantomdb.core.functions.duckdb_sql import FINITE, PYTHON, fast, int_of
 from phantomdb.core.functions.numbers import scales, special
-from phantomdb.core.functions.numbers.long_numbers import is_near_one, logarithm, shortened, to_decimal, to_int
+from phantomdb.core.functions.numbers.long_numbers import (
+    PLAIN_PRECISION,
+    exponential,
+    is_near_one,
+    logarithm,
+    shortened,
+    to_decimal,
+    to_int,
+)
 from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import DuckDBSql, scalar
 from phantomdb.core.values import BIGINT, DOUBLE, INT, NUMERIC, REAL, SMALLINT, Type, coercion, decimal
@@ -573,7 +581,7 @@ def _numeric_exp(value: Decimal) -> Decimal:
         return round_half_away(Decimal(0), scales.of_exponential(-math.inf))
     return to_digits(
         scales.of_exponential(float(value), value),
-        lambda context: context.exp(shortened(value, context)),
+        lambda context: exponential(value, context),
         int(value / Decimal("2.3025")) + 1,
     )
 
@@ -646,9 +654,9 @@ def _numeric_power(base: Decimal, exponent: Decimal) -> Decimal:
         return round_half_away(Decimal(0), digits)
 
     def power(context: Context) -> Decimal:
-        if is_product or not (is_whole or is_near_one(base)):
+        if is_product or not (is_whole or is_near_one(base) or context.prec > PLAIN_PRECISION):
             return context.power(shortened(base, context), shortened(exponent, context))
-        result = context.exp(context.multiply(logarithm(base.copy_abs(), context), exponent))
+        result = exponential(context.multiply(logarithm(base.copy_abs(), context), exponent), context)
         return result.copy_negate() if base < 0 and EXACT.remainder(exponent, 2) else result
 
     return to_digits(digits, power, int(max(magnitude, 0)) + 30)

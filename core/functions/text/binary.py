@@ -7,6 +7,7 @@ import binascii
 import codecs
 import re
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import TypeVar
 
 from phantomdb.core.errors.statements import (
@@ -18,6 +19,7 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.functions.registry import scalar
 from phantomdb.core.functions.text.pattern_syntax import like_test
 from phantomdb.core.functions.text.strings import hasher, overlay, substring
+from phantomdb.core.functions.text.trimming import trimmed
 from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, INT, NUMERIC, REAL, SMALLINT, TEXT, UUID_TYPE, Type
 
 T = TypeVar("T")
@@ -59,14 +61,6 @@ for _name in ("position", "strpos"):
     )
 
 
-def _trimmed(is_left: bool, is_right: bool) -> Callable[[bytes, bytes], bytes]:
-    def trim(data: bytes, unwanted: bytes) -> bytes:
-        data = data.lstrip(unwanted) if is_left and unwanted else data
-        return data.rstrip(unwanted) if is_right and unwanted else data
-
-    return trim
-
-
 for _name, _sides, _where in (
     ("ltrim", (True, False), "the beginning"),
     ("rtrim", (False, True), "the end"),
@@ -77,7 +71,7 @@ for _name, _sides, _where in (
         _name,
         (BYTES, BYTES),
         BYTES,
-        _trimmed(*_sides),
+        partial(trimmed, *_sides),
         None,
         f"the bytes without those listed, at {_where}",
         is_not_longer=True,

@@ -20,12 +20,14 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions.registry import Volatility, scalar
 from phantomdb.core.functions.text.strings import hasher
+from phantomdb.core.support.long_calls import left_if_cancelled
 from phantomdb.core.values import BYTES, INT, TEXT
 
 ALGORITHMS = ("md5", "sha1", "sha224", "sha256", "sha384", "sha512")
 RANDOM_BYTES_MAX = 1024
 BCRYPT_BYTES = 72  # of a password; bcrypt ignores the rest
-BCRYPT_COST_MAX = 18  # some 15 s, in which the statement cannot be cancelled
+BCRYPT_COST_MAX = 18  # some 15 s, for which a thread goes on after a cancel
+QUICK_BCRYPT_COST = 12  # some 0.25 s
 _LETTERS = "./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 _BCRYPT_SALT = re.compile(r"\$2[aby]\$(\d\d)\$[./A-Za-z0-9]{22}")
 _OLD_SALT = re.compile(r"\$1\$|_[./A-Za-z0-9]{8}|[./A-Za-z0-9]{2}")
@@ -87,7 +89,17 @@ def _salt(scheme: str, rounds: int = 0) -> str:
 
 
 def _crypt(password: str, salt: str) -> str:
-    """Hashes a password, for crypt(). `salt`: from gen_salt(), or an earlier result, which begins with its salt."""
+    """Hashes a password, for crypt(). `salt`: from gen_salt(), or an earlier result, which begins with its salt.
+
+    The libraries cannot be interrupted, so a slow hash has a thread of its own, which a statement may leave behind."""
+    found = _BCRYPT_SALT.match(salt)
+    is_slow = salt.startswith("_") if found is None else int(found[1]) > QUICK_BCRYPT_COST
+    if not is_slow:
+        return _hashed(password, salt)
+    return left_if_cancelled(partial(_hashed, password, salt))
+
+
+def _hashed(password: str, salt: str) -> str:
     if (found := _BCRYPT_SALT.match(salt)) is not None and 4 <= int(found[1]) <= 31:
         if int(found[1]) > BCRYPT_COST_MAX:
             raise ProgramLimitExceeded(f"crypt() takes a cost of at most {BCRYPT_COST_MAX}, not {int(found[1])}")

@@ -14,6 +14,7 @@ from phantomdb.core.functions.registry import Like, scalar
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BOOL, INT, TEXT, Type, array, casts
 from phantomdb.core.values.lengths import limited
+from phantomdb.core.values.numbers import capped_int
 from phantomdb.core.values.records import read_record
 
 # Words that need quotes as names, with PostgreSQL's classes: reserved, not for columns, not for functions and types.
@@ -116,7 +117,7 @@ def _parse_template(template: str, count: int) -> tuple[list[_Specifier], str]:
 
     def take(number: str | None) -> int:
         nonlocal taken
-        taken = taken + 1 if number is None else int(number)
+        taken = taken + 1 if number is None else capped_int(number)
         if not taken:
             raise InvalidParameterValue("format specifies argument 0, but arguments are numbered from 1")
         if taken > count:
@@ -134,7 +135,7 @@ def _parse_template(template: str, count: int) -> tuple[list[_Specifier], str]:
             raise InvalidParameterValue("unterminated format() type specifier")
         if kind not in "sIL":
             raise InvalidParameterValue(f'unrecognized format() type specifier "{kind}"')
-        columns, width_value = (0, take(width_number)) if width.startswith("*") else (int(width or 0), None)
+        columns, width_value = (0, take(width_number)) if width.startswith("*") else (capped_int(width or "0"), None)
         specifiers.append(_Specifier(before, kind, take(number), bool(minus), columns, width_value))
         before = ""
     return specifiers, before + template[end:]

@@ -19,6 +19,7 @@ from phantomdb.core.functions import duckdb_casts
 from phantomdb.core.functions.duckdb_sql import ASCII, PYTHON, fast
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import DuckDBSql, Like, Volatility, scalar
+from phantomdb.core.functions.text.trimming import trimmed
 from phantomdb.core.support.normal_forms import normalize
 from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, Type, casts
 from phantomdb.core.values.lengths import LENGTH_MAX, limited
@@ -356,16 +357,16 @@ def _trim_sql(name: str) -> DuckDBSql:
 
 
 for _name, _trim, _where in (
-    ("ltrim", str.lstrip, "the beginning"),
-    ("rtrim", str.rstrip, "the end"),
-    ("btrim", str.strip, "both ends"),
-    ("trim", str.strip, "both ends"),
+    ("ltrim", partial(trimmed, True, False), "the beginning"),
+    ("rtrim", partial(trimmed, False, True), "the end"),
+    ("btrim", partial(trimmed, True, True), "both ends"),
+    ("trim", partial(trimmed, True, True), "both ends"),
 ):
     scalar(
         _name,
         (TEXT, TEXT),
         TEXT,
-        lambda text, letters=" ", _trim=_trim: _trim(text, letters),
+        _trim,
         _trim_sql("trim" if _name == "btrim" else _name),
         f"the text without blanks, or the characters listed, at {_where}",
         optional=1,

@@ -29,9 +29,10 @@ _WORD = pattern(r"[^\W_]+")
 _CACHED_CHARACTERS = 1000
 
 
-def _trigrams_by_word(text: str) -> list[list[str]]:
-    padded = [f"  {folded(word)} " for word in _WORD.findall(text)]
-    return [[word[at : at + 3] for at in range(len(word) - 2)] for word in padded]
+def _trigrams_by_word(text: str) -> Iterator[list[str]]:
+    for found in _WORD.finditer(text):
+        word = f"  {folded(found[0])} "
+        yield [word[at : at + 3] for at in range(len(word) - 2)]
 
 
 def in_order(text: str) -> Iterator[str]:

@@ -24,7 +24,7 @@ from phantomdb.core.catalog.system.lookup import relation as _relation
 from phantomdb.core.catalog.system.lookup import relation_oid as _regclass
 from phantomdb.core.catalog.system.table import changes_of
 from phantomdb.core.catalog.views import is_updatable, shown_rows, view_below
-from phantomdb.core.errors.statements import UndefinedColumn, UndefinedTable
+from phantomdb.core.errors.statements import DatatypeMismatch, UndefinedColumn, UndefinedTable
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Volatility, register, scalar
 from phantomdb.core.functions.text.quoting import KEYWORDS
@@ -385,7 +385,9 @@ scalar(
 )
 
 
-def _by_name(function: str, sequence: int | str, *more: object) -> int:
+def _by_name(function: str, sequence: object, *more: object) -> int:
+    if not isinstance(sequence, int | str):  # setval() takes any type
+        raise DatatypeMismatch("a sequence is given by its name or its oid")
     name = sequence if isinstance(sequence, str) else _sequence_name(sequence)
     number: int = getattr(context.current().sequences, function)(name, *more)
     return number

@@ -14,6 +14,7 @@ from phantomdb.core.catalog.objects import Database, Table
 from phantomdb.core.catalog.system import lookup, oids
 from phantomdb.core.catalog.system.ownership import current_rights
 from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedDatabase
+from phantomdb.core.functions.numbers.long_numbers import to_decimal, to_int
 from phantomdb.core.functions.registry import Like, Volatility, scalar
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BIGINT, INT, NUMERIC, TEXT, Type
@@ -154,10 +155,10 @@ def _pretty(size: int | Decimal) -> str:
             return f"{size} bytes"
         if abs(size) < _UNITS[0][1]:
             return f"{size:f} bytes"
-        size = int(size)
+        size = to_int(size)
     for index, (name, limit, bits) in enumerate(_UNITS):
         if abs(size) < limit or index == len(_UNITS) - 1:
-            return f"{_half(size) if index else size} {name}"
+            return f"{to_decimal(_half(size) if index else size)} {name}"
         step = _UNITS[index + 1][2] - bits - (index == 0)  # one bit remains for rounding
         size = -(-size >> step) if size < 0 else size >> step
     raise AssertionError

@@ -71,7 +71,7 @@ def _compiled(pattern: str) -> tuple[LabelStep, ...]:
 
 def _check() -> None:
     context.current().check()
-    check_call()  # a fast statement has no cancellation in its context
+    check_call()  # the context has no cancellation on a fast path, nor during planning
 
 
 def matches(path: str, pattern: str) -> bool:

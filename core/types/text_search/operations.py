@@ -185,4 +185,11 @@ _define("@> tsq_mcontains", _TWO, BOOL, _contains, "whether a query has all lexe
 _define("<@ tsq_mcontained", _TWO, BOOL, lambda a, b: _contains(b, a), "whether the second query has all its lexemes")
 _define("numnode", (TSQUERY,), INT, queries.item_count, "the number of lexemes and operators")
 _define("querytree", (TSQUERY,), TEXT, _searchable_part, "the part of a query that an index can search for; T if none")
-_define("ts_rewrite", (*_TWO, TSQUERY), TSQUERY, _rewritten, "the query with a target replaced by a substitute")
+_define(
+    "ts_rewrite",
+    (*_TWO, TSQUERY),
+    TSQUERY,
+    _rewritten,
+    "the query with a target replaced by a substitute",
+    is_long=True,
+)

@@ -120,7 +120,7 @@ def index_of_array(array: object, value: object, start: object = 0, end: object 
     high = len(items) if end is MISSING else need_whole(end, "$indexOfArray", 40096)
     if low < 0 or high < 0:
         raise fail(40097, "$indexOfArray requires non-negative positions")
-    wanted = order_key(value)
+    wanted, low, high = order_key(value), min(low, len(items)), min(high, len(items))
     return next(
         (index for index, item in itertools.islice(enumerate(items), low, max(low, high)) if order_key(item) == wanted),
         -1,

@@ -12,6 +12,7 @@ from bson import Code
 
 from phantomdb.core.functions.text.expressions import Expression as RegularExpression
 from phantomdb.core.functions.text.expressions import TimeLimit
+from phantomdb.core.functions.text.trimming import trimmed
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.expressions.base import (
     CHECK,
@@ -167,9 +168,7 @@ def _trim(name: str, from_left: bool, from_right: bool) -> None:
             return None
         text = need_text(arguments["input"], name, 50699)
         letters = need_text(arguments.get("chars", _BLANKS), name, 50700)
-        if from_left:
-            text = text.lstrip(letters)
-        return text.rstrip(letters) if from_right else text
+        return trimmed(from_left, from_right, text, letters)
 
 
 _trim("$trim", True, True)

@@ -15,6 +15,7 @@ from typing import Any
 
 from msgspec import Struct
 
+from phantomdb.core.values.numbers import capped_int
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.collation import collated
 from phantomdb.frontends.document.errors import (
@@ -341,7 +342,7 @@ class OperatorUpdate(Update):
 
 def _path_order(steps: tuple[str, ...]) -> list[tuple[int, int, str]]:
     """A key for the order in which fields are added: names by their letters, numbers by their value."""
-    return [(0, int(step), "") if step.isdigit() else (1, 0, step) for step in steps]
+    return [(0, capped_int(step), "") if step.isdecimal() else (1, 0, step) for step in steps]
 
 
 def _check_conflicts(paths: Iterable[tuple[str, ...]]) -> None:

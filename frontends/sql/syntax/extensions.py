@@ -24,6 +24,7 @@ from msgspec import Struct, field
 
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure, UndefinedParameter
+from phantomdb.core.values.numbers import capped_int
 
 MAX_PARAMETERS = 65_535
 # Marks placeholders in names and texts for the parser; statements that have such may not contain it.
@@ -171,7 +172,7 @@ class _Editor:
         kind, start, stop = self.tokens[index]
         word = self.words[index]
         if kind == sql_text.PARAMETER:
-            self._parameter(start, stop, int(self.data[start + 1 : stop] or b"0") - 1)
+            self._parameter(start, stop, capped_int(self.data[start + 1 : stop].decode() or "0") - 1)
         elif kind == sql_text.OPERATOR and b"?" in word and not self._is_named_operator(index):
             self._question_marks(index)
         elif word == b":" and index + 1 < len(self.tokens) and self.tokens[index + 1][1] == stop:
@@ -236,7 +237,7 @@ class _Editor:
         text = self.data[start:stop].decode()
         if is_number and not text.isdecimal():
             return index
-        self._parameter(start - 1, stop, int(text) - 1 if is_number else text)
+        self._parameter(start - 1, stop, capped_int(text) - 1 if is_number else text)
         return index + 1
 
     def _is_named_operator(self, index: int) -> bool:

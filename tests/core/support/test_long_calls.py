@@ -17,6 +17,7 @@ from phantomdb.core.functions.text.trigrams import word_similarity
 from phantomdb.core.support import long_calls
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.errors import StatementCancelled, StatementTimeout
+from phantomdb.frontends.document.errors import MaxTimeMSExpired
 from tests.support.postgresql.wire import served
 from tests.support.waiting import until
 
@@ -117,6 +118,27 @@ def test_a_served_call_ends_without_a_budget(db: phantomdb.Database, text: str) 
         cursor.execute("SET statement_timeout = 100")
         with pytest.raises(psycopg.errors.QueryCanceled):
             cursor.execute(text, [LONG])
+
+
+def test_max_time_ends_an_operator_of_documents(db: phantomdb.Database) -> None:
+    notes = db.collection("notes")
+    notes.insert_one({"body": "a" * 10_000_000})
+    rest = {"$trim": {"input": "$body", "chars": "a" * 1000}}
+    with pytest.raises(MaxTimeMSExpired):
+        list(notes.aggregate([{"$project": {"rest": {"$concat": [rest] * 2000}}}], maxTimeMS=500))
+
+
+def test_a_statement_leaves_a_slow_library_behind(session: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    slow = "SELECT crypt('tea', '$2a$13$' || repeat('a', 22))"
+    assert session.sql(slow).fetchall()[0][0].startswith("$2a$13$aaa")
+    may_end = threading.Event()
+    monkeypatch.setattr("bcrypt.hashpw", lambda *_: may_end.wait())
+    session.sql("SET statement_timeout = 100")
+    try:
+        with pytest.raises(StatementTimeout):
+            session.sql(slow.replace("'tea'", "'coffee'"))
+    finally:
+        may_end.set()
 
 
 def test_a_handler_that_passes_over_the_error_does_not_save_the_statement() -> None:

@@ -47,6 +47,14 @@ def test_a_long_query_stops_at_the_next_row(name: str) -> None:
         function(SIMPLE.tsvector("tea"), query)
 
 
+@pytest.mark.parametrize("name", ["@@", "ts_rank_cd"])
+def test_a_prefix_of_many_lexemes_stops(name: str) -> None:
+    function, vector = resolve(name, [TSVECTOR, TSQUERY]).overload.python, SIMPLE.tsvector(" ".join(WORDS))
+    query = query_syntax.parse("w:*A")
+    with too_late(), pytest.raises(StatementTimeout):
+        function(vector, query)
+
+
 @pytest.mark.parametrize(
     "rest",
     [

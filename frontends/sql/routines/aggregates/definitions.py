@@ -26,6 +26,7 @@ from phantomdb.core.types.polymorphic import can_deduce, is_polymorphic, polymor
 from phantomdb.core.values import RECORD, TEXT, VOID, Enumeration, Kind, Type, array, enumerated
 from phantomdb.core.values.casts import caster
 from phantomdb.core.values.coercion import same_shape, without_parameters
+from phantomdb.core.values.numbers import capped_int
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_flag, option_text
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.tables import is_in_temporary_schema, temporary_schema
@@ -176,7 +177,7 @@ def _transition(ddl: DdlContext, options: Options, prefix: str, declared: Sequen
         inverse.support if inverse else None,
         takes_arguments,
         modifies,
-        int(space),
+        capped_int(space),
         domain,
     )
     return transition, state if final is None else _declared(without_parameters(final.value.type))
