@@ -28,7 +28,7 @@ from msgspec import Struct
 from phantomdb.core import context
 from phantomdb.core._ext.rows.row_expressions import ColumnValue, Constant, RowExpression, RowFunction
 from phantomdb.core._ext.rows.row_operators import TooManyRows
-from phantomdb.core._ext.rows.runs.statements import ChangeRun, QueryRun, ReadRun, StatementRun, set_classes
+from phantomdb.core._ext.rows.runs.statements import ChangeRun, QueryRun, ReadRun, StatementRun, set_admin, set_classes
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.catalog.catalog import Catalog
@@ -39,6 +39,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.fast.attempts import Attempt
 from phantomdb.core.query.result import Result
+from phantomdb.core.roles import Role
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
@@ -53,6 +54,7 @@ Parameters = Sequence[object]
 # classes among them come from values alone: a number out of range, half a surrogate pair.
 FALLBACK_ERRORS = (GiveUp, PhantomError, FieldMismatch, TooManyRows, ArithmeticError, UnicodeEncodeError)
 set_classes(Result, FALLBACK_ERRORS, Attempt, context.enter, context.leave)
+set_admin(Role.ADMIN)
 
 
 class FastStatement(StatementRun):

@@ -20,6 +20,9 @@ from phantomdb.core.values import Type
 
 _Row: TypeAlias = tuple[Any, ...]
 
+def set_admin(role: object) -> None:
+    """Names the role whose statements need not follow changes of rights."""
+
 def set_classes(
     result: type[Result],
     errors: tuple[type[BaseException], ...],

@@ -15,8 +15,6 @@ from libc.stdint cimport uint64_t
 
 from functools import partial
 
-from phantomdb.core.roles import Role as _Role
-
 from ...storage.platform cimport load_u64
 from ...storage.transactions.transaction cimport TRANSACTION_OPEN, TransactionCore, is_holding, is_pessimistic
 from ...storage.transactions.write_set cimport write_set_mark
@@ -31,7 +29,7 @@ from ...sessions.session_transactions cimport SessionTransactions
 from ...sessions.statement_statistics cimport monotonic_s
 from ..writes import LoneChanges
 
-cdef object _stale = _STALE, _admin = _Role.ADMIN
+cdef object _stale = _STALE, _admin = None
 cdef type _result = None
 cdef object _attempt = None, _enter = None, _leave = None
 cdef tuple _refusals = ()
@@ -47,6 +45,11 @@ def set_classes(type result not None, tuple errors not None, attempt, enter, lea
     if not issubclass(result, ResultFields):
         raise TypeError(f"{result} is not a class of results")
     _result, _refusals, _attempt, _enter, _leave = result, errors, attempt, enter, leave
+
+
+def set_admin(role):
+    global _admin
+    _admin = role
 
 
 cdef tuple refusals():
