@@ -3,7 +3,7 @@
     text --lift()--> shape, constants       shape --> TextRoute --parameters, constants--> hash slot
 
 Routes are learned by binding a text once. They are only hints, so they are kept for a time rather than for a version of
-the catalog, and all sessions of a database share them.
+the catalog, and all sessions of a database share them. That a text only reads is no hint, and holds for one version.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable, Hashable, Sequence
 from contextlib import suppress
 from decimal import Decimal
+from functools import partial
 from itertools import chain, repeat
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -20,7 +21,7 @@ from phantomdb.core._ext.text import sql_text
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import type_of_value
-from phantomdb.core.plans.facts import EFFECTS, LOCKS, MODIFIES, ROUTINE, traits_of
+from phantomdb.core.plans.facts import ROUTINE, traits_of
 from phantomdb.core.query.fast.statements import FastRead
 from phantomdb.core.query.planning.routes import FunctionBodies, HashedColumn, Route, hash_slot_function, route_of
 from phantomdb.core.support.bounded import Bounded
@@ -30,10 +31,12 @@ from phantomdb.frontends.sql._ext.passed_values import passed_types
 from phantomdb.frontends.sql.binding import clauses
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Scope
+from phantomdb.frontends.sql.effects import has_effects
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, split
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.storage import CatalogCache
     from phantomdb.frontends.sql.base_session import BaseSqlSession
 
 FRESH_S = 10.0  # of a route; the table may have been altered, or have become another
@@ -51,13 +54,18 @@ class NotLearned(Exception):
 
 
 class Destination(NamedTuple):
-    """Where a text belongs. `is_single`: it is one statement. `only_reads`: it has no effect, so it may run twice.
-    `is_one_read`: it reads a key or a range, which takes one trip from any node."""
+    """Where a text belongs. `is_single`: it is one statement. `is_still_read`: None if it had effects when it was
+    bound. `is_one_read`: it reads a key or a range, which takes one trip from any node."""
 
     hash_slot: int
     is_single: bool
-    only_reads: bool
+    is_still_read: Callable[[], bool] | None
     is_one_read: bool
+
+    @property
+    def only_reads(self) -> bool:
+        """Whether it has no effect, so that it may run twice."""
+        return self.is_still_read is not None and self.is_still_read()
 
 
 class _Source:
@@ -87,12 +95,13 @@ class _Source:
 class _TextRoute:
     """What is known of the texts of one shape. Without `sources` they have no route."""
 
-    __slots__ = ("hash_slot", "is_one_read", "is_single", "lasts_s", "only_reads", "sources", "until_s")
+    __slots__ = ("hash_slot", "is_one_read", "is_single", "is_still_read", "lasts_s", "sources", "until_s")
 
     def __init__(self, lasts_s: float, route: Route = (), sources: Sequence[_Source] = ()) -> None:
         self.lasts_s, self.until_s, self.sources = lasts_s, time.monotonic() + lasts_s, sources
         self.hash_slot = hash_slot_function([int(column.type.kind) for column in route]) if route else None
-        self.is_single = self.only_reads = self.is_one_read = False
+        self.is_single = self.is_one_read = False
+        self.is_still_read: Callable[[], bool] | None = None
 
 
 class Bound(NamedTuple):
@@ -127,7 +136,7 @@ class TextRoutes:
                 if len(source.places) > 1 and not all(source.is_equal(constants[at], value) for at in source.places):
                     raise NotLearned
                 values.append(source.converted(value))
-            return Destination(known.hash_slot(values), known.is_single, known.only_reads, known.is_one_read)
+            return Destination(known.hash_slot(values), known.is_single, known.is_still_read, known.is_one_read)
         except _NOT_A_VALUE:
             return None
 
@@ -165,7 +174,7 @@ def _learned(
     constants: Sequence[object],
     before: _TextRoute | None,
 ) -> _TextRoute:
-    lasts_s = math.inf
+    lasts_s, version = math.inf, sql.session.permanent_catalog().version
     for statement in statements[:STATEMENTS_MAX]:
         if (bound := bound_for_route(sql, statement, parameters_of)) is None:
             continue
@@ -176,10 +185,15 @@ def _learned(
             known = _TextRoute(FRESH_S, route, sources)
             if len(statements) == 1:
                 known.is_single, known.is_one_read = True, bound.is_one_read
-                known.only_reads = isinstance(bound.statement, plan.Query) and not traits & (EFFECTS | LOCKS | MODIFIES)
+                if not has_effects(bound.statement, sql.session.catalog):
+                    known.is_still_read = partial(_is_current, sql.session.engine.tables.catalogs, version)
             return known
         lasts_s = min(lasts_s, _longer(before) if traits & ROUTINE else FRESH_S)
     return _TextRoute(lasts_s)
+
+
+def _is_current(catalogs: CatalogCache, version: int) -> bool:
+    return (catalog := catalogs.unchanged()) is not None and catalog.version == version
 
 
 def bound_for_route(

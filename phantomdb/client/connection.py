@@ -16,7 +16,7 @@ from typing import Any, NamedTuple, Protocol, TypeVar
 
 from phantomdb.client.dialing import Dialer, Watch
 from phantomdb.client.states import LOST_BLOCK, NONE, ConnectionState, SessionState
-from phantomdb.client.texts import Effect, may_write
+from phantomdb.client.texts import Effect
 from phantomdb.core.errors import DatabaseClosed, ForkedProcess, InvalidArgument, PhantomError
 from phantomdb.core.values import Type
 from phantomdb.protocol.answers import Documents, Done, Failure, Message, Rows, State
@@ -55,7 +55,6 @@ _READING = frozenset(
         "database",
         "upload",
         "download",
-        "export",
         "written",
         "route",
         "collection_route",
@@ -199,11 +198,11 @@ class Connection:
 
     # ---------------------------------------------------------------- the socket
 
-    async def open(self, *, resumes: bool = False) -> Transport:
-        """Connects and logs in. `resumes`: a server may have got a call that is sent again. Raises ConnectionLost, and
-        the server's errors such as Unauthorized."""
+    async def open(self, *, resumes: bool = False, is_query: bool = False) -> Transport:
+        """Connects and logs in. `resumes`: a server may have got a call that is sent again. `is_query`: that call is a
+        query, for which the server may spare the fence. Raises ConnectionLost, and the server's errors such as
+        Unauthorized."""
         session = self.session
-        resumes, self._is_in_doubt = resumes or self._is_in_doubt, False
         self.statements.clear()
         if not self.is_open:
             raise DatabaseClosed
@@ -214,13 +213,14 @@ class Connection:
                 "settings": session.settings,
                 "arrow": True,
                 "json_text": True,
-                "resumes": resumes,
+                "resumes": resumes or self._is_in_doubt,
+                "resends_query": resumes and is_query and not self._is_in_doubt,
                 "borrowed": self.is_borrowed,
             },
         )
         self.transport, self.version, self.can_lend = transport, self._welcome.version, self._welcome.can_lend
         self._patience = Watch(self._dialer, self.driver, self._welcome).wait
-        session.reported = 0
+        session.reported, self._is_in_doubt = 0, False
         if self._welcome.is_spread and not self._routes.are_used:
             self._routes.renew()
         try:
@@ -479,7 +479,7 @@ class Connection:
                 return _ended(number, name, "ROLLBACK")
         if name in _OF_THE_SOCKET:
             raise lost
-        only_reads = name in _READING or (set(effects) == {Effect.READS} and not may_write(arguments[0]))
+        only_reads = name in _READING  # no SQL does for certain: a view may call a function that writes
         if session.is_lost:
             session.is_lost = session.holds_state = False
             if is_sent and not only_reads:  # ConnectionLost would say that it had no effect
@@ -494,14 +494,17 @@ class Connection:
     ) -> Message:
         """Connects and sends the call until there is an answer, or the time or the retries run out."""
         deadline, pause_s, losses = time.monotonic() + RETRY_TIMEOUT_S, PAUSE_S, 0
+        is_query = call[0] == "sql" and set(self.session.effects("sql", call[1:])) == {Effect.READS}
         while losses < LOSSES_MAX:
             may_be_done = is_sent and not only_reads
             try:
-                transport = self.transport or await self.open(resumes=may_be_done)
+                transport = self.transport or await self.open(resumes=may_be_done, is_query=is_query)
             except PhantomError as error:
                 if not error.retry:
-                    if may_be_done:
+                    if may_be_done and not is_query:
                         break
+                    if may_be_done:  # a program must learn that its key is revoked, say
+                        error.add_note("The query was sent before. If it writes, its outcome is unknown.")
                     raise
             else:
                 try:
@@ -521,6 +524,13 @@ class Connection:
         if only_reads or not is_sent:
             raise lost
         raise self._unknown(number) from lost
+
+    async def has_committed(self, number: int) -> bool:
+        """Whether a call has written, the rest of whose result was lost with the server. Raises CommitUnknown."""
+        try:
+            return Done.value_of(await self.call("outcome", self.identity, number)) is not None
+        except PhantomError as error:
+            raise self._unknown(number) from error
 
     def _unknown(self, number: int) -> CommitUnknown:
         unknown = CommitUnknown()

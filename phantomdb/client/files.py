@@ -162,11 +162,12 @@ async def _run_script(
     answer = Rows.of(await (with_upload(connection, read, run) if read else run(None, [])))
     if written:
         connection.learn(answer)
+        call = connection.number
         try:
             await _fetch_written(connection, written)
         except (ConnectionLost, FileLost):
             if is_alone:
-                raise ConnectionLost("the server was lost before the file had arrived") from None
+                raise await _file_lost(connection, call) from None
             raise AnswerLost("the text has run, but the server was lost before its files had arrived") from None
     return answer
 
@@ -254,12 +255,21 @@ def _piece_bytes(connection: Connection) -> int:
     return PIECE_BYTES if transport is None else min(PIECE_BYTES, transport.message_bytes_max // 2)
 
 
+async def _file_lost(connection: Connection, call: int) -> Exception:
+    """The error for a file that did not arrive. Its query may have written, and must not be run again then."""
+    if await connection.has_committed(call):
+        return AnswerLost("the statement has run, but the server was lost before its file had arrived")
+    return ConnectionLost("the server was lost before the file had arrived")
+
+
 async def _download(connection: Connection, number: int | None, file: IO[bytes]) -> None:
+    """Fetches the file that the last call has made."""
+    call = connection.number
     while True:
         try:
             data = Done.of(await connection.call("download", number, PIECE_BYTES)).value
-        except FileLost:
-            raise ConnectionLost("the server was lost before the file had arrived") from None
+        except (ConnectionLost, FileLost):
+            raise await _file_lost(connection, call) from None
         await connection.driver.slowly(file.write, data)
         if len(data) < PIECE_BYTES:
             return

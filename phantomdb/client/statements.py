@@ -15,7 +15,7 @@ from phantomdb.client.states import NONE
 from phantomdb.client.texts import Effect, effects_of
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.query.result import Result, Row
-from phantomdb.protocol.answers import Done, Rows
+from phantomdb.protocol.answers import Done, Rows, State
 from phantomdb.protocol.errors import NotSendable
 from phantomdb.protocol.types import type_of_wire
 
@@ -88,7 +88,8 @@ def _described(connection: Connection, text: str, answer: Rows) -> Statement:
 
 
 def _rest_of(connection: Connection, answer: Rows, number: int) -> Rest:
-    return Rest(connection, number, has_written=answer.tag.startswith(_CHANGES))
+    has_written = bool(answer.state & State.HAS_WRITTEN) or answer.tag.startswith(_CHANGES)  # all that old servers tell
+    return Rest(connection, number, has_written=has_written)
 
 
 async def _again(

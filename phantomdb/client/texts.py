@@ -3,17 +3,10 @@
 from __future__ import annotations
 
 from enum import Enum
-from itertools import pairwise
 
 from phantomdb.core._ext.text import sql_text
 
 _READING = (b"SELECT", b"VALUES", b"TABLE", b"SHOW", b"EXPLAIN")
-_WRITING = frozenset((b"INTO", b"ANALYZE", b"ANALYSE"))
-_BEFORE_BRACKETS = frozenset(
-    """
-    all and any array as by cast coalesce else except exists filter from greatest group having in intersect join lateral
-    least not nullif on or over row select then union using values when where""".split()
-)
 
 
 class Effect(Enum):
@@ -50,22 +43,5 @@ def _effects(statement: bytes) -> list[Effect]:
     return [Effect.READS if first in _READING else Effect.OTHER]
 
 
-def _words(text: bytes, most: int | None = None) -> list[bytes]:
+def _words(text: bytes, most: int) -> list[bytes]:
     return [text[start:stop].upper() for _, start, stop in sql_text.tokens(text.decode())[:most]]
-
-
-def may_write(query: str) -> bool:
-    """Whether a text whose statements all begin like queries may change something all the same: by SELECT INTO, by
-    EXPLAIN ANALYZE, or by a function that is not built in."""
-    from phantomdb.core.functions.index import NAMES, ONLY_IN_EXTENSIONS
-
-    words = _words(query.encode())
-    called = {
-        word.decode().lower()
-        for word, following in pairwise(words)
-        if following == b"(" and (word[-1:].isalnum() or word[-1:] in b'_"' or not word.isascii())
-    }
-    maybe_users = called.difference(_BEFORE_BRACKETS, *NAMES.values())
-    for extension in ONLY_IN_EXTENSIONS.keys() - {"pgcrypto", "uuid-ossp"}:  # which every database has
-        maybe_users |= called & ONLY_IN_EXTENSIONS[extension]
-    return bool(_WRITING.intersection(words) or "pg_notify" in called or maybe_users)

@@ -10,8 +10,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from phantomdb.client.texts import Effect, effects_of
 from phantomdb.core._ext.rows.result_cursor import KeptCalls
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.storage.transactions import Tries
@@ -33,9 +35,9 @@ class History(KeptCalls):
     def spoil(self) -> None:
         self.calls = None
 
-    def recovered(self, error: BaseException, call: Callable[[], T]) -> T:
+    def recovered(self, error: BaseException, call: partial[T]) -> T:
         """Called when a statement has failed. After a conflict the whole transaction is replayed."""
-        if not isinstance(error, RetryableConflict) or not self._is_repeatable():
+        if not isinstance(error, RetryableConflict) or not (self._is_repeatable() and _stays_inside(call.args[0])):
             self.spoil()
             raise error
         try:
@@ -62,7 +64,9 @@ class History(KeptCalls):
 
     def _is_repeatable(self) -> bool:
         return self.calls is not None and all(
-            text.lstrip()[:16].lower().startswith(_REPEATABLE) and "advisory" not in text
+            text.lstrip()[:16].lower().startswith(_REPEATABLE)
+            and "advisory" not in text.lower()
+            and _stays_inside(text)
             for _, text, _, _ in self.calls
         )
 
@@ -86,6 +90,13 @@ class History(KeptCalls):
                 pass  # it did not raise before
             self._session.rollback()
             raise conflict
+
+
+def _stays_inside(text: str) -> bool:
+    """Whether a rollback undoes all of a text. One of several statements may have ended the transaction, and what
+    came before or after it may be committed."""
+    effects = effects_of(text)
+    return len(effects) == 1 or {Effect.COMMITS, Effect.ROLLS_BACK}.isdisjoint(effects)
 
 
 def _is_same(result: Any, before: Any) -> bool:

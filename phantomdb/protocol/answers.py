@@ -33,6 +33,7 @@ class State(IntFlag):
     HOLDS_AFTER_END = 8  # it has locks or prepared statements that even a rollback leaves
     HOLDS_AFTER_COMMIT = 16  # a commit may leave temporary objects, cursors or changed settings
     NEW_ROUTES = 32  # not of the session: tables have been sharded, or groups have other leaders
+    HAS_WRITTEN = 64  # not of the session: the call, whose result has further pages, has committed writes
 
 
 STATES = tuple(map(State, range(32)))  # by their numbers: calling an enum takes ten times as long

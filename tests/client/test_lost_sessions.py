@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import io
 from contextlib import closing, suppress
 from typing import Any
 
@@ -13,10 +14,11 @@ from sqlalchemy.dialects import registry
 import phantomdb
 import phantomdb.aio
 from phantomdb import dbapi
-from phantomdb.client import connection
+from phantomdb.client import connection, files
 from phantomdb.client.dialing import Dialer
 from phantomdb.client.errors import AnswerLost, CommitUnknown, ConnectionLost, TransactionLost
-from phantomdb.client.texts import may_write
+from phantomdb.core.files.files import FileFormat
+from phantomdb.server.node import calls
 from tests.support.server.relays import Relay, Served
 
 registry.register("phantomdb", "phantomdb.sqlalchemy", "PhantomDialect")  # the entry point needs an installation
@@ -161,31 +163,59 @@ def test_a_writing_query_is_commit_unknown_when_the_server_stays_away(
         raise ConnectionLost
 
     with phantomdb.connect(relay.url) as db:
-        db.sql(ADD)
+        db.sql(f"{ADD}; CREATE VIEW adding AS SELECT add()")
         monkeypatch.setattr(connection, "RETRY_TIMEOUT_S", 0.0)
         monkeypatch.setattr(connection.Connection, "open", refuse)
         relay.loses_answer = True
         with pytest.raises(CommitUnknown) as caught:
-            db.sql("SELECT add()")
+            db.sql("TABLE adding")
         monkeypatch.undo()
         assert db.outcome(caught.value.id)
 
 
-@pytest.mark.parametrize(
-    ("query", "writes"),
-    [
-        ("SELECT count(*), max(n + (1)) FROM (SELECT * FROM item WHERE id IN (1)) AS i", False),
-        ("SELECT 'f(1)'", False),
-        ("EXPLAIN DELETE FROM item", False),
-        ("EXPLAIN ANALYZE DELETE FROM item", True),
-        ("SELECT * INTO other FROM item", True),
-        ("SELECT s.pay /* now */ (1)", True),
-        ('VALUES ("Pay"())', True),
-        ("SELECT * FROM überweise(1)", True),
-    ],
-)
-def test_queries_that_may_write_are_recognized(query: str, writes: bool) -> None:
-    assert may_write(query) is writes
+@pytest.mark.parametrize(("value", "error"), [("add()", AnswerLost), ("1", ConnectionLost)])
+def test_lost_pages_tell_whether_their_query_has_written(
+    relay: Relay, monkeypatch: pytest.MonkeyPatch, value: str, error: type[Exception]
+) -> None:
+    monkeypatch.setattr(calls, "PAGE_ROWS", 2)
+    with phantomdb.connect(relay.url) as db:
+        db.sql(ADD)
+        result = db.sql(f"SELECT {value} UNION ALL VALUES (2), (3), (4), (5)")
+        assert result.fetchone() == (1,)
+        relay.cut()
+        with pytest.raises(error):
+            result.fetchall()
+
+
+@pytest.mark.parametrize("way", ["export", "file", "path"])
+def test_a_query_that_writes_rows_and_a_file_runs_once(served: Served, relay: Relay, way: str, tmp_path: Any) -> None:
+    with phantomdb.connect(relay.url) as db:
+        db.sql(ADD)
+        relay.loses_answer = True
+        with pytest.raises(AnswerLost):
+            if way == "export":
+                db._source.run(files.export, "SELECT add()", io.BytesIO(), FileFormat())
+            elif way == "file":
+                db.sql("COPY (SELECT add()) TO ?", [io.BytesIO()])
+            else:
+                db.sql(f"COPY (SELECT add()) TO '{tmp_path}/out'")
+    assert served.ids() == [1]
+
+
+@pytest.mark.parametrize("is_one_text", [False, True])
+def test_a_text_that_has_committed_is_not_replayed(served: Served, is_one_text: bool) -> None:
+    served.database.sql("""INSERT INTO item VALUES (1, 0); CREATE SEQUENCE tries;
+        CREATE FUNCTION lock_once() RETURNS void LANGUAGE plpgsql AS $$ BEGIN
+        IF nextval('tries') = 1 THEN PERFORM FROM held FOR UPDATE; END IF; END $$;
+        CREATE TABLE held AS SELECT 1 AS id""")
+    texts = ["UPDATE item SET n = n + 1; COMMIT; BEGIN; SET LOCAL lock_timeout = 1", "SELECT lock_once()"]
+    with closing(dbapi.connect(served.url)) as link, served.database.transaction() as holder:
+        link._repeat_conflicts()
+        holder.sql("SELECT * FROM held FOR UPDATE")
+        with pytest.raises(dbapi.OperationalError):
+            for text in ["; ".join(texts)] if is_one_text else texts:
+                link.execute(text)
+    assert served.database.sql("SELECT n FROM item").scalar() == 1
 
 
 def test_an_earlier_transaction_is_not_replayed(served: Served) -> None:

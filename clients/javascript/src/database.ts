@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 
 import type { Connection } from "./connection.js";
-import { isLost, type PhantomError } from "./errors.js";
+import { isLost, type PhantomError, unknown } from "./errors.js";
 import { Pool, type UseOptions } from "./pool.js";
 import { Speaker, type Parameters, type Row } from "./speaker.js";
 import { changes, documentEvents, live, type LiveUpdate, type RowBatch, type Subscription } from "./subscriptions.js";
@@ -73,7 +73,7 @@ export class Database extends Speaker {
         await connection.release("rollback", []);
         const code = (error as PhantomError | undefined)?.code;
         if (isLost(error)) {
-          if (committed && (await this.use((other) => other.call("outcome", outcome)))[1] !== null) {
+          if (committed && (await this.use((other) => other.call("outcome", outcome)).catch(unknown))[1] !== null) {
             return committed.result;
           }
         } else if (code !== "conflict") throw error;

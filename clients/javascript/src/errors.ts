@@ -26,6 +26,14 @@ export function lost(message: string, cause?: PhantomError): PhantomError {
   return new PhantomError({ message, code: "connection_lost", retry: true, ...(cause && { cause }) } as PhantomError);
 }
 
+/** Throws the error of a failed reconnection, for a call that a server may have got. It keeps its code. */
+export function unknown(error: unknown): never {
+  const doubt = "; it is unknown whether the call took effect";
+  if (!(error instanceof PhantomError) || error.message.endsWith(doubt)) throw error;
+  const message = error.message + doubt;
+  throw new PhantomError({ ...error, message, retry: false } as PhantomError);
+}
+
 export function isLost(error: unknown): boolean {
   return error instanceof PhantomError && error.code === "connection_lost";
 }

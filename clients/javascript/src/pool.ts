@@ -1,5 +1,5 @@
 import type { Connection } from "./connection.js";
-import { isLost, PhantomError } from "./errors.js";
+import { isLost, PhantomError, unknown } from "./errors.js";
 import { Routes, type Subject } from "./routes.js";
 import { Servers } from "./servers.js";
 import type { Target } from "./target.js";
@@ -69,7 +69,7 @@ export class Pool {
         } catch (error) {
           if (!isLost(error) || this.isClosed) throw error;
           isKept = true;
-          connection = await this.servers.connect(connection, last);
+          connection = await this.servers.connect(connection, last).catch(unknown);
         } finally {
           if (!isKept) this.giveBack(connection);
         }

@@ -10,6 +10,8 @@ import { Router } from "zeromq";
 
 import { connect, Interval, ObjectId, PhantomError, type Database, type Timestamp } from "../src/index.js";
 import { Connection } from "../src/connection.js";
+import { lost } from "../src/errors.js";
+import { Servers } from "../src/servers.js";
 import { decode, encode } from "../src/values.js";
 import { newFolder, serve, subscribe, type Server } from "./server.js";
 
@@ -322,6 +324,15 @@ test("what was done is not done again", async () => {
   });
   mock.restoreAll();
   assert.equal((await db.sql("SELECT count(*) AS n FROM once")).rows[0]!.n, 2);
+});
+
+test("a call whose server stays away is not said to be worth a retry", async (context) => {
+  const own = await connect(server.url);
+  const cut = async () => { throw lost("cut"); };
+  context.mock.method(Connection.prototype, "call", cut);
+  context.mock.method(Servers.prototype, "connect", cut);
+  await assert.rejects(own.sql("SELECT pay()"), { code: "connection_lost", retry: false, message: /unknown/ })
+    .finally(() => own.close());
 });
 
 test("a SET holds on every connection, and after a restart", async () => {

@@ -24,7 +24,7 @@ import socket
 import ssl
 import time
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from functools import partial
 from types import SimpleNamespace
@@ -42,6 +42,7 @@ from phantomdb.server.service import MAX_STALENESS_S, PATIENCE_S, TERM
 if TYPE_CHECKING:
     from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
+    from phantomdb.core.database import Database
     from phantomdb.core.storage.term import Term
     from phantomdb.server.cluster.database_host import DatabaseHost
     from phantomdb.server.cluster.member import Member
@@ -263,7 +264,7 @@ class Relay:
                 if not attempt.is_whole and scope["state"]["is_endless"]:
                     await _end(scope, send)
                 return
-            if attempt.is_sent and not await _may_repeat(member, attempt, scope):
+            if attempt.is_sent and not await _may_repeat(member, self._host.database, attempt, scope):
                 raise CommitUnknown("the leader was lost before it answered")
             deadline = deadline or time.monotonic() + SEARCH_S
             if body.is_used_up or time.monotonic() > deadline:
@@ -482,9 +483,13 @@ async def _attempt(member: Member) -> _Attempt:
         await asyncio.sleep(PAUSE_S)
 
 
-async def _may_repeat(member: Member, attempt: _Attempt, scope: Scope) -> bool:
+async def _may_repeat(member: Member, database: Database, attempt: _Attempt, scope: Scope) -> bool:
     """Whether a request that was lost with its leader may be sent to the next one."""
-    if scope["method"] in ("GET", "HEAD") or REPEATABLE.fullmatch(scope["path"]):
+    if REPEATABLE.fullmatch(scope["path"]):
+        return True
+    if scope["method"] in ("GET", "HEAD") and not (
+        scope["path"].startswith(STATEMENTS) and await asyncio.to_thread(_may_queries_write, database)
+    ):
         return True
     if member.is_sharded and b"phantom-transaction" not in dict(scope["headers"]):
         return False  # without a transaction's receipt, a commit in groups leaves nothing in the root's log
@@ -493,6 +498,14 @@ async def _may_repeat(member: Member, attempt: _Attempt, scope: Scope) -> bool:
         and scope["path"] != TRANSFER
         and await asyncio.to_thread(member.has_ended_at, attempt.term, attempt.after)
     )
+
+
+def _may_queries_write(database: Database) -> bool:
+    """Even a GraphQL query does, if it reads a view that calls a function."""
+    from phantomdb.frontends.sql.effects import may_reading_write
+
+    with closing(database.session()) as session:
+        return may_reading_write(session.catalog)
 
 
 async def _end(scope: Scope, send: Send) -> None:

@@ -15,7 +15,15 @@ import os
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, Protocol
 
-from phantomdb.core.errors import InvalidArgument, LimitExceeded, NotLeader, OwnSessionNeeded, SnapshotClosed
+from phantomdb.core.errors import (
+    CommitUnknown,
+    InvalidArgument,
+    LimitExceeded,
+    NotLeader,
+    OwnSessionNeeded,
+    PhantomError,
+    SnapshotClosed,
+)
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.identity import require
 from phantomdb.core.roles import Role, role_named
@@ -68,9 +76,7 @@ _READING_KEYS = ("get", "multi_get", "scan")
 _KEY_VALUE = (*_READING_KEYS, "snapshot", "put", "delete", "write", "delete_range")
 _OF_TRANSACTION = ("get_for_update",)
 # Calls that may write, and so must take effect only once.
-_CHANGING = frozenset(
-    ("sql", "run", "many", "commit", "graphql", "documents", "kv", "load", "copy", "script", "import", "uploaded")
-)
+_CHANGING = frozenset("sql run many commit graphql documents kv load copy script import export uploaded".split())
 _IN_BULK = ("many", "documents", "kv")  # these may be uploaded
 # All other calls are statements.
 _KINDS = dict.fromkeys(
@@ -145,6 +151,7 @@ class Calls(SessionCalls):
         self._numbers = itertools.count(1)
         self._identity: bytes | None = None  # of a session that another connection may resume
         self._window = 1
+        self._may_get_query_again = False  # hello has left the fence to the first call that may write
         self._fast = FastCalls(self, peer.fast, server, peer, self.placement)
         self._by_name: dict[str, Callable[..., Answer]] = {
             name.removeprefix("call_"): getattr(self, name) for name in dir(self) if name.startswith("call_")
@@ -190,6 +197,8 @@ class Calls(SessionCalls):
             self.placement.require(in_transaction=self.in_transaction)
         try:
             if self.receipts is not None and name in _CHANGING:
+                if self._may_get_query_again:
+                    self._fence_for_query(name, arguments)
                 is_repeated = self.receipts.has(number)
                 answer = self.receipts.run(number, lambda: self._called(name, call, arguments), self.failed)
                 if is_repeated and answer[0] == Rows.status and (settings := Rows(*answer[1:]).settings) is not None:
@@ -269,7 +278,7 @@ class Calls(SessionCalls):
     # ---------------------------------------------------------------- who asks
 
     def call_hello(self, greeting: dict[str, Any]) -> Answer:
-        """{"version", "key", "database", "session", "window", "resumes", "settings", "role", "claims", "borrowed"}"""
+        """Logs in, and begins or resumes a session. docs/reference/protocol.md has the fields."""
         if greeting.get("version", 0) < 1:
             raise InvalidArgument(f"this server speaks version {VERSION} of the protocol")
         if self._session is not None:  # nothing would close the first session
@@ -288,13 +297,14 @@ class Calls(SessionCalls):
         if (identity := greeting.get("session")) is not None:
             self._server.sessions.enter(identity, self._peer)
             self._identity, self._window = identity, greeting.get("window", 1)
-            resumes = (
-                greeting.get("resumes", True)
-                and role is not Role.READER
-                and self.placement.may_write
-                and (self.database.store.is_attached or not self.placement.is_only_at_leaders)
+            store, resumes = self.database.store, greeting.get("resumes", True)
+            has_fence = role is not Role.READER and (
+                store.is_attached or (store.replica is not None and not self.placement.is_only_at_leaders)
             )
-            self._take_receipts(self._server.sessions.fence(identity) if resumes else None)
+            # Clients up to 0.3.0 deny that they resume if they take the unanswered query for a read.
+            self._may_get_query_again = has_fence and bool(greeting.get("resends_query", not resumes))
+            is_due = has_fence and resumes and not self._may_get_query_again and self.placement.may_write
+            self._take_receipts(self._server.sessions.fence(identity) if is_due else None)
             if self._server.sessions.is_sweep_due:
                 self._server.submit(self._server.sessions.sweep)
         self._peer.admit()
@@ -316,6 +326,28 @@ class Calls(SessionCalls):
             if self._version > 1 and identity is None:  # it may be asking about a silent node
                 about["down"] = member.down()
         return Done(about)
+
+    def _fence_for_query(self, name: str, arguments: list[Any]) -> None:
+        """Fences the session and reads all its receipts, if this call is a query that may have written before. A mere
+        read is spared that, since it takes a commit and an answer of each group. Raises NotLeader and CommitUnknown."""
+        from phantomdb.frontends.sql.effects import hides_effects
+
+        assert self._identity is not None
+        if not self.placement.may_write:
+            return
+        match name, *arguments, ():
+            case "sql", str(text), parameters, *_ if not self.in_transaction:
+                is_needed = hides_effects(self.sql, text, parameters)
+            case _:
+                is_needed = name in ("script", "export") and not self.in_transaction
+        try:
+            if is_needed:
+                self._take_receipts(self._server.sessions.fence(self._identity))
+        except NotLeader:
+            raise
+        except PhantomError as error:
+            raise CommitUnknown(f"it is unknown whether this call has run before: {error}") from error
+        self._may_get_query_again = False
 
     def _take_receipts(self, fence: bytes | None) -> None:
         assert self._identity is not None
@@ -440,6 +472,8 @@ class Calls(SessionCalls):
             if pages is not None and len(result) > len(answer.rows):
                 answer.rest = self._keep(pages)
             answer.row_count = result.row_count
+        if answer.rest is not None and self._version > 1 and self.receipts is not None and self.receipts.has_written:
+            answer.state |= int(State.HAS_WRITTEN)
         if has_columns:
             if result.types is not self._types:  # statements that share a plan share this tuple
                 self._types, self._wire_types = result.types, [type_to_wire(type_) for type_ in result.types]

@@ -92,6 +92,11 @@ class Receipts:
         """Whether an earlier connection has made this call."""
         return type(number) is int and number in self._answers
 
+    @property
+    def has_written(self) -> bool:
+        """Whether the running call has committed writes, or will with its answer."""
+        return self._is_split or self._pending is not None
+
     def has_split(self, number: object) -> bool:
         """Whether this call, which has just run, has ended a transaction with writes before its own end."""
         return number == self._number and self._is_split

@@ -253,6 +253,24 @@ def test_a_call_that_is_sent_to_two_nodes_takes_effect_once(
     assert one(at[0], "SELECT balance FROM account WHERE id = -1") == 2
 
 
+@pytest.mark.parametrize("greeting", [{"resumes": False}, {"resumes": True, "resends_query": True}])
+def test_a_query_that_writes_takes_effect_once_whatever_its_client_believes(
+    cluster: list[Nearby], at: list[Any], greeting: dict[str, bool]
+) -> None:
+    at[0].sql(f"""CREATE OR REPLACE FUNCTION log(text, text) RETURNS integer LANGUAGE plpgsql
+        AS $$ BEGIN {ADD[1]}; RETURN 1; END $$; CREATE OR REPLACE VIEW logging AS SELECT log(''::text, '')""")
+    calls = [("sql", "SELECT log(''::text, '')", []), ("sql", "TABLE logging"), ("export", "logging", {})]
+    for count, call in enumerate(calls, 1):
+        session = {"session": os.urandom(16), "unreachable": []}
+        old = Raw(cluster[1], **session, resumes=False)
+        assert old.call(1, *call) and Raw(cluster[2], **session, **greeting).call(1, *call)
+        assert old.call(2, *call) is None, "it is fenced off"
+        assert one(at[0], "SELECT balance FROM account WHERE id = -1") == count
+    identity = os.urandom(16)
+    assert Raw(cluster[0], session=identity, unreachable=[], **greeting).call(1, "sql", "TABLE account", [])
+    assert keyspaces(cluster[0].host.database)[0].get(fence_key(identity)) is None, "a read costs no commit"
+
+
 @pytest.mark.parametrize("call", [("kv", "put", b"late", b""), ("run", 0, [])])
 def test_the_fast_path_commits_nothing_for_a_session_that_has_moved(
     cluster: list[Nearby], at: list[Any], call: tuple[Any, ...]

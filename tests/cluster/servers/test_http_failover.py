@@ -125,6 +125,20 @@ def test_a_request_that_may_have_committed_is_not_repeated(cluster: Cluster) -> 
             assert (answer.result().status_code, answer.result().json()["error"]["code"]) == (504, "commit_unknown")
 
 
+def test_a_graphql_query_that_may_have_written_is_not_repeated(cluster: Cluster) -> None:
+    view = """CREATE FUNCTION visit() RETURNS integer LANGUAGE plpgsql AS $$ BEGIN INSERT INTO note VALUES ('visit');
+        PERFORM pg_advisory_xact_lock(3), pg_sleep(600); RETURN 1; END $$; CREATE VIEW page AS SELECT visit()"""
+    assert cluster.sql(1, view).status_code == 200
+    with ThreadPoolExecutor() as threads:
+        url = f"{cluster.servers[2].http}/graphql"
+        answer = threads.submit(cluster.client.get, url, params={"query": "{ page { visit } }"})
+        eventually(lambda: cluster.sql(1, "SELECT pg_try_advisory_xact_lock(3)").json()["rows"] == [[False]])
+        cluster.sql(1, "INSERT INTO note VALUES ('as if by that request')")
+        with cluster.change("silence"):
+            assert "commit_unknown" in answer.result().text
+            assert cluster.sql(3, "DROP VIEW page").status_code == 200
+
+
 def test_a_running_request_ends_with_the_term(cluster: Cluster) -> None:
     with ThreadPoolExecutor() as threads:
         answer = threads.submit(cluster.sql, 1, "SELECT pg_advisory_lock(2); SELECT pg_sleep(600)")
