@@ -11,15 +11,17 @@ import os
 import re
 import shutil
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import partial
 from importlib import import_module
+from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any
 
 from phantomdb.core.errors import StorageError
 from phantomdb.core.errors.statements import CharacterNotInRepertoire, FeatureNotSupported, UndefinedColumn
 from phantomdb.core.files.column_names import unique_names
 from phantomdb.core.files.files import FileFormat, opened
+from phantomdb.core.files.nul_characters import ESCAPE, require_no_nul
 from phantomdb.core.functions.json.conversion import document_of
 from phantomdb.core.query.result import RowStream
 from phantomdb.core.values import BOOL, Kind, Type
@@ -50,6 +52,9 @@ def appearing(path: str) -> Iterator[IO[bytes]]:
         return
     target = os.path.realpath(path)
     partial = f"{target}.phantomdb-part"
+    if os.path.exists(target):  # whoever opens the new file before it has the old one's mode could read on
+        with suppress(OSError):  # opened() reports it
+            Path(partial).touch(0o600)
     file = opened(partial, "wb", name=path)
     try:
         with file:
@@ -119,6 +124,7 @@ def _bool_text(value: object) -> str:
 
 
 _TEXT_ESCAPES = {"\\": "\\\\", "\b": "\\b", "\f": "\\f", "\n": "\\n", "\r": "\\r", "\t": "\\t", "\v": "\\v"}
+_TEXT_ESCAPES["\0"] = "\\000"  # at the byte itself psql would drop the rest of the line, without an error
 
 
 def _write_text(result: RowStream, file: IO[bytes], file_format: FileFormat, report: Report) -> int:
@@ -138,16 +144,19 @@ def _write_text(result: RowStream, file: IO[bytes], file_format: FileFormat, rep
             )
             for row in rows
         ]
-        _put_lines(file, lines, encode)
+        _put_lines(file, lines, encode, partial(require_no_nul, result.names, result.types, rows))
         count += len(rows)
     return count
 
 
-def _put_lines(file: IO[bytes], lines: list[str], encode: Callable[[str], bytes]) -> None:
-    if hasattr(file, "write_rows"):  # a protocol, which has a message for each
+def _put_lines(file: IO[bytes], lines: list[str], encode: Callable[[str], bytes], check: Callable[[], None]) -> None:
+    text = "\n".join(lines)
+    if hasattr(file, "write_rows"):  # PostgreSQL's protocol, which has a message for each
+        if "\0" in text or ("\\" in text and ("\\000" in text or ESCAPE in text)):
+            check()
         file.write_rows([encode(line + "\n") for line in lines])
     else:
-        file.write(encode("\n".join(lines) + "\n"))
+        file.write(encode(text + "\n"))
 
 
 def _write_binary(result: RowStream, file: IO[bytes], file_format: FileFormat, report: Report) -> int:
@@ -156,6 +165,7 @@ def _write_binary(result: RowStream, file: IO[bytes], file_format: FileFormat, r
     write, put = row_writer(result.types, file_format.encoding), getattr(file, "write_rows", file.writelines)
     count, header = 0, HEADER  # clients expect it together with the first row
     for rows in _batches(result, report):
+        require_no_nul(result.names, result.types, rows)  # no COPY FROM would read it
         put([header + write(rows[0]), *map(write, rows[1:])])
         count, header = count + len(rows), b""
     put([header + TRAILER])
@@ -202,7 +212,7 @@ def _write_csv(result: RowStream, file: IO[bytes], file_format: FileFormat, repo
             )
             for row in rows
         ]
-        _put_lines(file, lines, encode)
+        _put_lines(file, lines, encode, partial(require_no_nul, result.names, result.types, rows))
         count += len(rows)
     return count
 

@@ -47,7 +47,7 @@ from phantomdb.core.values import (
 from phantomdb.core.values.casts import caster
 from phantomdb.core.values.coercion import Context, can_cast
 from phantomdb.core.values.dynamic_types import type_of
-from phantomdb.core.values.json import write_in_order, write_json
+from phantomdb.core.values.json import read_exported, write_in_order, write_json
 from phantomdb.core.values.parameters import own_value
 
 if TYPE_CHECKING:
@@ -74,6 +74,7 @@ class Batch(Struct):
     locate: Callable[[int], str]  # a row's location, for messages: "line 7"
     is_converted: bool = False  # its columns are lists of values of the stored types
     gaps: Sequence[bytes] = ()  # for each column of a load of dicts: a byte for each row, set if it lacks the key
+    is_strict: bool = False  # as in PostgreSQL's COPY, jsonb refuses \u0000
 
     def values(self, types: Sequence[Type]) -> list[list[Any]]:
         """Returns the columns as values of these types. Raises as values_of()."""
@@ -81,7 +82,9 @@ class Batch(Struct):
 
     def values_of(self, column: ColumnData, type_: Type) -> list[Any]:
         """Returns one of the batch's columns as values of a type."""
-        values: list[object] = column if self.is_converted else values_of(column, type_, self.locate)
+        values: list[object] = (
+            column if self.is_converted else values_of(column, type_, self.locate, is_strict=self.is_strict)
+        )
         return values
 
     def part(self, start: int, count: int) -> Batch:
@@ -92,7 +95,15 @@ class Batch(Struct):
             for column in self.columns
         ]
         gaps = [marks[start:stop] for marks in self.gaps]
-        return Batch(self.names, columns, stop - start, lambda row: self.locate(start + row), self.is_converted, gaps)
+        return Batch(
+            self.names,
+            columns,
+            stop - start,
+            lambda row: self.locate(start + row),
+            self.is_converted,
+            gaps,
+            self.is_strict,
+        )
 
 
 class RowInErrors:
@@ -109,7 +120,7 @@ class RowInErrors:
             error.args = (f"{self.batch.locate(self.row)}: {error}", *error.args[1:])
 
 
-def values_of(column: ColumnData, target: Type, locate: Callable[[int], str]) -> list[Any]:
+def values_of(column: ColumnData, target: Type, locate: Callable[[int], str], *, is_strict: bool = False) -> list[Any]:
     """A column of a batch as values of a stored column's type. May raise DatatypeMismatch, FeatureNotSupported, and the
     errors of casts."""
     if isinstance(column, list):
@@ -127,6 +138,8 @@ def values_of(column: ColumnData, target: Type, locate: Callable[[int], str]) ->
     if TEXT not in (source, source.element) and not can_cast(source, target, Context.ASSIGNMENT):
         raise DatatypeMismatch(f"a column is of type {target} but the data is of type {source}")
     convert = caster(source, target, False)
+    if source == TEXT and target.kind is Kind.JSON and not is_strict:
+        convert = _exported_document
     if source == target or fits(column, source, target):
         convert = _same
     if _has_few_values(column, source):
@@ -177,7 +190,7 @@ def values_or_errors(
 def _of_any_class(target: Type) -> Callable[[object], object]:
     """A cast for Python values of any class; it is chosen once for each class."""
     if target.is_json:
-        return partial(_as_document, target.data_type.parse)
+        return partial(_as_document, _json_reader(target))
     casts: dict[type, Callable[[object], object]] = {type(None): _same}
     element = None if target.element is None else _of_any_class(target.element)
 
@@ -193,6 +206,14 @@ def _of_any_class(target: Type) -> Callable[[object], object]:
         return cast(value)
 
     return convert
+
+
+def _json_reader(target: Type) -> Callable[[str], object]:
+    return read_exported if target.kind is Kind.JSON else target.data_type.parse
+
+
+def _exported_document(text: object) -> object:
+    return read_exported(text) if isinstance(text, str) else None
 
 
 def _as_document(parse: Callable[[str], object], value: object) -> object:
@@ -237,7 +258,8 @@ def _documents(column: pa.Array, target: Type) -> list[object]:
         values = column.to_pylist(maps_as_pydicts="strict")
     except (KeyError, ValueError) as error:
         raise DatatypeMismatch(f"JSON cannot hold the data: {error.args[0]}") from None
-    return [None if value is None else target.data_type.parse(json_text(value)) for value in values]
+    read = _json_reader(target)
+    return [None if value is None else read(json_text(value)) for value in values]
 
 
 def fits(column: pa.Array, source: Type, target: Type) -> bool:

@@ -61,6 +61,12 @@ def read_json(text: str) -> object:
     return _read_any(text, takes_zero=False) if usual is None else usual
 
 
+def read_exported(text: str) -> object:
+    """Like read_json(), but takes the character U+0000, which a program's document may have."""
+    usual = read_usual(text)
+    return _read_any(text, takes_zero=True) if usual is None else usual
+
+
 def require_json(text: str) -> None:
     """Raises the errors of read_json(), but takes the character U+0000."""
     if not is_usual(text):

@@ -9,6 +9,7 @@
     bookkeeping.py   ... and the Parse, Close and DEALLOCATE around them
     moving.py        in a cluster: a session that goes to the node of its rows
     output.py        what goes to the client            messages.py  the fields of messages
+    nul_characters.py  values with U+0000
 
 It is a plug-in: it imports only what docs/internals/adding-a-frontend.md lists.
 """

@@ -347,7 +347,7 @@ class Backend(BackendFields):
         if (deeper := prepared.for_values(sql, values)) is not None:
             description, row_format = (
                 deeper,
-                RowFormat(deeper.columns, formats[1], encoding, styles=sql.session.scope.styles),
+                RowFormat(sql.session, deeper.columns, formats[1], encoding, styles=sql.session.scope.styles),
             )
         portal = Portal(prepared, description, values, row_format, formats)
         portal.awaits_cursor = bool(portal_name) and not prepared.is_empty and sql.is_query(description.statement)
@@ -363,7 +363,9 @@ class Backend(BackendFields):
         if (cursor := self._sql.cursor(name)) is None:
             raise UndefinedCursor(f'portal "{name}" does not exist')
         formats = BINARY_FORMAT if cursor.is_binary else TEXT_FORMAT
-        return RowFormat(cursor.columns, formats, self._output.encoding, styles=self._sql.session.scope.styles)
+        return RowFormat(
+            self._sql.session, cursor.columns, formats, self._output.encoding, styles=self._sql.session.scope.styles
+        )
 
     def _target(self, body: bytes) -> tuple[bool, str]:
         """Returns (whether it is a portal, its name) of Describe and Close."""

@@ -15,6 +15,7 @@ from phantomdb.core._ext.values.giving_up import WrongValue
 from phantomdb.core.catalog.system.binary_values import binary_reader, binary_writer
 from phantomdb.core.catalog.system.types import type_modifier
 from phantomdb.core.errors.statements import InvalidParameterValue
+from phantomdb.core.files.nul_characters import may_hold_nul
 from phantomdb.core.plans.builder import type_of_value
 from phantomdb.core.support.encodings import decoded, encoded
 from phantomdb.core.types.containers import shown_oid, shown_type
@@ -40,13 +41,17 @@ from phantomdb.frontends.postgres._ext.fields import (
     TIMESTAMP,
     TIMESTAMPTZ,
     UTF8,
+    WATCH_BYTE,
+    WATCH_ESCAPES,
     RowWriter,
     ValueReader,
 )
 from phantomdb.frontends.postgres.messages import NO_DATA, UINT16, ProtocolViolation, message
+from phantomdb.frontends.postgres.nul_characters import is_dump, warning_for
 from phantomdb.frontends.sql.statements import Columns
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.values.styles import Styles
 
 TEXT_FORMAT, BINARY_FORMAT = b"", b"\0\1"  # as Bind says it for all values
@@ -85,6 +90,7 @@ class RowFormat:
 
     def __init__(
         self,
+        session: Session,
         columns: Columns | None,
         formats: bytes,
         encoding: str,
@@ -96,9 +102,14 @@ class RowFormat:
         names, types = columns or ((), ())
         flags = binary_flags(formats if columns else TEXT_FORMAT, len(types), "result")
         self.oids = tuple(map(shown_oid, types))
+        watch = WATCH_ESCAPES if is_dump(session) else WATCH_BYTE
         self.writer = RowWriter(
             [_output(*column, encoding, styles) for column in zip(types, self.oids, flags, strict=True)],
             lambda: context.current().zone,
+            bytes(
+                [watch * (not is_binary and may_hold_nul(type_)) for type_, is_binary in zip(types, flags, strict=True)]
+            ),
+            partial(warning_for, session, (names, types), encoding),
         )
         self.needs_context = depends_on_settings(types)
         self.head = (

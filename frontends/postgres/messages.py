@@ -123,6 +123,10 @@ def notice_response(notice: Notice, encoding: str) -> bytes:
 
 
 def _report(letter: bytes, fields: dict[str, object], encoding: str) -> bytes:
-    # A message may quote a value, and a zero byte in that must not end the field.
-    texts = [f"{name}{value}".replace("\0", "\\0") for name, value in fields.items() if value is not None]
-    return message(letter, "\0".join([*texts, "", ""]).encode(encoding, "backslashreplace"))
+    texts = [f"{name}{value}" for name, value in fields.items() if value is not None]
+    return message(letter, terminated(*texts, "").encode(encoding, "backslashreplace"))
+
+
+def terminated(*texts: str) -> str:
+    """Returns the texts, each with a zero at its end. A zero inside one is escaped, so that it ends no field."""
+    return "".join([text.replace("\0", "\\0") + "\0" for text in texts])

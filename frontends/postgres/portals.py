@@ -224,7 +224,12 @@ class Prepared(PreparedStatement):
                 self._formats.clear()
             columns = self._description.columns
             row_format = self._formats[formats, encoding] = RowFormat(
-                columns, formats, encoding, None if columns is None else sql.origins(columns[0]), styles=styles
+                sql.session,
+                columns,
+                formats,
+                encoding,
+                None if columns is None else sql.origins(columns[0]),
+                styles=styles,
             )
         return row_format
 
@@ -337,7 +342,7 @@ class TextFormats:
 
     def __init__(self, sql: Statements) -> None:
         self._sql = sql
-        self._no_rows = RowFormat(None, TEXT_FORMAT, "utf-8")
+        self._no_rows = RowFormat(sql.session, None, TEXT_FORMAT, "utf-8")
         self._cached: dict[tuple[int, str], RowFormat] = {}  # each keeps its names alive
 
     def of(self, statement: Statement, result: Result, encoding: str) -> RowFormat:
@@ -345,7 +350,7 @@ class TextFormats:
         if not (result.has_rows or (result.tag == "SELECT" and sql.is_query(statement))):
             return self._no_rows
         if result.tag == "FETCH" and sql.fetches_binary(statement):
-            return RowFormat(columns, BINARY_FORMAT, encoding)
+            return RowFormat(sql.session, columns, BINARY_FORMAT, encoding)
         styles = sql.session.scope.styles
         if (
             (row_format := self._cached.get(key)) is None
@@ -355,6 +360,6 @@ class TextFormats:
             if len(self._cached) == PLANS_MAX:
                 self._cached.clear()
             row_format = self._cached[key] = RowFormat(
-                columns, TEXT_FORMAT, encoding, sql.origins(result.names), styles=styles
+                sql.session, columns, TEXT_FORMAT, encoding, sql.origins(result.names), styles=styles
             )
         return row_format

@@ -6,8 +6,8 @@ from itertools import compress
 from operator import ne
 from typing import TYPE_CHECKING
 
-from phantomdb.core.query.notices import Muted, Notice
-from phantomdb.frontends.postgres.messages import INT32, message, notice_response
+from phantomdb.core.query.notices import Muted, Notice, warning
+from phantomdb.frontends.postgres.messages import INT32, message, notice_response, terminated
 
 if TYPE_CHECKING:
     from phantomdb.core.notifications.hub import Listener
@@ -60,7 +60,7 @@ class Reports:
         for name in compress(REPORTED, map(ne, before, seen)):
             if (value := self._sql.setting(name)) != self._reported.get(name):
                 self._reported[name] = value
-                output.put(message(b"S", f"{name}\0{value}\0".encode(output.encoding, "replace")))
+                output.put(message(b"S", terminated(name, value).encode(output.encoding, "replace")))
 
     @property
     def _listener(self) -> Listener | None:
@@ -81,6 +81,11 @@ class Reports:
         if waits and self._session.settings.channels:
             listener.catch_up()
         for channel, payload, sender, _ in listener.take_all(NOTIFIED_BYTES):
+            if "\0" in payload:
+                changed = warning(f'a notification of "{channel}" has the character U+0000, which is sent as \\0')
+                self._output.put(notice_response(changed, self._output.encoding))
             self._output.put(
-                message(b"A", INT32.pack(sender) + f"{channel}\0{payload}\0".encode(self._output.encoding, "replace"))
+                message(
+                    b"A", INT32.pack(sender) + terminated(channel, payload).encode(self._output.encoding, "replace")
+                )
             )

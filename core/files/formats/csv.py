@@ -292,7 +292,7 @@ def _batch(
             columns, count = [column.take(rows) for column in columns], len(rows)
             locate = partial(_locate_among, lines, rows)
     if count:
-        yield Batch(names, columns, count, locate)
+        yield Batch(names, columns, count, locate, is_strict=True)
 
 
 def _forced(column: pa.Array, name: str, file_format: FileFormat) -> pa.Array:

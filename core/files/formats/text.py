@@ -85,7 +85,7 @@ class TextFile:
         read = None if b"\\" in block or not self.names else self.by_arrow(block)
         columns, count = self.by_line(block) if read is None else (read, len(read[0]))
         if count:
-            yield Batch(self.names, columns, count, partial(location_of, "line", self.line))
+            yield Batch(self.names, columns, count, partial(location_of, "line", self.line), is_strict=True)
         self.line += count
 
     def by_arrow(self, block: bytes) -> list[pa.Array] | None:

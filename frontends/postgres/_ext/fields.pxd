@@ -9,6 +9,8 @@ cdef class _Converters:
 @cython.final
 cdef class RowWriter(_Converters):
     cdef object zone_now, zone       # the second is what the first has given, during one write()
+    cdef bytes watched
+    cdef object nul_found
     cpdef write(self, bytearray out, list rows)
     cdef int put(self, bytearray out, Py_ssize_t column, object value) except -1
     cdef int put_text(self, bytearray out, Py_ssize_t column, char code, int scale, object value) except -1

@@ -25,14 +25,25 @@ FREE_SCALE: int
 DATE: int
 TIMESTAMP: int
 TIMESTAMPTZ: int
+WATCH_BYTE: int
+WATCH_ESCAPES: int
 
 class _Converters:
     def __init__(self, converters: list[_Converter]) -> None: ...
 
 class RowWriter(_Converters):
-    """Has a converter for each column. `zone_now` gives the session's time zone."""
+    """Has a converter for each column. `zone_now` gives the session's time zone.
 
-    def __init__(self, converters: list[_Converter], zone_now: Callable[[], tzinfo]) -> None: ...
+    `watched` has a byte for each column. With WATCH_BYTE, `nul_found(row, column)` is called for a field with a zero
+    byte; with WATCH_ESCAPES, also for one with a backslash. The first message that it returns follows the rows."""
+
+    def __init__(
+        self,
+        converters: list[_Converter],
+        zone_now: Callable[[], tzinfo],
+        watched: bytes,
+        nul_found: Callable[[tuple[object, ...], int], bytes],
+    ) -> None: ...
     def write(self, out: bytearray, rows: list[tuple[object, ...]]) -> None:
         """Appends a DataRow for each row. After an error `out` has the rows before the one that failed."""
 

@@ -27,6 +27,10 @@ cdef enum:
     AS_ISO_DATE, AS_ISO_TIMESTAMP, AS_ISO_WITH_ZONE, AS_NUMERIC, AS_DOUBLE, BY_FUNCTION_TO_UTF8
 
 cdef enum:
+    FOR_BYTE = 1
+    FOR_ESCAPES = 2
+
+cdef enum:
     DIGITS_BYTES = 24
     ANY_SCALE = 127
     SAFE_DIGITS = 18                 # cannot overflow
@@ -43,6 +47,7 @@ FORMATTED, NUMERIC, FREE_SCALE, DOUBLE = BY_FUNCTION_TO_UTF8, AS_NUMERIC, ANY_SC
 DATE, TIMESTAMP, TIMESTAMPTZ = AS_ISO_DATE, AS_ISO_TIMESTAMP, AS_ISO_WITH_ZONE
 # Only for columns. The size of BINARY_NUMERIC is that of NUMERIC.
 BINARY_BOOLEAN, BINARY_TIMESTAMP, BINARY_NUMERIC = AS_BYTE, AS_MICROSECONDS, AS_BINARY_NUMERIC
+WATCH_BYTE, WATCH_ESCAPES = FOR_BYTE, FOR_ESCAPES
 
 cdef datetime EPOCH = datetime(2000, 1, 1), EPOCH_UTC = datetime(2000, 1, 1, tzinfo=_UTC)
 
@@ -145,6 +150,13 @@ cdef Py_ssize_t binary_numeric(char *target, const char *text, Py_ssize_t size) 
     return 8 + 2 * kept
 
 
+cdef inline bint may_have_nul(bytearray out, Py_ssize_t start, char watch) noexcept:
+    """Looks at the bytes from `start` on."""
+    cdef const char *text = PyByteArray_AS_STRING(out) + start
+    cdef size_t size = PyByteArray_GET_SIZE(out) - start
+    return memchr(text, 0, size) != NULL or (watch == FOR_ESCAPES and memchr(text, c'\\', size) != NULL)
+
+
 cdef class _Converters:
     def __init__(self, list converters not None):
         self.codes = bytes([converter[0] for converter in converters])
@@ -154,12 +166,16 @@ cdef class _Converters:
 
 @cython.final
 cdef class RowWriter(_Converters):
-    def __init__(self, list converters not None, zone_now):
+    def __init__(self, list converters not None, zone_now, bytes watched not None, nul_found):
         super().__init__(converters)
-        self.zone_now = zone_now
+        if len(watched) != len(converters):
+            raise ValueError(f"{len(watched)} flags for {len(converters)} columns")
+        self.zone_now, self.watched, self.nul_found = zone_now, watched, nul_found
 
     cpdef write(self, bytearray out, list rows):
-        cdef Py_ssize_t start = PyByteArray_GET_SIZE(out), count = len(self.functions), column, size
+        cdef Py_ssize_t start = PyByteArray_GET_SIZE(out), count = len(self.functions), column, size, field
+        cdef const char *watched = self.watched
+        cdef bytes warning = b""
         cdef char *at
         cdef tuple row
         self.zone = None
@@ -172,7 +188,10 @@ cdef class RowWriter(_Converters):
                 at[0] = c'D'
                 store(at + 5, count, 2)
                 for column in range(count):
+                    field = PyByteArray_GET_SIZE(out) + 4
                     self.put(out, column, row[column])
+                    if watched[column] and not warning and may_have_nul(out, field, watched[column]):
+                        warning = self.nul_found(row, column)
                 size = PyByteArray_GET_SIZE(out) - start - 1
                 if size > ROW_BYTES_MAX:
                     raise OverflowError("a row is too large for a message")
@@ -181,6 +200,8 @@ cdef class RowWriter(_Converters):
         except BaseException:
             PyByteArray_Resize(out, start)                   # no part of a message may stay
             raise
+        if warning:
+            out += warning
 
     cdef int put(self, bytearray out, Py_ssize_t column, object value) except -1:
         cdef char code = PyBytes_AS_STRING(self.codes)[column]

@@ -23,6 +23,7 @@ from msgspec.structs import replace
 from phantomdb.core.catalog.objects import View
 from phantomdb.core.catalog.triggers import table_for
 from phantomdb.core.errors.statements import (
+    CharacterNotInRepertoire,
     DatatypeMismatch,
     FeatureNotSupported,
     InvalidColumnReference,
@@ -111,11 +112,16 @@ def run(sql: BaseSqlSession, statement: Statement, node: pg.CopyStmt, parameters
         with appearing(file) if isinstance(file, str) else nullcontext(file) as target:
             return Result(tag="COPY", row_count=export_documents(sql.session, table.name, target))
     file_format = replace(file_format, styles=sql.session.scope.styles)
-    count = sql.stream(
-        _source(statement, table, columns, file_format),
-        lambda rows: export(rows, file, file_format) if isinstance(file, str) else write(rows, file, file_format),
-        parameters,
-    )
+    try:
+        count = sql.stream(
+            _source(statement, table, columns, file_format),
+            lambda rows: export(rows, file, file_format) if isinstance(file, str) else write(rows, file, file_format),
+            parameters,
+        )
+    except CharacterNotInRepertoire as error:
+        if table is not None and error.column is not None:
+            error.table, error.args = table.name, (f'table "{table.name}": {error}',)
+        raise
     return Result(tag="COPY", row_count=count)
 
 

@@ -132,8 +132,8 @@ def test_binary_numerics_of_any_length_equal_postgresqls(both: tuple[Wire, Wire]
     assert ours == theirs and len(ours) == len(numbers)
 
 
-def test_a_binary_numeric_has_the_scale_of_its_column() -> None:
-    writer = RowFormat((("n",), (decimal(10, 3),)), BINARY_FORMAT, "utf-8").writer
+def test_a_binary_numeric_has_the_scale_of_its_column(db: Any) -> None:
+    writer = RowFormat(db.session(), (("n",), (decimal(10, 3),)), BINARY_FORMAT, "utf-8").writer
     short, whole = bytearray(), bytearray()
     writer.write(short, [(Decimal("1.5"),)])
     writer.write(whole, [(Decimal("1.500"),)])
