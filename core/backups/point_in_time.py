@@ -47,7 +47,7 @@ def restore_as_of(source: Database, path: str | os.PathLike[str], as_of: AsOf) -
         )
     store = source.store
     options = Options(partitions=store.options.partitions, file_system=store.options.file_system)
-    with building(store.file_system, target):
+    with building(store.file_system, target, store):
         try:
             with (
                 everything_at(store, moment) as kinds,

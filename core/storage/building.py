@@ -12,8 +12,10 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.storage.disk.files import PosixFileSystem
 from phantomdb.core.errors import FileAlreadyExists, StorageError
 from phantomdb.core.storage.file_names import CURRENT, UNFINISHED, is_ours
+from phantomdb.core.storage.permissions import restrict
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.store_files import as_file_system
 from phantomdb.core.storage.tree import Edit
@@ -26,14 +28,18 @@ OF_NEW_VOLUME = "lost+found"  # a disk that has just been formatted with ext4 ha
 
 
 @contextmanager
-def building(files: FileSystem, target: str) -> Iterator[None]:
+def building(files: FileSystem, target: str, original: LocalStore | None = None) -> Iterator[None]:
     """The block writes and syncs the files of a database in `target`; if the block fails, they are removed. Raises
-    FileAlreadyExists unless the folder is new, empty or unfinished, and DatabaseLocked if another builder is there."""
+    FileAlreadyExists unless the folder is new, empty or unfinished, and DatabaseLocked if another builder is there.
+
+    The folder becomes as private as that of `original`; without one it is for its owner alone."""
     marker = os.path.join(target, UNFINISHED)
     names = files.list_dir(target) if files.exists(target) else []
     if {*names} - {OF_NEW_VOLUME} and UNFINISHED not in names:
         raise FileAlreadyExists("a new or empty folder is needed", path=target)
     files.make_dir(target)
+    if isinstance(files, PosixFileSystem):
+        restrict(target, None if original is None or original.is_in_memory else original.home)
     files.sync_dir(os.path.dirname(target))
     lock = as_file_system(files).lock(marker)  # a file system is tied to the folder that it locks
     try:

@@ -28,7 +28,7 @@ def copy_to_folder(
 ) -> None:
     """Creates a database at `path`; see Database.checkpoint."""
     files, target = files_of_copies(store), os.path.abspath(os.fspath(path))
-    with store.use(), _held(store, as_of) as snapshot, building(files, target):
+    with store.use(), _held(store, as_of) as snapshot, building(files, target, store):
         _copy(store, files, target, since, snapshot)
 
 

@@ -44,7 +44,7 @@ class Schedule:
 
     def __init__(self, store: LocalStore, options: ServerOptions, host: DatabaseHost | None) -> None:
         self._store, self.options, self._host = store, options, host
-        self.place = place_at(options.backup_to or "")
+        self.place = place_at(options.backup_to or "", store.home)
         self.error: str | None = None  # of the last attempt
         self.is_base_wanted = self.is_base_running = False
         self._failures = 0

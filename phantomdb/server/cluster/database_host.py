@@ -156,6 +156,7 @@ class DatabaseHost(ServedDatabase):
         """Ask the cluster to accept this node."""
         from phantomdb.cluster.identity import Identity, packed
         from phantomdb.cluster.keys import KeySet
+        from phantomdb.core.storage.permissions import restrict
         from phantomdb.protocol.errors import NumberTaken
         from phantomdb.protocol.questions import ask
 
@@ -173,6 +174,7 @@ class DatabaseHost(ServedDatabase):
             )
             own = identity.move(*self._addresses)
             Path(self.directory).mkdir(parents=True, exist_ok=True)
+            restrict(self.directory, None)  # it gets the rows of a database whose folder may be private
             identity.write(self.directory)
             for name, data in invitation["secrets"].items():  # every node accepts the same keys
                 save_secret(self.secrets / name, data)
