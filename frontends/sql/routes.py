@@ -54,18 +54,13 @@ class NotLearned(Exception):
 
 
 class Destination(NamedTuple):
-    """Where a text belongs. `is_single`: it is one statement. `is_still_read`: None if it had effects when it was
-    bound. `is_one_read`: it reads a key or a range, which takes one trip from any node."""
+    """Where a text belongs. `is_single`: it is one statement. `only_reads`: it has no effect, so it may run twice.
+    `is_one_read`: it reads a key or a range, which takes one trip from any node."""
 
     hash_slot: int
     is_single: bool
-    is_still_read: Callable[[], bool] | None
+    only_reads: bool
     is_one_read: bool
-
-    @property
-    def only_reads(self) -> bool:
-        """Whether it has no effect, so that it may run twice."""
-        return self.is_still_read is not None and self.is_still_read()
 
 
 class _Source:
@@ -101,7 +96,7 @@ class _TextRoute:
         self.lasts_s, self.until_s, self.sources = lasts_s, time.monotonic() + lasts_s, sources
         self.hash_slot = hash_slot_function([int(column.type.kind) for column in route]) if route else None
         self.is_single = self.is_one_read = False
-        self.is_still_read: Callable[[], bool] | None = None
+        self.is_still_read: Callable[[], bool] | None = None  # None: it has effects
 
 
 class Bound(NamedTuple):
@@ -129,6 +124,9 @@ class TextRoutes:
             raise NotLearned
         if known.hash_slot is None:
             return None
+        if known.is_still_read is not None and not known.is_still_read():
+            raise NotLearned
+        only_reads = known.is_still_read is not None
         try:
             values = []
             for source in known.sources:
@@ -136,7 +134,7 @@ class TextRoutes:
                 if len(source.places) > 1 and not all(source.is_equal(constants[at], value) for at in source.places):
                     raise NotLearned
                 values.append(source.converted(value))
-            return Destination(known.hash_slot(values), known.is_single, known.is_still_read, known.is_one_read)
+            return Destination(known.hash_slot(values), known.is_single, only_reads, known.is_one_read)
         except _NOT_A_VALUE:
             return None
 

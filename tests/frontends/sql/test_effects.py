@@ -8,7 +8,7 @@ import pytest
 
 import phantomdb
 from phantomdb.frontends.sql.effects import hides_effects, may_reading_write
-from phantomdb.frontends.sql.routes import TextRoutes
+from phantomdb.frontends.sql.routes import NotLearned, TextRoutes
 
 TABLES = """
 CREATE TABLE entry (n integer); CREATE TABLE item (id integer PRIMARY KEY) PARTITION BY HASH (id);
@@ -59,4 +59,8 @@ def test_a_known_read_is_none_after_a_new_definition(db: phantomdb.Database, def
     routes.learn("", session.frontend("sql"), text, lambda _: ())
     assert routes.find("", text, str).only_reads and not may_reading_write(session.catalog)
     db.sql(definition)
-    assert not routes.find("", text, str).only_reads and may_reading_write(session.catalog)
+    with pytest.raises(NotLearned):
+        routes.find("", text, str)
+    routes.learn("", session.frontend("sql"), text, lambda _: ())
+    found = routes.find("", text, str)
+    assert not (found and found.only_reads) and may_reading_write(session.catalog)
