@@ -97,7 +97,7 @@ def capped_int(text: str) -> int:
     """int() for a count or position that is known to be digits, perhaps with a sign. One beyond bigint becomes the
     nearest bigint, which the caller's own limit refuses; int() would raise ValueError for thousands of digits."""
     low, high = INT_LIMITS[64]
-    return int(text) if len(text) < 19 else int(max(min(Decimal(text), high), low))
+    return int(text) if len(text) < 19 else int(max(min(Decimal(text), Decimal(high)), Decimal(low)))
 
 
 def read_float(text: str, bits: int) -> float:

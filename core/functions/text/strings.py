@@ -356,17 +356,17 @@ def _trim_sql(name: str) -> DuckDBSql:
     return to_sql
 
 
-for _name, _trim, _where in (
-    ("ltrim", partial(trimmed, True, False), "the beginning"),
-    ("rtrim", partial(trimmed, False, True), "the end"),
-    ("btrim", partial(trimmed, True, True), "both ends"),
-    ("trim", partial(trimmed, True, True), "both ends"),
+for _name, _strip, _trim, _where in (
+    ("ltrim", str.lstrip, partial(trimmed, True, False), "the beginning"),
+    ("rtrim", str.rstrip, partial(trimmed, False, True), "the end"),
+    ("btrim", str.strip, partial(trimmed, True, True), "both ends"),
+    ("trim", str.strip, partial(trimmed, True, True), "both ends"),
 ):
     scalar(
         _name,
         (TEXT, TEXT),
         TEXT,
-        _trim,
+        lambda text, letters=" ", _strip=_strip, _trim=_trim: (_strip if letters == " " else _trim)(text, letters),
         _trim_sql("trim" if _name == "btrim" else _name),
         f"the text without blanks, or the characters listed, at {_where}",
         optional=1,

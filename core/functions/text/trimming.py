@@ -8,10 +8,8 @@ from typing import AnyStr
 _FEW_CHARACTERS = 256
 
 
-def trimmed(from_left: bool, from_right: bool, text: AnyStr, unwanted: AnyStr | None = None) -> AnyStr:
-    """The text without the unwanted characters at its ends; by default without blanks."""
-    if unwanted is None:
-        unwanted = " " if isinstance(text, str) else b" "
+def trimmed(from_left: bool, from_right: bool, text: AnyStr, unwanted: AnyStr) -> AnyStr:
+    """The text without the unwanted characters at its ends."""
     if len(unwanted) <= _FEW_CHARACTERS:
         text = text.lstrip(unwanted) if from_left else text
         return text.rstrip(unwanted) if from_right else text

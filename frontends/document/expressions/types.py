@@ -106,7 +106,8 @@ def _to_integer(to: str, bits: int) -> Callable[[object], int]:
             digits = value[1:] if value[:1] in ("+", "-") else value
             if not digits.isascii() or not digits.isdigit():
                 raise _cannot(value, to, "it is not an integer")
-            number = int(max(min(Decimal(value), 1 << bits), -1 << bits))  # int() refuses thousands of digits
+            beyond = Decimal(1 << bits)
+            number = int(max(min(Decimal(value), beyond), -beyond))  # int() refuses thousands of digits
         elif values.is_number(value):
             plain_number = values.number_of(value)
             if plain_number != plain_number or plain_number in (math.inf, -math.inf):

@@ -39,6 +39,7 @@ from phantomdb.core.files.loading.load import load_batches
 from phantomdb.core.files.loading.replay import Rereading
 from phantomdb.core.query.result import Result
 from phantomdb.core.roles import Role
+from phantomdb.core.values.numbers import capped_int
 from phantomdb.frontends.sql.binding.names import table_of
 from phantomdb.frontends.sql.encodings import CODECS
 from phantomdb.frontends.sql.given_files import client_files, not_sent, paths_read_by
@@ -261,7 +262,7 @@ def _dialect_of(nodes: list[pg.Node]) -> Dialect | None:
         options.get("null"),
         None if header is None else is_true(header, "HEADER"),
         options.get("encoding"),
-        None if skip is None else int(skip),
+        None if skip is None else capped_int(skip),
         options.get("decimal"),
         options.get("dates"),
         options.get("sheet"),

@@ -67,7 +67,7 @@ def test_a_value_is_that_of_postgresql(db: phantomdb.Database, value: str, expec
         ("SELECT '#x'::numeric", "22P02"),
         ("SELECT pg_size_bytes('#!')", "22023"),
         ("SELECT pg_size_bytes('#')", "22003"),
-        ("SET lock_timeout = '#!'", "22023"),
+        ("SET random_page_cost = '#!'", "22023"),
         ("SELECT $#", "42P02"),
         ("SELECT format('%#$s', 1)", "22023"),
         ("SELECT to_date('#,123', 'Y,YYY')", "22008"),
