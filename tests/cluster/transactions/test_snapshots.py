@@ -57,12 +57,11 @@ def unseen(cluster: Cluster, query: str = TOTAL) -> Iterator[None]:
     ):
         repeatable.execute("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1", prepare=False)
         serializable.execute("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT 1", prepare=False)
-        link.execute(f"BEGIN; DECLARE report CURSOR FOR {query}", prepare=False)
         timestamp = transaction.snapshot_timestamp
         yield
+        repeatable.execute(f"DECLARE report CURSOR FOR {query}")
         seen = [one.execute(query).fetchone()[0] for one in (repeatable, serializable)]
-        seen += [link.execute("FETCH report").fetchone()[0], transaction.sql(query).scalar()]
-        link.execute("COMMIT")
+        seen += [repeatable.execute("FETCH report").fetchone()[0], transaction.sql(query).scalar()]
         seen += link.execute(f"{query} AS OF SYSTEM TIME {timestamp}").fetchone()
         assert len({*seen}) == 1 and link.execute(query).fetchone()[0] not in seen
 
