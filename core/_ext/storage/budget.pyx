@@ -26,6 +26,8 @@ from libc.stdint cimport int64_t, uint64_t, uintptr_t
 from libc.stdlib cimport calloc, free, realloc
 from libc.string cimport strlen, strncmp, strrchr, strstr
 
+from os.path import normcase
+
 cdef extern from "Python.h" nogil:
     ctypedef enum PyMemAllocatorDomain:
         PYMEM_DOMAIN_RAW, PYMEM_DOMAIN_MEM, PYMEM_DOMAIN_OBJ
@@ -434,9 +436,6 @@ cdef class Budget:
             PyThreadState_SetAsyncExc(thread_id, <PyObject *> error)
 
 
-cdef object _run_instruction = eval("lambda: None", {})
-
-
 cdef int _switch_to(Budget budget, uintptr_t stack_base) except -1:
     global _current
     cdef Account *left = <Account *> _current
@@ -457,7 +456,7 @@ cdef int _drop_pending_error() except -1:
     go on looking for one that was withdrawn."""
     PyThreadState_SetAsyncExc(PyThread_get_thread_ident(), PyExc_MemoryError)
     try:
-        _run_instruction()
+        normcase("")                                 # any function that is written in Python
     except MemoryError:
         pass
     return 0

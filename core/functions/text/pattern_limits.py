@@ -71,7 +71,7 @@ def _too_complex(advice: str) -> InvalidRegularExpression:
 
 def _without_blanks(source: str, is_verbose: bool) -> str:
     """Applies the flag x and removes it. The package allows blanks and comments even between the digits of a count."""
-    pieces, outer, position = [], list[bool](), 0
+    pieces, outer, position = list[str](), list[bool](), 0
     while True:
         if is_verbose and (blanks := _BLANKS.match(source, position)):
             position = blanks.end()

@@ -236,7 +236,7 @@ def regular_expression(pattern: str, flags: str = "", *, is_test: bool = False) 
 def _may_take_longest(source: str) -> bool:
     """Whether it pays to try all ways to match: the pattern has alternatives or an optional group. Not with a lazy
     quantifier, which asks for less, nor with a repeated group, whose ways can be exponentially many."""
-    operators = re.sub(r"\\.|\[(?:\\.|[^\\\]])*\]|(?<=\()\?", "x", source, flags=re.DOTALL)
+    operators = re.sub(r"\\.|\[(?:\\.|[^\\\]])*+\]?|(?<=\()\?", "x", source, flags=re.DOTALL)
     return bool(re.search(r"\||\)\?", operators)) and not re.search(r"[*+?}]\?|\)[*+{]", operators)
 
 

@@ -19,7 +19,7 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from phantomdb.server.failures import Invalid, NotFound, RequestError, WrongMediaType
-from phantomdb.server.routes.bodies import body_of
+from phantomdb.server.routes.bodies import body_of, decode_typed
 
 if TYPE_CHECKING:
     from phantomdb.server.service import Service
@@ -74,7 +74,7 @@ def routes(operations: Iterable[HttpOperation]) -> list[Route]:
 
 def _endpoint(operations: dict[str, HttpOperation]) -> Callable[[Request], Awaitable[Response]]:
     readers = {
-        method: operation.read or msgspec.json.Decoder(operation.body).decode
+        method: operation.read or partial(decode_typed, msgspec.json.Decoder(operation.body))
         for method, operation in operations.items()
         if operation.body is not None
     }

@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-import marshal
 import operator
 import os
 import random
 import subprocess
 import sys
 import threading
+from collections import deque
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from importlib import import_module
 from importlib.machinery import SourceFileLoader
+from itertools import chain
 from pathlib import Path
 
 import msgspec
@@ -61,21 +62,21 @@ def test_a_large_block_of_our_own_code_is_never_allocated() -> None:
 
 @pytest.mark.parametrize(
     ("make", "argument"),
-    [(msgspec.json.encode, ["x" * MIB] * 30), (marshal.loads, marshal.dumps([[[]] * 400] * 400, 2))],
+    [(msgspec.json.encode, ["x" * MIB] * 30), (str.split, ("x" * 400 + " ") * 400)],
     ids=["a library", "small objects"],
 )
 def test_other_allocations_succeed_and_the_work_ends_after_their_call(
     make: Callable[..., object], argument: object
 ) -> None:
-    kept = list[object]()
+    kept = deque[object]()
 
     def work() -> None:
-        for _ in range(100):
-            kept.extend(map(make, [argument]))  # no instruction of Python runs between the call and the list
+        for _ in range(5000):
+            kept.extend(chain(["begun"], map(make, [argument])))  # without an instruction of Python in between
 
     with pytest.raises(MemoryBudgetExceeded):
         run_within(Budget(MIB), work)
-    assert 0 < len(kept) < 100 and kept[-1] == make(argument)
+    assert kept[-1] == make(argument)
 
 
 def test_an_error_that_is_still_pending_does_not_reach_later_work() -> None:
