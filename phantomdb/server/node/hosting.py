@@ -192,18 +192,17 @@ class NodeHost(HostFields):
         elif (position := log_commit(core)) is not None:
             self._line.await_commit(position, partial(self._end_commit, core, done))
         else:
-            assert self._session is not None  # at other levels its snapshot has had a grant
-            return self._commit_in_group(core, core, done, self._session.isolation == "read committed")
+            return self._commit_in_group(core, core, done)
         return True
 
     def _commit_in_group(
-        self, core: TransactionCore, ending: TransactionCore | None, done: Callable[[], object], needs_grant: bool
+        self, core: TransactionCore, ending: TransactionCore | None, done: Callable[[], object]
     ) -> bool:
         """Begins a commit in a group that this node leads. Returns False if the transaction is not such a one."""
         across = self._server.across_nodes
         if across is None or (commit := across.prepare_local(core)) is None:
             return False
-        needs_grant = needs_grant and not self._line.has_grant
+        needs_grant = not self._line.has_grant  # that of an earlier request may lie below the snapshots of others
         across.commit_local(commit, self._line.await_outcome(partial(self._end_commit, ending, done)), needs_grant)
         return True
 
@@ -217,7 +216,7 @@ class NodeHost(HostFields):
             session.commits = None
         if deferred.transaction is None:
             return result
-        if self._member is not None and self._commit_in_group(deferred.transaction, None, done, True):
+        if self._member is not None and self._commit_in_group(deferred.transaction, None, done):
             deferred.transaction.rollback()
             return result
         if (position := deferred.transaction.begin_commit()) is None:
