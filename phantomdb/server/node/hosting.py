@@ -96,9 +96,9 @@ class NodeHost(HostFields):
             session = self._server.database.session(name, user=caller.name, role=caller.role)
             catalog = session.permanent_catalog()
             if (database := catalog.database(name)) is not None:
-                if isinstance(key, Exchange) and key.role is not None:
-                    if catalog.role(key.role.name) != key.role:
-                        raise Unauthorized(f'role "{key.role.name}" has changed during the login; connect again')
+                if isinstance(key, Exchange) and key.role is not None and catalog.role(key.role.name) != key.role:
+                    raise Unauthorized(f'role "{key.role.name}" has changed during the login; connect again')
+                if isinstance(caller.role, str) and database.grants is not None:
                     session.identity.rights.require("connect", database)
                 return self.begin_session(session)
         raise UndefinedDatabase(f'database "{databases[0]}" does not exist; every server has "main"')
