@@ -133,7 +133,7 @@ class World:
         raft: Any = SimpleNamespace(
             members=before,
             replica=min(sound.intersection(before.voters)),
-            leading=SimpleNamespace(peers=peers, first=1, released=1),
+            leading=SimpleNamespace(peers=peers, first=1, released=1, ticked=0, is_silent=lambda *_: False),
         )
         voters, learners = reconciler.next_members(group, raft) or (before.voters, before.learners)
         if not any(map(before.is_gone, voters + learners)):
