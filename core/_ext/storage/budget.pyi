@@ -11,7 +11,8 @@ class Budget:
     @property
     def is_spent(self) -> bool: ...
     def interrupt(self, thread_id: int, error: type[BaseException]) -> None:
-        """Raises `error` in that thread, as Ctrl-C would, if the thread is charged to this budget just now."""
+        """Raises `error` in that thread, as Ctrl-C would, if the thread is charged to this budget just now, and is
+        not in code that takes locks, such as that of logging."""
 
 class charged_to:  # noqa: N801 - named as in contextlib
     """Charges the calling thread's allocations to `budget` inside a `with` block. None: to nobody, for work that must

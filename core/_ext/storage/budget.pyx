@@ -19,6 +19,7 @@ Libraries crash when an allocation fails, and so does Python for some small obje
 make much of little must therefore ask require_room() first. Each MemoryError raises the ceiling by a little, because
 its handlers need memory, too.
 """
+from cpython.dict cimport PyDict_GetItem
 from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from cpython.ref cimport PyObject
 from libc.stddef cimport size_t
@@ -26,6 +27,7 @@ from libc.stdint cimport int64_t, uint64_t, uintptr_t
 from libc.stdlib cimport calloc, free, realloc
 from libc.string cimport strlen, strncmp, strrchr, strstr
 
+import sys
 from os.path import normcase
 
 cdef extern from "Python.h" nogil:
@@ -43,6 +45,9 @@ cdef extern from "Python.h" nogil:
         void (*free)(void *context, void *address, size_t size) noexcept nogil
     int PyThreadState_SetAsyncExc(unsigned long thread_id, PyObject *error) noexcept
     bint PyGILState_Check() noexcept
+    PyObject *PyEval_GetGlobals() noexcept
+    int PyGC_Disable() noexcept
+    int PyGC_Enable() noexcept
     PyObject *PyExc_MemoryError
     unsigned long PyThread_get_thread_ident() noexcept
     void PyMem_GetAllocator(PyMemAllocatorDomain domain, PyMemAllocatorEx *allocator) noexcept
@@ -110,6 +115,12 @@ cdef size_t _slot_count = 0, _block_count = 0
 cdef PyMemAllocatorEx _raw, _buffers, _objects     # the allocators that are wrapped
 cdef PyObjectArenaAllocator _arenas
 cdef bint _is_installed = False
+# These modules take locks of all clients without `with`, so an error out of nowhere could leave one taken for ever.
+cdef tuple _LOCKING = (
+    "logging", "threading", "importlib", "phantomdb.core.catalog.sequences", "phantomdb.core.query.copies.reading",
+    "phantomdb.core.storage.background", "phantomdb.core.storage.locks", "phantomdb.core.support.interruptible",
+    "phantomdb.core.support.long_calls", "phantomdb.server.watched_files",
+)
 
 
 # -------------------------------------------------------------------- the table of blocks
@@ -205,7 +216,13 @@ cdef size_t _credit(void *address) noexcept nogil:
     return own_size
 
 
-# -------------------------------------------------------------------- whose code allocates
+# -------------------------------------------------------------------- whose code runs
+
+cdef bint _is_locking(PyObject *module_globals) noexcept with gil:
+    """It allocates nothing, since allocators call it."""
+    cdef PyObject *name = NULL if module_globals == NULL else PyDict_GetItem(<object> module_globals, "__name__")
+    return name != NULL and type(<object> name) is str and (<str> name).startswith(_LOCKING)
+
 
 cdef bint _is_library(void *code) noexcept nogil:
     """Whether that code is neither Python's nor of this package."""
@@ -266,7 +283,7 @@ cdef bint budget_admits(size_t size) noexcept nogil:
 
 cdef void _grant(size_t size) noexcept nogil:
     """For a block that must not be refused."""
-    if not _has_room(size, SLACK_BYTES):
+    if not _has_room(size, SLACK_BYTES) and not (PyGILState_Check() and _is_locking(PyEval_GetGlobals())):
         _spend(size, PyExc_MemoryError)
 
 
@@ -432,8 +449,15 @@ cdef class Budget:
         return self._account.is_spent
 
     def interrupt(self, unsigned long thread_id, type error not None):
-        if self._account.thread_id == thread_id:
-            PyThreadState_SetAsyncExc(thread_id, <PyObject *> error)
+        cdef bint collects = PyGC_Disable()          # a finalizer could let that thread go on
+        try:
+            if self._account.thread_id == thread_id:
+                module_globals = sys._current_frames()[thread_id].f_globals
+                if not _is_locking(<PyObject *> module_globals):
+                    PyThreadState_SetAsyncExc(thread_id, <PyObject *> error)
+        finally:
+            if collects:
+                PyGC_Enable()
 
 
 cdef int _switch_to(Budget budget, uintptr_t stack_base) except -1:

@@ -7,6 +7,7 @@ import math
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
+from phantomdb.core.support.budgets import require_room
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.expressions.base import (
     ITEM_BYTES,
@@ -127,6 +128,9 @@ def index_of_array(array: object, value: object, start: object = 0, end: object 
     )
 
 
+_NUMBER_BYTES = 40  # of an int in a list
+
+
 @plain("$range", 2, 3)
 def range_(start: object, end: object, step: object = 1) -> list[int]:
     numbers = [need_whole(value, "$range", 34443) for value in (start, end, step)]
@@ -134,6 +138,7 @@ def range_(start: object, end: object, step: object = 1) -> list[int]:
         raise fail(34449, "$range requires a non-zero step value")
     length = -((numbers[0] - numbers[1]) // numbers[2])  # len() of a range fails over 64 bits
     need_room("$range", ITEM_BYTES * length)
+    require_room(_NUMBER_BYTES * max(length, 0))  # one call makes them all, so a budget would end it late
     return list(range(*numbers))
 
 

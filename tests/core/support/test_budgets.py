@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import operator
 import os
 import random
@@ -24,7 +25,7 @@ from phantomdb.core._ext.values import document
 from phantomdb.core.errors.statements import MemoryBudgetExceeded
 from phantomdb.core.support.budgets import Budget, charged_to, current_budget, require_room_to_encode, run_within
 from phantomdb.core.support.cancellation import Cancellation
-from tests.support.waiting import PATIENCE_S
+from tests.support.waiting import PATIENCE_S, until
 
 MIB = 1 << 20
 
@@ -146,6 +147,17 @@ def test_a_thread_is_not_interrupted_while_it_is_charged_to_nobody() -> None:
         budget.interrupt(thread_ids[0], ZeroDivisionError)
         may_go_on.set()
         assert done.result()
+
+
+def test_an_interrupt_does_not_leave_the_lock_of_a_log_taken() -> None:
+    budget, handler = Budget(8 * MIB), logging.Handler()
+    with ThreadPoolExecutor(1) as other:
+        thread_id = other.submit(threading.get_ident).result()
+        with handler.lock:
+            done = other.submit(run_within, budget, lambda: handler.acquire() or handler.release())
+            until(lambda: sys._current_frames()[thread_id].f_code is logging.Handler.acquire.__code__)
+            budget.interrupt(thread_id, ZeroDivisionError)
+        done.result()
 
 
 def test_loading_a_module_is_neither_counted_nor_interrupted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
