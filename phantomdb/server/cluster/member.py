@@ -42,6 +42,7 @@ from phantomdb.core.database import Database
 from phantomdb.core.errors import CorruptionError, InvalidArgument, NewerFormat, NotLeader, PhantomError
 from phantomdb.core.query.fragments.answering import fragments_of
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES, FORMAT_REPLICATED
+from phantomdb.core.storage.permissions import restrict
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.term import Term
 from phantomdb.core.support import clock
@@ -79,7 +80,7 @@ CHANGE_S = 8.0  # for a change of members or leader; the client waits 10 s
 HAND_OVERS = 3  # attempts; commits wait during each
 GOODBYE_S = 1.0  # for the hand-over of what a node still leads when it closes
 # The questions for which a node needs no key, since it knows the cluster's password.
-OF_NODES = frozenset(("places", "options", "compare", "differs", "offer"))
+OF_NODES = frozenset(("places", "options", "compare", "differs", "offer", "restrict"))
 log = logging.getLogger("phantomdb.server")
 
 
@@ -535,6 +536,7 @@ class Member:
                 "compare": self.comparison.answer,
                 "differs": self.comparison.condemn,
                 "offer": self.comparison.offer,
+                "restrict": self._restrict_folder,
             }
         if what not in questions:
             raise InvalidArgument(f"nodes have no request {what!r}")
@@ -665,7 +667,19 @@ class Member:
         if not self.runs_anywhere:
             self._lead()
         self.require()
-        self._restoring.restore(self._served.database, path)
+        self._restoring.restore(self._served.database, path, self._restrict_all_folders)
+
+    def _restrict_folder(self) -> None:
+        restrict(self._served.database.store.home, None)
+
+    def _restrict_all_folders(self) -> None:
+        """Close each node's folder to other users, before it gets the rows of a backup that may be private."""
+        self._restrict_folder()
+        for address in self.gossip.others().values():
+            try:
+                self.gossip.ask(address, "restrict")
+            except PhantomError as error:
+                log.warning("other users may read the folder of the node at %s; check its mode (%s)", address, error)
 
     def _timestamp(self) -> int:
         """The current timestamp, at which all nodes then compute _digest()."""

@@ -111,11 +111,14 @@ def test_a_backup_under_transfers_goes_into_a_folder_and_into_a_new_cluster(
         db.verify()
     with closing(Cluster(tmp_path / "new")) as new:
         spread(new.begin(3).any)
+        for name in "123":
+            (tmp_path / "new" / name).chmod(0o755)
         with monkeypatch.context() as patch:
             patch.setattr(restoring, "_end", lambda *_: Path("/").read_bytes())  # any failure, at the last step
             assert command("restore", tmp_path / "backup", f"phantomdb://{new.any.address}").exit_code
         assert command("restore", tmp_path / "backup", f"phantomdb://{new.nodes[2].address}").exit_code == 0
         eventually(new.is_whole)
+        assert {(tmp_path / "new" / name).stat().st_mode & 0o777 for name in "123"} == {0o700}
         assert len({digests[1] for digests in compared_groups(new.any.address).values()}) == 4
         with new.connect(3) as db:
             assert db.sql("INSERT INTO visit (name) VALUES ('new') RETURNING id").fetchone()[0] > 300

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import os
 import threading
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 
 from msgspec.structs import replace
@@ -46,9 +46,9 @@ class Restoring:
         self._mutex = threading.Lock()
         self._finished: list[str] = []  # the paths
 
-    def restore(self, database: Database, path: object) -> None:
+    def restore(self, database: Database, path: object, prepare: Callable[[], None]) -> None:
         """Load the backup at `path` on this machine into the cluster. Raises InvalidArgument if the cluster has been
-        used, and the errors of opening and of commits."""
+        used, and the errors of opening and of commits. `prepare` is called before the first row is sent."""
         if not isinstance(path, str) or not os.path.isabs(path):
             raise InvalidArgument("the path of a backup has to be absolute: it begins with /")
         finished_before = len(self._finished)
@@ -56,10 +56,10 @@ class Restoring:
             # The node goes on when the command is stopped. The same command, run again meanwhile, waits for the end.
             if path not in self._finished[finished_before:]:
                 with Database(path, Options(read_only=True, block_cache_bytes=8 << 20)) as backup:
-                    self._load(database, backup)
+                    self._load(database, backup, prepare)
                 self._finished.append(path)
 
-    def _load(self, database: Database, backup: Database) -> None:
+    def _load(self, database: Database, backup: Database, prepare: Callable[[], None]) -> None:
         if backup.store.engine.has_rules:
             raise InvalidArgument(f"{backup.store.home} is a node's folder, and has only a share of the spread tables")
         self.done, self.total = 0, sum(table.raw_bytes for table in backup.store.tree.tables())
@@ -67,6 +67,7 @@ class Restoring:
             run, partial(KeyTransaction, database.store, CATALOG_PREFIX, "serializable"), timeout_s=TIMEOUT_S
         )
         note = commit(partial(_begin, backup, database.store.allowed_format()))
+        prepare()
 
         def write(prefix: int, part: list[Pair]) -> None:
             commit(partial(_write, note, prefix, part))
