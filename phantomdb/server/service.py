@@ -540,7 +540,7 @@ class Flow(Generic[T]):
             account()
             self.close()
             raise
-        self._turn = turn
+        self._turn, self._loop = turn, asyncio.get_running_loop()  # a test client has a loop for each request
         future: asyncio.Future[T] = self._loop.create_future()
         future.add_done_callback(lambda _: account())
         self._awaited = future
@@ -577,6 +577,7 @@ class Flow(Generic[T]):
             last = self._request_session.run(lambda session: self._work(session, self._give))
         except BaseException as error:  # noqa: BLE001 - next() raises it
             if self._loop.is_closed():
+                self.is_ended = True
                 return
             self._loop.call_soon_threadsafe(self._end, None, error)
         else:
