@@ -87,7 +87,8 @@ def _endpoint(operations: dict[str, HttpOperation]) -> Callable[[Request], Await
             await request.app.state.service.admit(request)
         path = _converted(request.path_params, operation.path_types, NotFound)
         query = _converted(dict(request.query_params), operation.query, Invalid)
-        body = await read(request, readers[method]) if method in readers else None
+        struct = None if operation.read else operation.body
+        body = await read(request, readers[method], struct) if method in readers else None
         return await operation.handle(Call(request.app.state.service, request, body, path, query))
 
     return handle
@@ -102,7 +103,7 @@ def _converted(parameters: dict[str, object], type_: type | None, failure: type[
         raise failure(f"in the URL: {error}") from None
 
 
-async def read(request: Request, decode: Callable[[bytearray], B]) -> B:
+async def read(request: Request, decode: Callable[[bytearray], B], struct: object = None) -> B:
     """Decode the body; an empty one counts as {}. Raises WrongMediaType, RequestError or Invalid."""
     service: Service = request.app.state.service
     text = await body_of(request)
@@ -112,16 +113,16 @@ async def read(request: Request, decode: Callable[[bytearray], B]) -> B:
     try:
         return await service.decoded(service.caller(request), partial(decode, text or bytearray(b"{}")), len(text))
     except msgspec.ValidationError as error:
-        raise Invalid(f"{error}{_fields(decode) if 'unknown field' in str(error) else ''}") from None
+        raise Invalid(f"{error}{_fields(struct) if 'unknown field' in str(error) else ''}") from None
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise RequestError(f"the body is not JSON: {error}") from None
     except RecursionError:
         raise Invalid("the body is nested too deeply") from None
 
 
-def _fields(decode: Callable[[bytearray], object]) -> str:
+def _fields(struct: object) -> str:
     """A hint that lists the allowed fields, for a body with an unknown one."""
-    names = getattr(getattr(getattr(decode, "__self__", None), "type", None), "__struct_fields__", ())
+    names = getattr(struct, "__struct_fields__", ())
     return f"; it may have {', '.join(names)}" if names else ""
 
 
