@@ -31,7 +31,7 @@ from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.support.system import own_clock
 
-__all__ = ["cancel_fast", "check_call", "enforcing", "left_if_cancelled", "watch"]
+__all__ = ["allow_interrupts", "cancel_fast", "check_call", "enforcing", "left_if_cancelled", "watch"]
 
 T = TypeVar("T")
 INTERVAL_S = 0.05  # between two looks at the threads
@@ -39,8 +39,7 @@ OVERRUN_S = 0.02  # of the processor, in one call
 IDLE_LOOKS = 20
 MODULES = (
     *(f"phantomdb.core.{name}." for name in ("functions", "support.normal_forms", "text_search", "types", "values")),
-    *(f"phantomdb.frontends.document.{name}." for name in ("expressions", "values")),
-    # Libraries count only where one of the modules above has called them.
+    # Libraries count only where one of our modules has called them.
     *(f"{name}." for name in ("base64", "enum", "fractions", "ipaddress", "json", "re", "regex")),
 )
 # These have shared state, or run statements.
@@ -51,6 +50,7 @@ class _Watchdog:
     def __init__(self) -> None:
         self._running = threading.Lock()  # held while there is a thread
         self._idle_looks = 0
+        self.modules: tuple[str, ...] = MODULES
         self.left_behind: set[object] = set()  # the calls of left_if_cancelled() that run for nobody
         # The call of each thread that must stop, and the thread's processor time when it was first seen.
         self._calls: dict[ThreadLimits, tuple[object, float]] = {}
@@ -85,11 +85,11 @@ class _Watchdog:
                 continue
             seen, since_s = earlier.get(thread, (None, 0.0))
             with suppress(OSError):  # the thread has ended, and its clock with it
-                call = thread.call(MODULES, EXCLUDED)
+                call = thread.call(self.modules, EXCLUDED)
                 if call is not None and call is not seen:
                     seen, since_s = call, thread.clock()
                 elif call is not None and thread.clock() - since_s >= OVERRUN_S:
-                    thread.interrupt(MODULES, EXCLUDED, call, block, error)
+                    thread.interrupt(self.modules, EXCLUDED, call, block, error)
                 self._calls[thread] = seen, since_s
 
     def leave_to_parent(self) -> None:
@@ -106,6 +106,11 @@ def _error_of(thread: ThreadLimits, block: enforcing | None) -> type[BaseExcepti
     except (PhantomError, SystemExit) as error:
         return type(error)
     return GiveUp if thread.must_give_up() else None
+
+
+def allow_interrupts(*modules: str) -> None:
+    """Adds modules of a frontend to MODULES, with all below them. They must only compute values."""
+    _watchdog.modules += tuple(f"{name}." for name in modules)
 
 
 def cancel_fast(session: object) -> None:

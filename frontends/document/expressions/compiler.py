@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from phantomdb.core.support.clock import utc_now
-from phantomdb.core.support.long_calls import enforcing
+from phantomdb.core.support.long_calls import allow_interrupts, enforcing
 from phantomdb.frontends.document.errors import CommandNotSupported, InvalidPipelineOperator
 from phantomdb.frontends.document.expressions import (
     accumulators,
@@ -38,6 +38,8 @@ from phantomdb.frontends.document.scores import unscored
 from phantomdb.frontends.document.values import MISSING, Document, stored
 
 __all__ = ["FAMILIES", "OPERATORS", "UNSUPPORTED", "compile_evaluate", "compile_expression", "get_path"]
+
+allow_interrupts("phantomdb.frontends.document.expressions", "phantomdb.frontends.document.values")
 
 FAMILIES = (logic, numbers, strings, arrays, objects, dates, types, accumulators)
 UNSUPPORTED = (
