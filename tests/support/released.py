@@ -19,7 +19,8 @@ from tests.support.paths import ROOT
 
 BEFORE_GROUPS = "799e944"
 WITH_GROUPS = "f251e1f"
-COMMITS = BEFORE_GROUPS, WITH_GROUPS  # all releases that have clients and clusters
+NEWEST = "8c120bf"
+COMMITS = BEFORE_GROUPS, WITH_GROUPS, NEWEST  # all releases that have clients and clusters
 
 
 class Release:

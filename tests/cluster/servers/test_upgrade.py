@@ -21,7 +21,7 @@ from phantomdb.server.listening import reserve
 from tests.support.cluster.isolation_checker import Workload
 from tests.support.cluster.servers import Server, are_equal, eventually, groups_are_whole, spread, status
 from tests.support.indexes import column, plan_of
-from tests.support.released import BEFORE_GROUPS, WITH_GROUPS, Release, built
+from tests.support.released import BEFORE_GROUPS, NEWEST, WITH_GROUPS, Release, built
 
 pytestmark = pytest.mark.long
 
@@ -132,9 +132,10 @@ def test_an_upgraded_cluster_shards_tables_after_finalize(tmp_path: Path, stack:
     assert_equal_groups(url)
 
 
-def test_a_rolling_upgrade_keeps_sharded_tables_whole(tmp_path: Path, stack: ExitStack) -> None:
+@pytest.mark.parametrize("commit", [WITH_GROUPS, NEWEST])
+def test_a_rolling_upgrade_keeps_sharded_tables_whole(commit: str, tmp_path: Path, stack: ExitStack) -> None:
     """Old and new nodes coordinate commits over each other's groups, at all levels, under a root of either version."""
-    released = built(WITH_GROUPS)
+    released = built(commit)
     servers, url = three_nodes(released, tmp_path, stack)
     spread(servers[1])
     workload = Workload(url, tmp_path / "history", python=released.python, is_sharded=True)

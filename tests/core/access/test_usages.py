@@ -1,9 +1,12 @@
 """Grants on types and languages last, in rows that earlier releases pass over."""
 
+import subprocess
+
 import phantomdb
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.catalog import MAIN_ID
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, object_key
+from tests.support.paths import TESTS
 from tests.support.tables.notes import state_of
 
 
@@ -20,3 +23,12 @@ def test_a_revoke_survives_reopening_and_a_template(tmp_path):
                 for text in ("DO 'BEGIN END'", "CREATE TABLE t (a early)", "CREATE TABLE t (a late)"):
                     assert state_of(bob, text) == "42501"
                 bob.sql("CREATE TABLE t (a int)")
+
+
+def test_the_stored_sample_has_its_revokes(tmp_path):
+    subprocess.run(["tar", "xf", TESTS / "samples/usages.tar.xz", "-C", tmp_path], check=True)
+    with phantomdb.open(tmp_path / "db") as db:
+        db.sql("CREATE DOMAIN late AS int")
+        assert db.sql("""SELECT has_language_privilege('bob', 'sql', 'usage'),
+            has_language_privilege('bob', 'plpgsql', 'usage'), has_type_privilege('bob', 'early', 'usage'),
+            has_type_privilege('bob', 'late', 'usage')""").fetchall() == [(True, False, False, False)]
