@@ -146,7 +146,8 @@ def is_switch(value: object) -> bool:
 class Reader:
     """Gathers paths of a projection into trees."""
 
-    def __init__(self, names: Iterable[str], is_find: bool) -> None:
+    def __init__(self, names: Iterable[str], is_find: bool, variables: Variables | None = None) -> None:
+        self.variables = variables  # where $elemMatch finds the limit of its call
         self.names, self.is_find = tuple(names), is_find
         self.kept, self.dropped, self.computed = list[str](), list[str](), list[tuple[str, Evaluate]]()
         self.arrays: list[tuple[str, Callable[[object], object]]] = []  # $slice, $elemMatch of find
@@ -196,7 +197,7 @@ class Reader:
                 raise fail(31275, "Cannot use $elemMatch projection on a nested field.")
             if not isinstance(argument, Mapping):
                 raise fail(31274, f"elemMatch: Invalid argument, object required, but got {values.type_name(argument)}")
-            test = compile_filter({"item": {"$elemMatch": argument}})
+            test = compile_filter({"item": {"$elemMatch": argument}}, self.variables)
             self.arrays.append((path, lambda items: _first_match(items, test)))
             self.has_match = True
             return True
@@ -335,7 +336,7 @@ def compile_projection(
             raise TypeError("projection must be a list of field names or an instance of dict")
         specification = dict.fromkeys(specification, 1)
     constants: Variables = {"NOW": now(), **(variables or {})}
-    reader = Reader(constants, True)
+    reader = Reader(constants, True, constants)
     reader.read(specification)
     if reader.positional is not None and reader.dropped:
         raise fail(31395, "positional projection cannot be used with exclusion")

@@ -11,7 +11,7 @@ import datetime
 import operator
 import re
 from collections.abc import Callable, Iterable, Mapping
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any, cast
 from uuid import UUID
 
@@ -21,6 +21,7 @@ from msgspec.structs import replace
 
 from phantomdb.core import context
 from phantomdb.core._ext.rows.documents.matcher import Matcher
+from phantomdb.core.support.long_calls import check_call
 from phantomdb.frontends.document import collation, values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, check_text, of_some_depth
 from phantomdb.frontends.document.expressions.base import CHECK, Variables, is_true
@@ -72,7 +73,11 @@ class Filter(Struct, dict=True):
 
     @cached_property
     def matcher(self) -> Matcher:
-        return Matcher(self.tree)
+        return self.matcher_of(self.tree)
+
+    def matcher_of(self, tree: Tree) -> Matcher:
+        """A matcher that stops with the call which runs this filter."""
+        return Matcher(tree, partial(_check_limits, self.variables))
 
     def matches(self, document: Document) -> bool:
         """Whether a decoded document matches; `matcher` tests encoded ones."""
@@ -81,6 +86,12 @@ class Filter(Struct, dict=True):
     def position(self, document: Document) -> int | None:
         """The position that Matcher.find gives; None: the document does not match."""
         return self.matcher.find(values.encode(document))
+
+
+def _check_limits(variables: Variables) -> None:
+    if (check := variables.get(CHECK)) is not None:
+        check()
+    check_call()
 
 
 def compile_filter(

@@ -527,7 +527,7 @@ class PlainDocuments(Documents):
         if self.table.layout.expiry is not None:
             alive = self.table.alive(self._clock())
             if alive is not None:
-                return Matcher(("and", alive, filter_.tree))
+                return filter_.matcher_of(("and", alive, filter_.tree))
         return filter_.matcher if filter_.tree != TRUE else None
 
     def find(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Hint = None) -> Iterator[Match]:

@@ -126,3 +126,32 @@ def test_an_endless_match_ends_with_its_call(
     ):
         with pytest.raises(StatementTimeout):
             call()
+
+
+@pytest.mark.parametrize(
+    "condition",
+    [
+        {"$all": [-1] * 3000},
+        {"$all": [{"$elemMatch": {"$lt": 0}}] * 3000},
+        {"$bitsAnySet": [40] * 50_000},
+    ],
+)
+def test_a_long_filter_stops_within_one_document(db: phantomdb.Database, condition: dict[str, Any]) -> None:
+    one = db.collection("one")
+    one.insert_one({"_id": 1, "a": [{"b": [*range(200_000), -1]}]})
+    for read in (
+        lambda: one.find({"a.b": condition}).max_time_ms(100),
+        lambda: one.find({}, {"a": {"$elemMatch": {"b": condition}}}).max_time_ms(100),
+        lambda: one.aggregate([{"$unwind": "$a"}, {"$match": {"a.b": condition}}], maxTimeMS=100),
+    ):
+        with pytest.raises(ExecutionTimeout):
+            list(read())
+    db.sql("SET statement_timeout = 100")
+    for call in (
+        lambda: one.count_documents({"a.b": condition}),
+        lambda: one.delete_many({"a.b": condition}),
+        lambda: one.update_one({"_id": 1}, {"$pull": {"a": {"b": condition}}}),
+        lambda: one.update_many({}, {"$set": {"a.$[x].c": 1}}, array_filters=[{"x.b": condition}]),
+    ):
+        with pytest.raises(StatementTimeout):
+            call()

@@ -22,6 +22,7 @@ from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcmp
 
 from ...storage.keys cimport Input, input_close, input_open
+from ...storage.platform cimport coarse_unix_ms
 from ...storage.status cimport CORRUPTION, NO_OFFSET, fail, raise_status
 from ...values.document cimport (Container, MAX_DOCUMENT_DEPTH, container_find, container_open, container_piece,
                                  document_to_bson)
@@ -34,7 +35,20 @@ cdef extern from "Python.h":
     object PyUnicode_DecodeUTF8(const char *p, Py_ssize_t size, const char *errors)
     void PyErr_SetObject(object class_, object value) noexcept
 
+cdef extern from *:
+    """
+    static __thread uint64_t phantomdb_matcher_work, phantomdb_matcher_checked_ms;
+    """
+    uint64_t unchecked_work "phantomdb_matcher_work"
+    uint64_t checked_ms "phantomdb_matcher_checked_ms"
+
+cdef struct CheckedNode:             # every Node is the start of one
+    Node node
+    PyObject *check                  # borrowed; NULL: there is none
+
 cdef enum:
+    WORK_PER_LOOK = 1 << 20          # bytes tested between two looks at the clock
+    CHECK_INTERVAL_MS = 20
     MAX_FILTER_DEPTH = 200
     STACK_DIGITS = 64
     CLASS_NULL = 0x10                # document_order.pyx
@@ -87,6 +101,28 @@ cdef int matcher_checked(int status) except -1:
     if status == MATCHER_RAISED:
         return -1
     return raise_status(status) if status < 0 else status
+
+
+cdef inline int count_work(const Node *node, size_t work) noexcept nogil:
+    """Calls the matcher's check now and then: one test may take the size of the filter times that of the document."""
+    global unchecked_work, checked_ms
+    unchecked_work += work
+    if unchecked_work < WORK_PER_LOOK:
+        return 0
+    unchecked_work = 0
+    if (<const CheckedNode *> node).check == NULL or coarse_unix_ms() - checked_ms < CHECK_INTERVAL_MS:
+        return 0
+    checked_ms = coarse_unix_ms()
+    return call_check((<const CheckedNode *> node).check)
+
+
+cdef int call_check(PyObject *check) noexcept with gil:
+    try:
+        (<object> check)()
+        return 0
+    except BaseException as error:
+        PyErr_SetObject(type(error), error)
+        return MATCHER_RAISED
 
 
 # -------------------------------------------------------------------- one value
@@ -296,7 +332,7 @@ cdef int test_value(const Node *node, const char *p, size_t size, int depth, int
             return status
         return (0 if node.first == -1 else number % node.first) == node.second
     if node.operator == OPERATOR_BITS:
-        return test_bits(node, p, size)
+        return count_work(node, node.position_count) or test_bits(node, p, size)
     if is_scalar(<uint8_t> p[0]) or <uint8_t> p[0] & 15 != VALUE_ARRAY:
         return 0
     if node.operator == OPERATOR_SIZE:
@@ -339,6 +375,8 @@ cdef int walk_array(const Node *node, uint32_t step, const Container *array, int
     cdef int status = 0
     if depth > MAX_DOCUMENT_DEPTH * 2:
         return damaged()
+    if count_work(node, array.piece_count) < 0:
+        return MATCHER_RAISED
     for i in range(array.piece_count):
         status = container_piece(array, i, &piece, &piece_size)
         if status == 0 and piece_size == 0:
@@ -404,6 +442,8 @@ cdef int test(const Node *node, Subject *subject, int depth) noexcept nogil:
     cdef Container container
     cdef uint32_t i
     cdef int status
+    if count_work(node, subject.size) < 0:
+        return MATCHER_RAISED
     if node.operator == OPERATOR_AND:
         for i in range(node.child_count):
             status = test(node.children[i], subject, depth)
@@ -441,8 +481,8 @@ cdef int matcher_test(const Node *node, Subject *subject) noexcept nogil:
 cdef class Matcher:
     """A filter, made from a tree; see the head of this file."""
 
-    def __cinit__(self, tree):
-        self.allocated, self.referenced = [], []
+    def __cinit__(self, tree, check=None):
+        self.allocated, self.referenced = [], [check]
         self.root = self.build(tree, 0)
 
     def __dealloc__(self):
@@ -457,9 +497,11 @@ cdef class Matcher:
         return memory
 
     cdef Node *build(self, tuple tree, int depth) except NULL:
-        cdef Node *node = <Node *> self.allocate(sizeof(Node))
+        cdef Node *node = <Node *> self.allocate(sizeof(CheckedNode))
         cdef tuple steps, operands
         cdef uint32_t i
+        if (check := self.referenced[0]) is not None:
+            (<CheckedNode *> node).check = <PyObject *> check
         if depth > MAX_FILTER_DEPTH:
             raise ValueError(f"a filter is nested more than {MAX_FILTER_DEPTH} deep")
         if len(tree) == 0:
