@@ -658,7 +658,8 @@ def _row_by_row(
                 require_short_intervals(column)
             if of_columns is not None and len(columns[0]):
                 if not is_padded:
-                    return of_columns(inputs)
+                    with enforcing(functions, True):
+                        return of_columns(inputs)
                 with context.use(functions.contexts[columns[0][0].as_py()]):
                     return of_columns(inputs)
             values = [

@@ -17,6 +17,7 @@ from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, ROUNDED_SC
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Resolved, resolve
 from phantomdb.core.query.vector.arrow.values import Convert, arrow_type, read_document, write_document
+from phantomdb.core.support.long_calls import check_call
 from phantomdb.core.values import ANY, JSON, JSON_TEXT, TEXT, Kind, Type
 
 if TYPE_CHECKING:
@@ -197,11 +198,13 @@ def _members(operation: Operation, type_: Type, of_row: Definition, columns: Seq
 
 
 def _containing(of_row: Definition, columns: Sequence[pa.ChunkedArray]) -> pa.Array:
-    return _tested(json_columns.containing, of_row, columns)
+    return _tested(partial(json_columns.containing, check=check_call), of_row, columns)
 
 
 def _contained(of_row: Definition, columns: Sequence[pa.ChunkedArray]) -> pa.Array:
-    return _tested(json_columns.containing, lambda document, part: of_row(part, document), columns[::-1])
+    return _tested(
+        partial(json_columns.containing, check=check_call), lambda document, part: of_row(part, document), columns[::-1]
+    )
 
 
 def _having_keys(of_row: Definition, columns: Sequence[pa.ChunkedArray]) -> pa.Array:

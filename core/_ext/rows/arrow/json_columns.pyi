@@ -45,7 +45,11 @@ def members(
     """member_offsets(), and the members' `keys` or values. With `text_of`, which gets the unusual ones, as texts."""
 
 def containing(
-    documents: _Column, parts: _Column, present: memoryview, define: Callable[[bytes, bytes], bool]
+    documents: _Column,
+    parts: _Column,
+    present: memoryview,
+    define: Callable[[bytes, bytes], bool],
+    check: Callable[[], None] | None = None,  # called now and then; it may raise
 ) -> bytearray:
     """A byte for each row: whether its document of jsonb contains its part."""
 

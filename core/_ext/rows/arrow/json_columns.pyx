@@ -19,6 +19,8 @@ from ...values.scalars cimport (VALUE_ARRAY, VALUE_BOOL, VALUE_DECIMAL, VALUE_FL
                                 float_get, int_get, is_scalar, number_text)
 
 cdef enum:
+    STEPS_PER_BYTE = 64              # of a containment test; a longer one is left to the definition, which can be ended
+    STEPS_PER_CHECK = 1 << 20
     INDEX_DIGITS_MAX = 9
     FLOAT_CHARACTERS_MAX = 16        # a cast to numeric keeps 15 digits of a float
 
@@ -36,8 +38,13 @@ cdef struct Reach:                   # what a step goes into, and what it gives
     bint arrays
     bint as_text
 
+cdef struct Steps:                   # comparisons, over all rows
+    uint64_t count
+    uint64_t limit                   # the count at which the current row is left undecided
+    void *check                      # borrowed: a function, or None
+
 ctypedef int (*PartOf)(Bytes document, Bytes step, Reach reach, Buffer *out) noexcept nogil
-ctypedef int (*Test)(Bytes document, Bytes other) noexcept nogil
+ctypedef int (*Test)(Bytes document, Bytes other, Steps *steps) except? -2
 
 
 @cython.final
@@ -380,31 +387,34 @@ cdef int _scalars_equal(Bytes one, Bytes other) noexcept nogil:
     return one.size == other.size and memcmp(one.p, other.p, one.size) == 0
 
 
-cdef int _has_item(const Container *items, Bytes part, int depth) noexcept nogil:
+cdef int _has_item(const Container *items, Bytes part, int depth, Steps *steps) except? -2:
     cdef Bytes item
     cdef uint64_t index
     cdef int outcome
     for index in range(items.piece_count):
         if container_piece(items, index, &item.p, &item.size) < 0:
             return UNDECIDED
-        if (outcome := _contains(item, part, depth)) != NO:
+        if (outcome := _contains(item, part, depth, steps)) != NO:
             return outcome
     return NO
 
 
-cdef int _contains(Bytes document, Bytes part, int depth) noexcept nogil:
+cdef int _contains(Bytes document, Bytes part, int depth, Steps *steps) except? -2:
     cdef Container whole, wanted
     cdef Bytes name, value, piece
     cdef uint64_t index = 0
     cdef int outcome = YES
-    if not document.size or not part.size or depth > MAX_DOCUMENT_DEPTH:
+    steps.count += 1
+    if steps.count % STEPS_PER_CHECK == 0 and <object> steps.check is not None:
+        (<object> steps.check)()
+    if not document.size or not part.size or depth > MAX_DOCUMENT_DEPTH or steps.count > steps.limit:
         return UNDECIDED
     if is_scalar(<uint8_t> document.p[0]):
         return _scalars_equal(document, part) if is_scalar(<uint8_t> part.p[0]) else NO
     if container_open(document.p, document.size, &whole) < 0:
         return UNDECIDED
     if is_scalar(<uint8_t> part.p[0]):                       # only the outermost array contains a scalar
-        return _has_item(&whole, part, 1) if depth == 0 and whole.kind == VALUE_ARRAY else NO
+        return _has_item(&whole, part, 1, steps) if depth == 0 and whole.kind == VALUE_ARRAY else NO
     if container_open(part.p, part.size, &wanted) < 0:
         return UNDECIDED
     if whole.kind != wanted.kind:
@@ -418,17 +428,18 @@ cdef int _contains(Bytes document, Bytes part, int depth) noexcept nogil:
             return UNDECIDED
         index += 1
         if wanted.kind == VALUE_ARRAY:
-            outcome = _has_item(&whole, piece, depth + 1)
+            outcome = _has_item(&whole, piece, depth + 1, steps)
         elif (outcome := container_find(&whole, name.p, name.size, &value.p, &value.size)) == YES:
-            outcome = _contains(value, piece, depth + 1)
+            outcome = _contains(value, piece, depth + 1, steps)
     return outcome
 
 
-cdef int _has_part(Bytes document, Bytes part) noexcept nogil:
-    return _contains(document, part, 0)
+cdef int _has_part(Bytes document, Bytes part, Steps *steps) except? -2:
+    steps.limit = steps.count + STEPS_PER_BYTE * (document.size + part.size)
+    return _contains(document, part, 0, steps)
 
 
-cdef int _has_key(Bytes document, Bytes key) noexcept nogil:
+cdef int _has_key(Bytes document, Bytes key, Steps *steps) except? -2:
     cdef Container container
     cdef Bytes item = document
     cdef uint64_t index
@@ -450,23 +461,24 @@ cdef inline bint _is_string(Bytes value, Bytes text) noexcept nogil:
     return value.size == text.size + 1 and value.p[0] == VALUE_TEXT and memcmp(value.p + 1, text.p, text.size) == 0
 
 
-cdef bytearray _tested(Test test, tuple documents, tuple others, const uint8_t[::1] present, define):
+cdef bytearray _tested(Test test, tuple documents, tuple others, const uint8_t[::1] present, define, check):
     cdef Py_ssize_t count = present.shape[0], row
     cdef _Column left = _Column(documents, count), right = _Column(others, count)
     cdef bytearray results = bytearray(count)
     cdef char *is_true = results
     cdef Bytes document, other
+    cdef Steps steps = Steps(0, 0, <void *> check)
     cdef int outcome
     for row in range(count):
         document, other = left.at(row), right.at(row)
-        outcome = test(document, other) if present[row] else NO
+        outcome = test(document, other, &steps) if present[row] else NO
         is_true[row] = outcome if outcome >= 0 else bool(define(document.p[:document.size], other.p[:other.size]))
     return results
 
 
-def containing(tuple documents, tuple parts, const uint8_t[::1] present, define):
-    return _tested(_has_part, documents, parts, present, define)
+def containing(tuple documents, tuple parts, const uint8_t[::1] present, define, check=None):
+    return _tested(_has_part, documents, parts, present, define, check)
 
 
 def having_keys(tuple documents, tuple keys, const uint8_t[::1] present, define):
-    return _tested(_has_key, documents, keys, present, define)
+    return _tested(_has_key, documents, keys, present, define, None)
