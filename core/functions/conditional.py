@@ -8,6 +8,7 @@ from operator import gt, lt
 from typing import TypeVar
 
 from phantomdb.core.errors.statements import CheckViolation, FeatureNotSupported, NotNullViolation
+from phantomdb.core.functions.duckdb_sql import once
 from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import DuckDBSql, FunctionKind, Like, Overload, register
 from phantomdb.core.support.pattern import pattern
@@ -15,6 +16,7 @@ from phantomdb.core.values import BOOL, INT, TEXT, Kind, Type
 from phantomdb.core.values.ordering import sort_key
 
 T = TypeVar("T")
+_NESTED_NULLIFS = 4
 
 
 def _coalesce(*values: T | None) -> T | None:
@@ -26,6 +28,14 @@ def _nullif(types: Sequence[Type], value: T | None, other: T | None) -> T | None
         return value
     key = sort_key(types[0].for_equality)
     return None if key(value) == key(other) else value
+
+
+def _nullif_sql(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
+    """DuckDB's nullif is a macro that repeats its first argument, so each nesting would double the expression."""
+    text = _call("nullif")(arguments, types, result)
+    if text is None or arguments[0].count("nullif(") < _NESTED_NULLIFS:
+        return text
+    return once(arguments, lambda names: f"nullif({', '.join(names)})")
 
 
 def _first_equal(types: Sequence[Type], value: object, *others: object) -> int:
@@ -60,7 +70,7 @@ def _is_ordered_alike(types: Sequence[Type]) -> bool:
     )
 
 
-def _call(name: str) -> DuckDBSql:
+def _call(name: str) -> Callable[[Sequence[str], Sequence[Type], Type], str | None]:
     def to_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         return f"{name}({', '.join(arguments)})" if _is_ordered_alike(types) else None
 
@@ -106,7 +116,7 @@ register(
         (Like.ELEMENT, Like.ELEMENT),
         lambda types: types[0],
         _nullif,
-        _call("nullif"),
+        _nullif_sql,
         is_strict=False,
         takes_types=True,
         summary="NULL if the two are equal, else the first",

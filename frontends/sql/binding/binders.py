@@ -8,16 +8,19 @@ modules.
 
 from __future__ import annotations
 
+import math
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, NamedTuple, Self
 
 from msgspec.structs import replace
 
 from phantomdb.core._ext.text.parse_trees import are_alike
-from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedFunction
+from phantomdb.core.errors.statements import FeatureNotSupported, StatementTooComplex, UndefinedFunction
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder, is_untyped
+from phantomdb.core.support.long_calls import check_call
 from phantomdb.core.values import BOOL, Type
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.scope import Scope, Stars, Variables
@@ -33,6 +36,7 @@ CommonTable = tuple[int, tuple[str, ...], tuple[Type, ...]]  # number, names and
 # The operators of text_pattern_ops compare texts whatever their collation. They are bound as the ordinary comparisons,
 # which an index serves.
 BY_BYTES = {"~<~": "<", "~<=~": "<=", "~>=~": ">=", "~>~": ">"}
+MAX_COPIES = 1024  # see repeating()
 
 
 class Running(NamedTuple):
@@ -66,6 +70,24 @@ class BaseQueryBinder(ABC):
         self.running: Running | None = None  # None: the plan will be stored
         self.opened_frames: list[object] = []  # the files and data frames that the plan reads (frames.py)
         self._last_table = 0
+        self._copies: list[int] = []  # of the operands that are being bound, innermost last
+
+    @contextmanager
+    def repeating(self, copies: int) -> Iterator[None]:
+        """Surrounds the binding of an operand that the plan will hold `copies` times, as that of BETWEEN. Nested ones
+        multiply, so a short text could make a plan of any size: that raises StatementTooComplex. The largest factor is
+        not counted, so that one list may have any length."""
+        check_call()
+        self._copies.append(copies)
+        try:
+            if math.prod(self._copies) > MAX_COPIES * max(self._copies):
+                raise StatementTooComplex(
+                    "BETWEEN, CASE or comparisons of rows are nested too deeply in each other's operands; "
+                    "compute the inner value in a query of WITH"
+                )
+            yield
+        finally:
+            self._copies.pop()
 
     @abstractmethod
     def bind(self, node: pg.Node, outer: Scope | None = None) -> plan.Query:

@@ -291,13 +291,16 @@ class ExpressionBinder(BaseExpressionBinder):
     def _between(self, body: pg.A_Expr) -> plan.Expression:
         kind, operand, position = body["kind"], body["lexpr"], body.get("location")
         low, high = body["rexpr"]["List"]["items"]
+        copies = 4 if kind.endswith("SYM") else 2
         inside: plan.Expression
         if parts_of(operand) is not None:
-            inside = self._both_rows(operand, low, high)
+            with self.queries.repeating(copies):
+                inside = self._both_rows(operand, low, high)
             if kind.endswith("SYM"):
                 inside = plan.Call(BOOL, "or", (inside, self._both_rows(operand, high, low)))
         else:
-            value, first, last = self.bind_all([operand, low, high])
+            with self.queries.repeating(copies):
+                value, first, last = self.bind_all([operand, low, high])
             inside = self._inside(value, first, last, position)
             if kind.endswith("SYM"):
                 inside = plan.Call(BOOL, "or", (inside, self._inside(value, last, first, position)))
@@ -495,7 +498,10 @@ class ExpressionBinder(BaseExpressionBinder):
         return self.builder.array(items, body.get("location"))
 
     def _case(self, body: pg.CaseExpr) -> plan.Expression:
-        subject = self.bind(body["arg"]) if "arg" in body else None
+        subject = None
+        if "arg" in body:
+            with self.queries.repeating(len(body["args"])):
+                subject = self.bind(body["arg"])
         branches: list[tuple[plan.Expression, plan.Expression]] = []
         compared = []
         for item in body["args"]:

@@ -77,7 +77,8 @@ class RowBinder:
 
     def among(self, row: pg.Node, items: Sequence[pg.Node]) -> plan.Expression:
         """Binds the test whether a row is one of a list: (a, b) IN ((1, 2), (3, 4))."""
-        left, parts = self.values(row) or [], [parts_of(item) for item in items]
+        with self.binder.queries.repeating(len(items) + 1):
+            left, parts = self.values(row) or [], [parts_of(item) for item in items]
         if len(items) == 1 or any(
             part is None or len(part) != len(left) or not all(map(_is_constant, part)) for part in parts
         ):
@@ -227,7 +228,8 @@ class RowBinder:
         has numbers of its own."""
         scalars: list[plan.Expression] = []
         for index in range(count):
-            bound = self.binder.queries.resolve_types(self.binder.queries.subquery(query, self.binder))
+            with self.binder.queries.repeating(count):
+                bound = self.binder.queries.resolve_types(self.binder.queries.subquery(query, self.binder))
             if len(bound.columns) != count:
                 raise SyntaxFailure(
                     f"subquery has too {'many' if len(bound.columns) > count else 'few'} columns",
@@ -239,7 +241,8 @@ class RowBinder:
 
     def comparison(self, operator: str, left: pg.Node, right: pg.Node) -> plan.Expression:
         """Binds (a, b) < (c, d), which the first parts that differ decide."""
-        lefts, rights = self.values(left), self.values(right)
+        with self.binder.queries.repeating(1 if operator in ("=", "<>") else 2):
+            lefts, rights = self.values(left), self.values(right)
         if lefts is not None and rights is None and (query := subquery_of(right)) is not None:
             rights = self.of_subquery(query, len(lefts))
         if lefts is None or rights is None or len(lefts) != len(rights):

@@ -23,6 +23,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import COMPARISONS, Builder, is_untyped
 from phantomdb.core.plans.facts import VOLATILE, facts
 from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.support.long_calls import check_call
 from phantomdb.core.values import BIGINT, BOOL, TEXT, array
 from phantomdb.core.values.coercion import same_shape
 from phantomdb.frontends.sql.binding.binders import BY_BYTES, BaseExpressionBinder
@@ -117,6 +118,7 @@ def implied(binder: BaseExpressionBinder, body: pg.A_Expr) -> plan.Expression | 
     """Binds LIKE, ILIKE, IN with a list, and ANY or ALL with an array."""
     if not operators_named(binder.queries.names, names_of(body["name"])):
         return None
+    check_call()  # operands are bound again if the operator is a built-in one, which doubles with each nesting
     match body["kind"]:
         case "AEXPR_LIKE" | "AEXPR_ILIKE":
             is_escaped = names_of(body["rexpr"].get("FuncCall", {}).get("funcname", []))[-1:] == ["like_escape"]
