@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import datetime
 import math
+import re
 from collections.abc import Callable, Mapping
-from decimal import Decimal, InvalidOperation
-from typing import Any
+from decimal import Decimal
+from typing import Any, TypeVar
 from uuid import UUID
 
 import bson
@@ -28,6 +29,9 @@ from phantomdb.frontends.document.expressions.base import (
 )
 from phantomdb.frontends.document.operands import TYPE_NUMBERS, whole
 from phantomdb.frontends.document.values import DECIMAL_CONTEXT, Document
+
+Number = TypeVar("Number", float, Decimal)
+_NUMBER = re.compile(r"[+-]?(?:(?P<digits>\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?|inf|infinity|nan)", re.IGNORECASE)
 
 
 @plain("$type", 1)
@@ -131,16 +135,21 @@ def milliseconds_of(when: datetime.datetime) -> int:
     return (when - datetime.datetime(1970, 1, 1)) // datetime.timedelta(milliseconds=1)
 
 
+def _parse_number(text: str, to: str, parse: Callable[[str], Number]) -> Number:
+    """Raises ConversionFailure where `parse` alone would make up a NaN or an infinity."""
+    if (match := _NUMBER.fullmatch(text)) is None:
+        raise _cannot(text, to, "it is not a number")
+    number = parse(text)
+    if match["digits"] and not Decimal(number).is_finite():
+        raise _cannot(text, to, "it would overflow")
+    return number
+
+
 def _to_double(value: Any) -> float:
     if isinstance(value, bool):
         return float(value)
     if isinstance(value, str):
-        try:
-            if value != value.strip() or "_" in value:
-                raise ValueError
-            return float(value)
-        except ValueError:
-            raise _cannot(value, "double", "it is not a number") from None
+        return _parse_number(value, "double", float)
     if isinstance(value, datetime.datetime):
         return float(milliseconds_of(value))
     if values.is_number(value):
@@ -155,12 +164,7 @@ def _to_decimal(value: object) -> Decimal128:
     if isinstance(value, bool):
         return Decimal128(str(int(value)))
     if isinstance(value, str):
-        try:
-            if value != value.strip() or "_" in value:
-                raise InvalidOperation
-            return Decimal128(DECIMAL_CONTEXT.create_decimal(value))
-        except (InvalidOperation, ArithmeticError):
-            raise _cannot(value, "decimal", "it is not a number") from None
+        return Decimal128(_parse_number(value, "decimal", DECIMAL_CONTEXT.create_decimal))
     if isinstance(value, datetime.datetime):
         return Decimal128(Decimal(milliseconds_of(value)))
     if values.is_number(value):
