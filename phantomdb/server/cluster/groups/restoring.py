@@ -46,7 +46,7 @@ class Restoring:
         self._mutex = threading.Lock()
         self._finished: list[str] = []  # the paths
 
-    def restore(self, database: Database, path: object, prepare: Callable[[], None]) -> None:
+    def restore(self, database: Database, path: object, prepare: Callable[[], None] = lambda: None) -> None:
         """Load the backup at `path` on this machine into the cluster. Raises InvalidArgument if the cluster has been
         used, and the errors of opening and of commits. `prepare` is called before the first row is sent."""
         if not isinstance(path, str) or not os.path.isabs(path):
