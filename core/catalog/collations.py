@@ -1,6 +1,7 @@
 """Collations: those that CREATE COLLATION makes, and those that every database has.
 
-"C", "POSIX", "ucs_basic", "C.utf8", "default"     by code point
+"C", "POSIX", "ucs_basic", "C.utf8"                by code point
+"default"                                          that of the database: by code point, unless it has a locale
 "de-x-icu", "de-AT-x-icu", "und-x-icu", "unicode"  each locale of ICU; "und" and "unicode" suit most languages
 "de_AT", "de_AT.utf8"                              the names that operating systems use, for the same orders of ICU
 """
@@ -15,6 +16,7 @@ from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.system import oids
 from phantomdb.core.catalog.work import Change
+from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.types import Collation
 
@@ -36,15 +38,31 @@ def _available_locale(locale: str) -> str | None:
     return locale if is_known_locale(locale) else None
 
 
-def built_in_collation(name: str) -> Collation | None:
-    """The collation of this name that every database has, or None."""
+def built_in_collation(name: str, default: Collation | None = None) -> Collation | None:
+    """The collation of this name that every database has, or None. `default`: the database's own."""
+    if default is not None and name == default.name:
+        return default
     if name in oids.COLLATIONS:
         locale: str | None = ""
     elif name.endswith(_OF_ICU):
         locale = _available_locale(name.removesuffix(_OF_ICU))
     else:
         locale = "und" if name == "unicode" else locale_of_system(name)
-    return None if locale is None else Collation(0, 0, name, locale)
+    return None if locale is None else Collation(0, 0, name, locale, overrides_default=bool(default and not locale))
+
+
+def default_collation(written: str, *, is_of_libc: bool) -> Collation | None:
+    """The collation of a database with this locale; None for code points. Raises InvalidParameterValue."""
+    locale = written.partition(".")[0]  # without the encoding
+    if locale.upper() in ("", "C", "POSIX"):
+        return None
+    from phantomdb.core.types.collators import collation_key
+
+    locale = locale.removesuffix("@euro").replace("-", "_") if is_of_libc else locale.replace("_", "-")
+    if is_of_libc and not _available_locale(locale):
+        raise InvalidParameterValue(f'"{written[:150]}" is not the name of a locale; one is "en_US.UTF-8"')
+    collation_key(locale)
+    return Collation(0, 0, "default", locale)
 
 
 def create_collation(catalog: Catalog, collation: Collation) -> Change:

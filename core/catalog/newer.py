@@ -1,6 +1,7 @@
 """What only a newer format of a folder may have in its catalog, since older releases take it for corruption.
 
-Release 799e944 reads nothing of format 3 (_CLASSES, _FIELDS), and release f251e1f nothing of format 5.
+Release 799e944 reads nothing of format 3 (_CLASSES, _FIELDS), release f251e1f nothing of format 5, and release
+8c120bf nothing of format 6.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from msgspec.structs import fields, replace
 
 from phantomdb.core.catalog.objects import Function, Table, View
 from phantomdb.core.roles import PREDEFINED
-from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES
+from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS, FORMAT_OF_ROLES, FORMAT_OF_TYPES
 from phantomdb.core.types import Kind, Type
 from phantomdb.core.types.index import RESERVED
 
@@ -104,6 +105,13 @@ _FIELDS_5 = {
     "plan.Update": frozenset({"old"}),
     "plan.Delete": frozenset({"old"}),
 }
+_CLASSES_6: frozenset[str] = frozenset()
+_FIELDS_6 = {
+    "Database": frozenset({"collation", "lc_collate", "lc_ctype"}),
+    "Collation": frozenset({"overrides_default"}),
+    "Table": frozenset({"stemmer"}),
+    "Column": frozenset({"has_other_stems"}),
+}
 _RELEASED_TYPE_NAMES = RESERVED - {"money", "jsonpath", "json"} | {
     "",
     "record",
@@ -168,7 +176,7 @@ def _name_of_family(value: Struct) -> dict[str, object]:
 def newer_part(encoded: bytes) -> tuple[int, str] | None:
     """(the format that an object needs, a class or field of that format in it); None if every release reads the object.
     `encoded`: as codec.py gives it."""
-    found = None
+    found: tuple[int, str] | None = None
     waiting = [msgpack.decode(encoded)]
     while waiting:
         item = waiting.pop()
@@ -176,22 +184,29 @@ def newer_part(encoded: bytes) -> tuple[int, str] | None:
             waiting += item.values()
         elif type(item) is list:
             waiting += item[1:]
-            if item[0] == "Type" and (part := _newer_type(item[1])) is not None:
-                return FORMAT_OF_TYPES, part
-            if item[0] == "json null":
-                return FORMAT_OF_TYPES, "JSON's null as a constant"
-            if item[0] == "Trigger" and _is_before_statement(item[1]):
-                return FORMAT_OF_TYPES, "a trigger BEFORE a statement"
-            if item[0] == "RoleDefinition" and not PREDEFINED.keys().isdisjoint(item[1].get("member_of", ())):
-                return FORMAT_OF_TYPES, "a member of a predefined role"
-            has_newer_field = item[0] in _NEWER_FIELDS and not _NEWER_FIELDS[item[0]].isdisjoint(item[1])
-            if not has_newer_field and item[0] not in _NEWER_CLASSES:
-                continue
-            if (part := _part_among(item, _CLASSES_5, _FIELDS_5)) is not None:
-                return FORMAT_OF_TYPES, part
-            if found is None and (part := _part_among(item, _CLASSES, _FIELDS)) is not None:
-                found = FORMAT_OF_ROLES, part
+            if (part := _part_among(item, _CLASSES_6, _FIELDS_6)) is not None:
+                return FORMAT_OF_DEFINITIONS, part
+            if (newer := _of_format_3_or_5(item)) is not None and (found is None or newer[0] > found[0]):
+                found = newer
     return found
+
+
+def _of_format_3_or_5(item: list[Any]) -> tuple[int, str] | None:
+    if item[0] == "Type" and (part := _newer_type(item[1])) is not None:
+        return FORMAT_OF_TYPES, part
+    if item[0] == "json null":
+        return FORMAT_OF_TYPES, "JSON's null as a constant"
+    if item[0] == "Trigger" and _is_before_statement(item[1]):
+        return FORMAT_OF_TYPES, "a trigger BEFORE a statement"
+    if item[0] == "RoleDefinition" and not PREDEFINED.keys().isdisjoint(item[1].get("member_of", ())):
+        return FORMAT_OF_TYPES, "a member of a predefined role"
+    has_newer_field = item[0] in _NEWER_FIELDS and not _NEWER_FIELDS[item[0]].isdisjoint(item[1])
+    if not has_newer_field and item[0] not in _NEWER_CLASSES:
+        return None
+    if (part := _part_among(item, _CLASSES_5, _FIELDS_5)) is not None:
+        return FORMAT_OF_TYPES, part
+    part = _part_among(item, _CLASSES, _FIELDS)
+    return None if part is None else (FORMAT_OF_ROLES, part)
 
 
 def _is_before_statement(stored: dict[str, object]) -> bool:

@@ -138,6 +138,9 @@ class Database(PublicStruct, frozen=True):
     owned_by: str = ""
     settings: tuple[tuple[str, str], ...] = ()  # ALTER DATABASE ... SET: (name, value) with which connections begin
     usages: tuple[Usage, ...] = ()
+    collation: Collation | None = None  # of texts that name none; None: by code point
+    lc_collate: str = "C"  # these two are only shown
+    lc_ctype: str = "C"
 
 
 class Schema(PublicStruct, frozen=True):
@@ -174,6 +177,7 @@ class Column(PublicStruct, frozen=True):
     domain: int | None = None  # id of its domain; `type` is then the domain's base type
     collation: str = ""  # the name of one by code point, as declared; any other is part of the type
     element_domain: int | None = None  # id of the domain of which it is an array
+    has_other_stems: bool = False  # its values may be of another stemmer than the table's
 
 
 ROW_ID = 0  # column id of the hidden key; a user's columns begin at 1
@@ -442,6 +446,7 @@ class Table(PublicStruct, frozen=True):
     shard_prefix: ShardPrefix | None = None
     storage: StorageParameters = ()
     primary_key_storage: StorageParameters = ()
+    stemmer: str = ""  # the version that has made its stems: core/indexes/stems.py
 
     def column(self, name: str) -> Column | None:
         return next((column for column in self.columns if column.name == name), None)

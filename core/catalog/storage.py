@@ -370,13 +370,14 @@ class CatalogCache(CatalogsFields):
             return
         for item in filter(None, map(catalog.objects.get, catalog.objects.differences(before.objects))):
             newer = newer_part(data := encoded(item))
-            if b"plan." in data and (b"form" in data or b"Enumeration" in data):  # few objects, so it is loaded late
+            is_older = newer is None or newer[0] <= FORMAT_OF_TYPES
+            if is_older and b"plan." in data and (b"form" in data or b"Enumeration" in data):  # few, so it loads late
                 from phantomdb.core.catalog.dependencies import parts
                 from phantomdb.core.plans.compared_keys import comparison_by_keys
 
                 if (comparison := comparison_by_keys(parts(item))) is not None:
                     newer = FORMAT_OF_TYPES, comparison
-            if isinstance(item, Function) and _has_twin(item, catalog):
+            if is_older and isinstance(item, Function) and _has_twin(item, catalog):
                 newer = FORMAT_OF_TYPES, "a function for both json and jsonb, or for two types of text"
             if newer is None:
                 continue

@@ -64,6 +64,11 @@ if TYPE_CHECKING:
 
 COMPARISONS = {"=", "<>", "<", "<=", ">", ">="}
 _ORDERING = {"<", "<=", ">", ">="}
+# The functions whose result depends on a deterministic collation.
+_BY_COLLATION = {
+    *[f"{operator}{quantifier}" for operator in _ORDERING for quantifier in ("", " any", " all")],
+    *"between greatest least min max width_bucket lower upper initcap".split(),
+}
 MOST_DIMENSIONS = 6  # of an array, as in PostgreSQL
 _NUMBERS = (BIGINT, DOUBLE, NUMERIC)  # the types that numeric fields are read as
 _FIELD_KINDS = frozenset(
@@ -276,11 +281,20 @@ class Builder:
         is_passed = isinstance(expression, plan.Parameter) and expression.index in self._passed
         return is_passed and expression.type.kind in (Kind.JSON, Kind.ARRAY)
 
+    def set_default_collation(self, collation: Collation | None) -> None:
+        """Sets the order of texts that have no collation, which is that of the statement's database."""
+        self._collations.default = collation
+
+    def _with_default(self, key: plan.SortKey) -> plan.SortKey:
+        if self._collations.default is None:
+            return key
+        return replace(key, expression=self._collations.defaulted([key.expression])[0])
+
     def collate(
         self, expression: plan.Expression, collation: Collation, position: int | None = None
     ) -> plan.Expression:
         """`expression COLLATE collation`. Raises DatatypeMismatch if it is no text."""
-        if collation.id or collation.locale:
+        if collation.id or collation.locale or collation.overrides_default:
             expression = self.resolve_type(expression)
         declared_with(expression.type, collation, position)
         return self._collations.named(expression, collation)
@@ -454,7 +468,7 @@ class Builder:
         for key in keys:
             value, is_descending = key.expression, key.is_descending
             if value.type.composite is None or value not in self._rows:
-                ordered.append(key)
+                ordered.append(self._with_default(key))
                 continue
             fields, is_null = self.parts(value)
             ordered += self.ordered(
@@ -529,6 +543,9 @@ class Builder:
         for index, type_ in enumerate(resolved.arguments):
             if untyped[index] or (types[index] is not type_ and types[index] != type_):
                 operands[index] = self.cast(operands[index], type_, is_explicit=False, position=position)
+        if self._collations.default and name in _BY_COLLATION and not resolved.is_collated:
+            arguments = operands = self._collations.defaulted(operands)
+            resolved = replace(resolved, is_collated=True)
         if resolved.is_collated or self._collations.explicit:
             return self._collated(arguments, operands, resolved, position)
         return operands, resolved
@@ -624,6 +641,10 @@ class Builder:
         position: int | None = None,
     ) -> plan.AggregateCall:
         """A call of an aggregate function, or of a window function that will be part of a WindowCall."""
+        if self._collations.default and order_by:  # with DISTINCT or WITHIN GROUP, keys must stay among the arguments
+            order_by = list(map(self._with_default, order_by))
+            keys = [key.expression for key in order_by]
+            arguments = [key if (key := self._collations.defaulted([item])[0]) in keys else item for item in arguments]
         arguments, resolved = self._resolved(name, arguments, position)
         if is_distinct or resolved.overload.operation in COMPARING:
             self.require_comparable(arguments, position)

@@ -1,7 +1,10 @@
 """Which collation an expression has, by the rules of SQL. The collation is part of the expression's type.
 
 One that COLLATE names is explicit, and so is that of anything computed from such an expression. It wins over those of
-columns, which win over none. Two different ones of the same rank conflict.
+columns, which win over the database's default. Two different ones of the same rank conflict.
+
+Where the database has a locale, a column gets the default when it is defined, so that its indexes have that order. Any
+other text gets it only where its order or case matters.
 """
 
 from __future__ import annotations
@@ -20,13 +23,21 @@ def is_collatable(type_: Type) -> bool:
 
 
 def with_collation(type_: Type, collation: Collation | None) -> Type:
-    """The type of texts, or of arrays of them, under a collation. A built-in one by code point is the same as none. Any
-    other type is returned as it is."""
+    """The type of texts, or of arrays of them, under a collation. A built-in one by code point is the same as none,
+    unless the database has another default. Any other type is returned as it is."""
     if type_.element is not None:
         return replace(type_, element=with_collation(type_.element, collation))
     if not type_.is_text:
         return type_
-    return replace(type_, collation=collation if collation and (collation.id or collation.locale) else None)
+    is_kept = collation and (collation.id or collation.locale or collation.overrides_default)
+    return replace(type_, collation=collation if is_kept else None)
+
+
+def with_default(type_: Type, default: Collation | None) -> Type:
+    """The type under the database's collation, unless it has one. The catalog's names always go by code point."""
+    if default is None or type_.innermost.collation is not None or type_.innermost.name in ("name", "char"):
+        return type_
+    return with_collation(type_, default)
 
 
 def declared_with(type_: Type, collation: Collation, position: int | None = None) -> Type:
@@ -52,6 +63,15 @@ class Derivation:
 
     def __init__(self) -> None:
         self.explicit: dict[int, tuple[plan.Expression, Collation]] = {}
+        self.default: Collation | None = None  # of the database
+
+    def defaulted(self, expressions: Sequence[plan.Expression]) -> list[plan.Expression]:
+        """Values that are ordered together, under the default if none has a collation. The fields of a collection keep
+        the order that documents give them."""
+        texts = [item for item in expressions if is_collatable(item.type)]
+        if any(isinstance(item, plan.Field) or with_default(item.type, self.default) is item.type for item in texts):
+            return list(expressions)
+        return [under(item, self.default) for item in expressions]
 
     def named(self, expression: plan.Expression, collation: Collation) -> plan.Expression:
         """The expression with an explicit collation."""
@@ -78,7 +98,8 @@ class Derivation:
         if (explicit := self.explicit_of(expressions, position)) is not None:
             return explicit
         found = [collation for item in expressions if (collation := item.type.innermost.collation) is not None]
-        if is_compared and len(set(found)) > 1:
+        found = [collation for collation in found if not collation.is_default] or found
+        if is_compared and len({one if one.id or one.locale else None for one in found}) > 1:
             raise IndeterminateCollation(
                 "could not determine which collation to use for string comparison; name one with COLLATE",
                 position=position,

@@ -125,6 +125,20 @@ class Collation(IgnoresCommentAndOwner, PublicStruct, frozen=True):
     is_deterministic: bool = True
     comment: str = ""
     owned_by: str = ""
+    overrides_default: bool = False  # a built-in one by code point, in a database whose default is another order
+
+    _COMPARED = slice(-3)
+
+    @property
+    def is_default(self) -> bool:
+        """Whether it is that of the database, which yields to any other."""
+        return not self.id and self.name == "default"
+
+    @property
+    def is_of_libc(self) -> bool:
+        """Whether it is the default of a database with that provider, which changes case letter by letter. Its locale
+        is spelled "en_US", and that of the provider ICU "en-US"."""
+        return self.is_default and "_" in self.locale
 
 
 class UserRange(IgnoresCommentAndOwner, PublicStruct, frozen=True):

@@ -19,7 +19,7 @@ from phantomdb.core.catalog.maps import PersistentMap
 from phantomdb.core.catalog.objects import Column, Domain, Partition, RoleDefinition, Schema, SchemaObject, Table, View
 from phantomdb.core.catalog.partitions import tree
 from phantomdb.core.catalog.system.members import Constraint, IndexEntry, Member, TriggerEntry
-from phantomdb.core.catalog.system.oids import FIRST, HASHED, PARTS, HashedOids
+from phantomdb.core.catalog.system.oids import COLLATIONS, FIRST, HASHED, PARTS, HashedOids
 from phantomdb.core.types import Collation, Composite, Type
 
 T = TypeVar("T")
@@ -202,7 +202,8 @@ def _collations(_directory: Directory, member: Member) -> list[Collation]:
         types.append(item.type)
     elif isinstance(item, View | Composite):
         types += item.column_types if isinstance(item, View) else item.types
-    return [collation for type_ in types if (collation := type_.innermost.collation) and not collation.id]
+    found = filter(None, [type_.innermost.collation for type_ in types])
+    return [collation for collation in found if not collation.id and collation.name not in COLLATIONS]
 
 
 _recent: list[tuple[str, Directory]] = []  # with the names of their databases, the newest first

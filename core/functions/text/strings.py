@@ -150,18 +150,25 @@ def _initcap(text: str) -> str:
     return "".join(letters)
 
 
+def _has_dotless_i(type_: Type) -> bool:
+    """Whether the text is Turkish or Azerbaijani. Only these change the case of ASCII in their own way."""
+    return type_.collation is not None and type_.collation.locale.lower().startswith(("tr", "az"))
+
+
 def _define_case(name: str, case: str, plain: Callable[[str], str], template: str, summary: str) -> None:
     """Adds a function that changes the case of a text: as the language does, if the text has a collation."""
 
     def for_types(types: Sequence[Type]) -> Callable[[str], str]:
         if (collation := types[0].collation) is None or not collation.locale:
             return plain
+        if collation.is_of_libc and not _has_dotless_i(types[0]):
+            return plain
         from phantomdb.core.types.collators import in_case  # ICU takes long to load
 
         return in_case(case, collation.locale)
 
     def duckdb(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
-        return fast(ASCII, template)(arguments, types, result) if not types[0].has_key else None
+        return fast(ASCII, template)(arguments, types, result) if not _has_dotless_i(types[0]) else None
 
     scalar(
         name,

@@ -347,6 +347,8 @@ class Compiler:
         self.schema, self.fragments, self.variables, self.meter = schema, fragments, variables, meter
         self.parameter_count = parameter_count  # Slots in use
         self.builder = Builder()
+        if (database := schema.catalog.database(schema.audience.database)) is not None:
+            self.builder.set_default_collation(database.collation)
         self.common_tables = count(1 << 20)  # above the numbers of those in inlined functions
         self.calls_routines = self.calls_python = False
         self.tables: set[int] = set()  # that the current root field reads

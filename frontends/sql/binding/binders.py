@@ -55,6 +55,7 @@ class BaseQueryBinder(ABC):
     ) -> None:
         self.builder, self.names = builder, names
         builder.extensions = frozenset(names.extensions)
+        builder.set_default_collation(names.database.collation)
         self.may_have_effects = may_have_effects  # lock and change rows; False for plans that the catalog stores
         self.as_of = dict(as_of or {})
         self.past: dict[int, Names] = {}  # by the locations of AS OF: names at that timestamp

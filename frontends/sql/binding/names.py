@@ -213,7 +213,7 @@ class Names:
 
         path = names_of(name)
         schema, last = self.schema_in(path, position), path[-1]
-        found = built_in_collation(last) if schema in ("", "pg_catalog") else None
+        found = built_in_collation(last, self.database.collation) if schema in ("", "pg_catalog") else None
         if found is None:
             found = self._meant(partial(self.catalog.find_object, (Collation,)), last, schema, position)
         if found is None:
@@ -225,10 +225,10 @@ class Names:
 
     def collated(self, type_: Type, node: pg.ColumnDef | pg.CreateDomainStmt) -> Type:
         """Returns the type of a definition that may have COLLATE. Raises UndefinedObject or DatatypeMismatch."""
-        if (clause := node.get("collClause")) is None:
-            return type_
-        from phantomdb.core.plans.collations import declared_with
+        from phantomdb.core.plans.collations import declared_with, with_default
 
+        if (clause := node.get("collClause")) is None:
+            return with_default(type_, self.database.collation)
         position = clause.get("location")
         return declared_with(type_, self.collation(clause["collname"], position), position)
 

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
+
+from msgspec.structs import replace
 
 from phantomdb.core import context
 from phantomdb.core.access.owners import with_owner
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.collations import default_collation
 from phantomdb.core.catalog.definition import create_database
 from phantomdb.core.catalog.kinds.dropping import drop_objects
 from phantomdb.core.catalog.objects import Database
@@ -18,9 +21,14 @@ from phantomdb.core.errors.statements import (
     DependentObjects,
     FeatureNotSupported,
     InsufficientPrivilege,
+    InvalidObjectDefinition,
+    InvalidParameterValue,
     UndefinedDatabase,
 )
+from phantomdb.core.query.notices import warning
 from phantomdb.core.roles import OWNER, Role
+from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS
+from phantomdb.core.types import Collation
 from phantomdb.frontends.sql.definitions.nodes import only, option_text, options
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 
@@ -35,7 +43,8 @@ _AS_ALL_DATABASES = {
     "connection_limit": ("-1",),
     "tablespace": ("pg_default",),
 }
-_WITHOUT_EFFECT = "lc_collate lc_ctype locale locale_provider tablespace connection_limit strategy".split()
+_WITHOUT_EFFECT = ("tablespace", "connection_limit", "strategy")
+_OF_LOCALES = ("locale", "lc_collate", "lc_ctype", "icu_locale", "locale_provider")
 _EMPTY_TEMPLATES = ("template0", "template1")
 
 
@@ -57,6 +66,7 @@ def bind_create_database(ddl: DdlContext, node: pg.CreatedbStmt) -> None:
     given = chosen.pop("template", {})
     template = option_text(given) if "arg" in given else None  # DEFAULT has no argument
     owner = chosen.pop("owner", {})
+    locale = {word: option_text(option) for word in _OF_LOCALES if "arg" in (option := chosen.pop(word, {}))}
     for word, option in chosen.items():
         if word == "if_not_exists" or _holds_anyway(word, option):
             continue
@@ -67,12 +77,49 @@ def bind_create_database(ddl: DdlContext, node: pg.CreatedbStmt) -> None:
     if "if_not_exists" in chosen and ddl.names.catalog.database(name) is not None:
         ddl.notice(f'database "{name}" already exists, skipping')
     elif template is None or template.lower() in _EMPTY_TEMPLATES:
-        _add_database(ddl, partial(create_database, name=name), owner)
+        _add_database(ddl, partial(_created, name, _default_collation(ddl, locale), locale), owner)
     else:
         original = ddl.names.catalog.database(template)
         if ddl.rights is not None and original is not None and not ddl.rights.owns(original):
             raise InsufficientPrivilege(f'permission denied to copy database "{template}"')
+        if original and locale.keys() - {"lc_ctype"} and _default_collation(ddl, locale) != original.collation:
+            ddl.notice(warning(f'the copy keeps the locale of "{template}"; for another one use TEMPLATE template0'))
         _add_database(ddl, partial(copy_database, name=name, template=template), owner)
+
+
+def _default_collation(ddl: DdlContext, locale: Mapping[str, str]) -> Collation | None:
+    """Returns the collation that the options ask for; None for code points. Earlier releases took any LOCALE and
+    LC_COLLATE, so one that cannot be obeyed only gives a warning."""
+    provider = locale.get("locale_provider", "libc").lower()
+    if provider != "icu" and "icu_locale" in locale:
+        raise InvalidObjectDefinition("ICU locale cannot be specified unless locale provider is ICU")
+    written = locale.get("icu_locale" if provider == "icu" else "lc_collate", locale.get("locale", "C"))
+    try:
+        collation = default_collation(written, is_of_libc=provider != "icu")
+    except InvalidParameterValue as error:
+        if "icu_locale" in locale:
+            raise
+        ddl.notice(warning(f"the database orders texts by code point: {error}"))
+        return None
+    caller = context.caller()
+    if collation and caller and caller[0].engine.store.allowed_format() < FORMAT_OF_DEFINITIONS:
+        ddl.notice(warning("the database orders texts by code point: a locale needs `phantomdb cluster finalize`"))
+        return None
+    return collation
+
+
+def _created(name: str, collation: Collation | None, locale: Mapping[str, str], catalog: Catalog) -> Change:
+    change = create_database(catalog, name)
+    if collation is None:
+        return change
+    both = locale.get("locale", "C")
+    database = replace(
+        cast("Database", change.catalog.get(change.created)),
+        collation=collation,
+        lc_collate=locale.get("lc_collate", both),
+        lc_ctype=locale.get("lc_ctype", both),
+    )
+    return change._replace(catalog=change.catalog.with_object(database))
 
 
 def _add_database(ddl: DdlContext, create: Callable[[Catalog], Change], owner: pg.DefElem) -> None:

@@ -403,7 +403,7 @@ def bind_create_as(ddl: DdlContext, node: pg.CreateTableAsStmt) -> None:
     if len(names) > len(query.names):
         raise SyntaxFailure("too many column names were specified", position=location_of(query_node))
     columns = tuple(
-        ColumnDefinition(shown, _kept_type(ddl.names.catalog, query.plan, column))
+        ColumnDefinition(shown, ddl.names.collated(_kept_type(ddl.names.catalog, query.plan, column), {}))
         for shown, column in zip([*names, *query.names[len(names) :]], query.columns, strict=True)
     )
 

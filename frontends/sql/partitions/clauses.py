@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
@@ -18,6 +19,7 @@ from phantomdb.core.errors.statements import (
     InvalidObjectDefinition,
 )
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.collations import under, with_default
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import Written, column_of
@@ -40,13 +42,17 @@ def bind_partitioning(ddl: DdlContext, table: Table, node: pg.PartitionSpec) -> 
     key = []
     for place, item in enumerate(node["partParams"]):
         part = item["PartitionElem"]
-        if "collation" in part and ddl.names.collation(part["collation"]).locale:
+        named = ddl.names.collation(part["collation"]) if "collation" in part else None
+        if named is not None and named.locale and not named.is_default:
             raise FeatureNotSupported("COLLATE in a partition key is not supported; give the column that collation")
         if "name" in part:
             key.append(StoredExpression(part["name"], x.plan_column(column_of(table, part["name"], part["location"]))))
         else:
             written = Written.enclosed(ddl.statement, part["expr"], place == 0)
             key.append(x.indexed(ddl.queries, written, x.Columns.of(table)))
+        if (default := ddl.names.database.collation) and node["strategy"] == "PARTITION_STRATEGY_RANGE":
+            collation = named or with_default(key[-1].bound.type, default).innermost.collation
+            key[-1] = key[-1].changed(partial(under, collation=collation))
     partitioning = Partitioning(node["strategy"].removeprefix("PARTITION_STRATEGY_").lower(), tuple(key))
     require_key(table, partitioning)
     return partitioning

@@ -112,7 +112,8 @@ def bind_create_partition(
         require_same_life(catalog, replace(root, schema=schema), root)
         not_null = set()
         for column in (element["ColumnDef"] for element in elements if "ColumnDef" in element):
-            if "collClause" in column and ddl.names.collation(column["collClause"]["collname"]).locale:
+            collation = ddl.names.collation(column["collClause"]["collname"]) if "collClause" in column else None
+            if collation is not None and collation.locale and not collation.is_default:
                 raise FeatureNotSupported("a column of a partition has the collation of its table")
             kinds = {item["Constraint"]["contype"] for item in column.get("constraints", ())}
             if kinds & {"CONSTR_DEFAULT", "CONSTR_GENERATED", "CONSTR_IDENTITY"}:

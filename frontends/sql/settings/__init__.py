@@ -239,7 +239,7 @@ SETTINGS: dict[str, Setting] = {
     "intervalstyle": Setting("postgres", _interval_style, "how intervals are shown", _scope),
     "is_superuser": fixed("on", "whether the user may do everything"),
     "jit": switch("jit", "off", "no effect"),
-    "lc_collate": fixed("C", "order of texts that have no collation: by code point"),
+    "lc_collate": fixed("C", "order of texts that have no collation, as `CREATE DATABASE` has set it"),
     "lc_ctype": fixed("C", "as `pg_database` shows it; `upper()` and `lower()` know all of Unicode"),
     "lc_messages": only("lc_messages", "C", "language of messages"),
     "lock_timeout": Setting(
@@ -327,6 +327,8 @@ def value_of(session: Session, name: str) -> str:
         )
     if name == "session_authorization":
         return session.identity.session_user
+    if name in ("lc_collate", "lc_ctype") and (database := session.catalog.database(session.name)) is not None:
+        return database.lc_collate if name == "lc_collate" else database.lc_ctype
     if name == "is_superuser":
         return "on" if session.identity.role is Role.ADMIN else "off"
     if (

@@ -183,8 +183,9 @@ def _properties(context: VirtualContext, of: Table, column: Column) -> dict[str,
         if column.generated is None
         else {"is_generated": "ALWAYS", "generation_expression": text}
     )
-    if column.type.innermost.collation or column.collation:
-        row |= _collation(context, column.type.innermost.collation or Collation(0, 0, column.collation, ""))
+    collation = column.type.innermost.collation or Collation(0, 0, column.collation or "default", "")
+    if not collation.is_default:
+        row |= _collation(context, collation)
     if column.element_domain is not None:
         row |= type_names(context, oids.oid(column.element_domain, oids.ARRAY))
     if column.domain is not None:

@@ -39,10 +39,15 @@ def _namespaces(context: VirtualContext) -> Iterator[Row]:
 )
 def _databases(context: VirtualContext) -> Iterator[Row]:
     for database in context.catalog.databases():
+        icu_locale = None if database.collation is None or database.collation.is_of_libc else database.collation.locale
         yield {
             "oid": oid(database.id),
             "datname": database.name,
             "datdba": owner_oid(context.catalog, database),
+            "datlocprovider": "i" if icu_locale else "c",
+            "datcollate": database.lc_collate,
+            "datctype": database.lc_ctype,
+            "daticulocale": icu_locale,
             "datacl": acl_of(context.catalog, database),
         }
 
