@@ -47,11 +47,14 @@ def test_every_class_and_field_is_released_or_known_to_be_newer() -> None:
     released = {tag: set(names) for tag, *names in map(str.split, lines)}
     released["Sequence"].add("restart_counter")  # it is stored in a row of its own, never in the object
     released["Database"].add("usages")  # likewise
-    assert set(codec._tags().values()) - released.keys() - {"Usage"} == newer._CLASSES | newer._CLASSES_5
+    assert (
+        set(codec._tags().values()) - released.keys() - {"Usage"}
+        == newer._CLASSES | newer._CLASSES_5 | newer._CLASSES_6
+    )
     none = frozenset[str]()
     assert {tag: added for tag, names in released.items() if (added := codec._shape(tag).checks.keys() - names)} == {
-        tag: newer._FIELDS.get(tag, none) | newer._FIELDS_5.get(tag, none)
-        for tag in released.keys() & {*newer._FIELDS, *newer._FIELDS_5}
+        tag: newer._FIELDS.get(tag, none) | newer._FIELDS_5.get(tag, none) | newer._FIELDS_6.get(tag, none)
+        for tag in released.keys() & {*newer._FIELDS, *newer._FIELDS_5, *newer._FIELDS_6}
     }
 
 
