@@ -99,6 +99,10 @@ class Instance:
                 self._queries = QueryEngine(self.store, self.shortcuts, self.session)
                 if self.store.replica is None and not (self.store.options.read_only or self.store.is_attached):
                     self.rebuild_outdated()
+                elif self.store.options.read_only and self._queries.may_have_outdated_keys():
+                    from phantomdb.core.query.outdated_keys import warn_of_stems
+
+                    warn_of_stems(self._queries)
             return self._queries
 
     def rebuild_outdated(self) -> None:

@@ -22,12 +22,14 @@ from phantomdb.core.catalog.work import (
     ConvertColumn,
     CopyRows,
     DropRange,
+    FillColumn,
     MoveRows,
     RebuildIndex,
     RewriteRows,
     RowWork,
 )
 from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedObject
+from phantomdb.core.indexes import stems
 from phantomdb.core.indexes.keys import format_at
 from phantomdb.core.indexes.method import expression_of
 from phantomdb.core.indexes.registry import check_operator_class, is_built_in, method_named, method_of, structures_for
@@ -83,6 +85,7 @@ def with_key_formats(before: Catalog, change: Change, allowed_format: int) -> Ch
                 index = wanted
             indexes.append(index)
         after = replace(_with_key(table, formats) if is_written_anew else table, indexes=tuple(indexes))
+        after = stems.with_stemmer(after, old)
         if old is not None and needs_rewrite:
             work = [RewriteRows(old, after), *[item for item in work if item != MoveRows(number)]]
         if after != catalog.get(number):
@@ -194,7 +197,7 @@ def is_outdated(index: Index, table: Table) -> bool:
 
 def outdated(table: Table) -> Iterator[int]:
     """The ids of a table's outdated keys that this process can build again: its own for the primary key, then those of
-    indexes."""
+    indexes, then STEMS."""
     if not all(is_registered(column.type) for column in table.columns):  # today's formats are unknown
         return
     if table.key_formats != _key_formats(table):
@@ -202,6 +205,8 @@ def outdated(table: Table) -> Iterator[int]:
     for index in table.indexes:
         if index.state is not IndexState.DROPPING and is_outdated(index, table):
             yield index.id
+    if stems.has_outdated_stems(table):
+        yield stems.STEMS
 
 
 def rebuilt(catalog: Catalog, table_id: int, number: int) -> Change:
@@ -210,6 +215,8 @@ def rebuilt(catalog: Catalog, table_id: int, number: int) -> Change:
     table = catalog.get(table_id)
     if not isinstance(table, Table) or number not in outdated(table):
         return Change(catalog)
+    if number == stems.STEMS:
+        return _stemmed_again(catalog, table)
     if number == table.id:
         # The rewrite makes all entries anew, which only today's formats allow.
         indexes = tuple([_renewed(index, table) for index in table.indexes])
@@ -220,6 +227,16 @@ def rebuilt(catalog: Catalog, table_id: int, number: int) -> Change:
         [_rebuilding(_renewed(index, table), table, work) if index.id == number else index for index in table.indexes]
     )
     return Change(catalog.with_object(replace(table, indexes=indexes)), tuple(work))
+
+
+def _stemmed_again(catalog: Catalog, table: Table) -> Change:
+    """Indexes come first, since a change of a row finds its old entries by computing them."""
+    work: list[RowWork] = []
+    stemming = [index for index in stems.stemming_indexes(table) if index.state is not IndexState.DROPPING]
+    indexes = tuple([_rebuilding(index, table, work) if index in stemming else index for index in table.indexes])
+    work += [FillColumn(table.id, column.id) for column in stems.generated_columns(table)]
+    after = replace(table, indexes=indexes, stemmer=stems.todays_stemmer())
+    return Change(catalog.with_object(stems.with_marks(after, stems.written_columns(table))), tuple(work))
 
 
 def _renewed(index: Index, table: Table) -> Index:

@@ -134,13 +134,20 @@ class QueryEngine:
         return self.store.allowed_format() < FORMAT_OF_TYPES
 
     def may_have_outdated_keys(self) -> bool:
-        """Whether some key is more than plain values in order, and so may have an outdated format. This test spares
-        most databases the import of the modules that find out."""
+        """Whether a table has stems, or a key that is more than plain values in order. These may have an outdated
+        format. This test spares most databases the import of the modules that find out."""
         try:
             tables = [item for item in self.tables.catalogs.as_of(0).objects.values() if isinstance(item, Table)]
         except PhantomError:  # the first statement reports it
             return False
         for table in tables:
+            if any(column.generated or not column.type.innermost.is_primitive for column in table.columns) or any(
+                part.expression for index in table.indexes for part in index.columns
+            ):
+                from phantomdb.core.indexes.stems import holds_stems
+
+                if holds_stems(table):
+                    return True
             keyed = [part.type_in(table) for index in table.indexes for part in index.columns]
             keyed += [column.type for column in table.columns if column.id in table.key_columns]
             if any(type_.has_key for type_ in keyed) or any(

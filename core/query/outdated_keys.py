@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import DatabaseClosed, PhantomError
 from phantomdb.core.indexes.formats import outdated, rebuilt
+from phantomdb.core.indexes.stems import STEMS, stems_warning, with_marks
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
@@ -48,12 +49,30 @@ def rebuild_outdated(engine: QueryEngine, open_session: Callable[[str], _Session
             _report(engine, table, number, error)
     if keys:
         engine.upkeep.resume_builds()
+    warn_of_stems(engine)
+
+
+def warn_of_stems(engine: QueryEngine) -> None:
+    """Names each table that still has stems of another stemmer, in the log and in stats()."""
+    for table in engine.tables.catalogs.as_of(0).objects.values():
+        if isinstance(table, Table) and (message := stems_warning(table)) is not None:
+            import logging
+
+            logging.getLogger(LOGGER).warning(message)
+            engine.upkeep.note_outdated(table.id, STEMS, message)
 
 
 def _rebuild(session: _Session, table: int, number: int, rows: RowTransaction) -> None:
     from phantomdb.core.tables.work import put_off_builds
+    from phantomdb.core.tables.work.reading import is_empty
 
-    session.define(rows, lambda catalog: put_off_builds(rows, rebuilt(catalog, table, number))[0])
+    def apply(catalog: Catalog) -> Change:
+        change = rebuilt(catalog, table, number)
+        if number == STEMS and is_empty(rows, table):
+            change = change._replace(catalog=change.catalog.with_object(with_marks(change.catalog.table(table), ())))
+        return put_off_builds(rows, change)[0]
+
+    session.define(rows, apply)
 
 
 def _report(engine: QueryEngine, table: Table, number: int, error: PhantomError) -> None:
@@ -61,8 +80,9 @@ def _report(engine: QueryEngine, table: Table, number: int, error: PhantomError)
 
     name = next((index.name for index in table.indexes if index.id == number), table.primary_key_name)
     cause = " ".join(filter(None, (f"{error}.", getattr(error, "detail", None))))
+    what = "a generated column or index with stems" if number == STEMS else f'index "{name}"'
     message = (
-        f'index "{name}" of table "{table.name}" has an outdated format and could not be built again: {cause} '
+        f'{what} of table "{table.name}" has an outdated format and could not be built again: {cause} '
         f'No row is lost. Mend the cause, then run REINDEX TABLE "{table.name}"'
     )
     logging.getLogger(LOGGER).warning(message)

@@ -30,6 +30,7 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.work import BuildIndex
 from phantomdb.core.errors import DatabaseClosed, SnapshotTooOld
 from phantomdb.core.indexes.formats import outdated
+from phantomdb.core.indexes.stems import STEMS, stems_warning
 from phantomdb.core.support import clock
 from phantomdb.core.tables.sweep import Swept, sweep_table
 from phantomdb.core.tables.temporary import left_ids, remove_left
@@ -145,8 +146,8 @@ class Upkeep:
             error, swept = next(iter(list(self._errors.values())), None), self._swept
             noted = dict(self._outdated)
         for (number, key), message in noted.items():
-            if error is None and isinstance(table := catalog.get(number), Table) and key in outdated(table):
-                error = message
+            if error is None and isinstance(table := catalog.get(number), Table):
+                error = stems_warning(table) if key == STEMS else message if key in outdated(table) else None
         builds = [(item, running.get(item, 0)) for item in dict.fromkeys([*running, *waiting])]
         return {
             "index_builds": [

@@ -22,7 +22,7 @@ LANGUAGES = tuple(
     yiddish""".split()
 )
 NAMES = (SIMPLE, *LANGUAGES)
-_ALGORITHMS = {"dutch": "dutch_porter"}  # Snowball has given the name "dutch" to another algorithm
+_DUTCH = "dutch_porter"  # Snowball 3 has given the name "dutch" to another algorithm
 _WITH_ENGLISH = frozenset({"hindi", "russian"})  # their words in ASCII are taken for English
 _STOP_WORDS = Path(__file__).with_name("stop_words")  # importlib.resources would import tempfile, zipfile and more
 _STEMMED_BYTES_MAX = 1000
@@ -51,7 +51,8 @@ class Dictionary:
         if not hasattr(self._of_thread, "stemmer"):
             import Stemmer
 
-            self._of_thread.stemmer = Stemmer.Stemmer(_ALGORITHMS.get(self.language, self.language), 0)
+            is_renamed = self.language == "dutch" and _DUTCH in Stemmer.algorithms()
+            self._of_thread.stemmer = Stemmer.Stemmer(_DUTCH if is_renamed else self.language, 0)
         stemmed: str = self._of_thread.stemmer.stemWord(word)
         return stemmed or word
 
@@ -121,7 +122,10 @@ def dictionary(name: str) -> Dictionary:
 
 @cache
 def version() -> str:
-    """Changes whenever a text may get other lexemes. An index records it, and is built again if it differs."""
+    """Changes whenever a text may get other lexemes. Indexes and tables record it: core/indexes/stems.py."""
     import Stemmer
 
-    return f"{_ANALYSIS_VERSION}, stems {Stemmer.version()}"
+    stems = Stemmer.version()
+    if stems == "2.0.1":  # which both 2.2 and 3.0 answer
+        stems = "3.0.0" if _DUTCH in Stemmer.algorithms() else "2.2.0"
+    return f"{_ANALYSIS_VERSION}, stems {stems}"

@@ -39,6 +39,10 @@ T = TypeVar("T")
 INTERRUPT_INTERVAL_S = 0.1  # between checks for Ctrl-C
 # These statements may change which names exist.
 _DEFINING = ("CREATE", "ALTER", "DROP", "SET", "ROLLBACK", "IMPORT")
+_INSERT = re.compile(r'^INSERT INTO ((?:(?:[a-z_]\w*|"[^"\n]+")\.)?(?:[a-z_]\w*|"[^"\n]+")) ', re.MULTILINE)
+_COLUMNS_OF_LEXEMES = """
+    SELECT relname, attname FROM pg_attribute JOIN pg_class ON pg_class.oid = attrelid
+    WHERE attrelid = to_regclass($1) AND attgenerated = '' AND atttypid IN ('tsvector'::regtype, 'tsquery'::regtype)"""
 _ENCODING = re.compile(r"\s*(?:--[^\n]*\n\s*)*SET client_encoding = '\w+';")
 # Server-side programs, which a PostgreSQL dump defines before the rows.
 _PROGRAMS = re.compile(
@@ -82,6 +86,7 @@ class ShellState:
         self.include_depth = 0
         self._grantor: str | None = None  # of a script's SET SESSION AUTHORIZATION
         self._grants: GrantOrder | None = None  # while a script grants
+        self._filled_tables: set[str] = set()
         self.skipped_count = 0  # statements of a script that are not supported, and were passed over with a warning
         self.is_script = not is_interactive and data is None
         self.collected: Collected | None = None  # while a COPY FROM STDIN gets its lines
@@ -139,6 +144,17 @@ class ShellState:
         self.end_grants()
         if not (self.is_script and _ENCODING.match(text)):  # the script has been decoded already
             self._execute_now(text, data)
+        if self.is_script and "'''" in text and (insert := _INSERT.search(text)):  # as a lexeme begins in a literal
+            self._warn_of_stems(insert[1])
+
+    def _warn_of_stems(self, table: str) -> None:
+        """Gives the warning of COPY for a dump that has INSERT instead, once for each table."""
+        if table not in self._filled_tables:
+            from phantomdb.core.indexes.stems import other_stems
+
+            self._filled_tables.add(table)
+            for name, column in self.sql.execute(_COLUMNS_OF_LEXEMES, [table]).fetchall():
+                self.complain(f"WARNING:  {other_stems(name, [column])}")
 
     def end_grants(self) -> None:
         """Runs the grants of a script that still wait for their grantors' options."""

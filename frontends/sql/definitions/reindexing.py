@@ -5,13 +5,17 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
+from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import parts as parts_of
 from phantomdb.core.catalog.objects import Index, Table
 from phantomdb.core.catalog.partitions.tree import root_of
+from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import UndefinedObject, UndefinedTable
+from phantomdb.core.indexes import stems
 from phantomdb.core.indexes.formats import outdated, rebuilt
 from phantomdb.core.indexes.registry import method_of
 from phantomdb.core.plans import plan
+from phantomdb.core.query.notices import warning
 from phantomdb.frontends.sql.definitions.alterations import find, find_index
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName
 from phantomdb.frontends.sql.definitions.steps import DdlContext
@@ -55,10 +59,21 @@ def bind_reindex(ddl: DdlContext, node: pg.ReindexStmt) -> None:
         for table in tables
         if (numbers := {index.id for index in table.indexes if number in (None, index.id) and _may_gain(index, table)})
     ]
+    for table in tables if number is None else ():
+        written = stems.written_columns(table)
+        if written and stems.has_outdated_stems(table):
+            ddl.notice(warning(stems.other_stems(table.name, [column.name for column in written])))
+        elif node["kind"] == "REINDEX_OBJECT_TABLE" and any(column.has_other_stems for column in written):
+            ddl.notice(f'the lexemes in table "{table.name}" now count as those of the installed stemmer')
+            steps.append(partial(_unmarked, table=table.id))
     for step in steps:
         ddl.add(step)
     if not steps:
         ddl.notice("REINDEX has nothing to do: an index is never out of step with its table")
+
+
+def _unmarked(catalog: Catalog, table: int) -> Change:
+    return Change(catalog.with_object(stems.with_marks(catalog.table(table), ())))
 
 
 def _stored_index(ddl: DdlContext, name: QualifiedName) -> tuple[int, int]:

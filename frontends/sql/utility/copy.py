@@ -37,6 +37,8 @@ from phantomdb.core.files.files import FileFormat, encoding_named, nesting_check
 from phantomdb.core.files.formats.batches import batches_of
 from phantomdb.core.files.loading.load import load_batches
 from phantomdb.core.files.loading.replay import Rereading
+from phantomdb.core.indexes.stems import import_warnings
+from phantomdb.core.query.notices import warning
 from phantomdb.core.query.result import Result
 from phantomdb.core.roles import Role
 from phantomdb.core.values.numbers import capped_int
@@ -319,9 +321,10 @@ def _load(
 
     with nesting_checked():
         names, first = read()
-        return Result(
-            tag="COPY", row_count=load_batches(sql.session, table, names, Rereading(first, lambda: read()[1]))
-        )
+        count = load_batches(sql.session, table, names, Rereading(first, lambda: read()[1]))
+    if count:
+        sql.notices += map(warning, import_warnings(table, names))
+    return Result(tag="COPY", row_count=count)
 
 
 def _types(table: Table, names: Sequence[str]) -> list[Type]:

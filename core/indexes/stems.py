@@ -1,0 +1,109 @@
+"""Stems are a stored format: another version of the stemmer gives some words other lexemes, which searches then miss.
+
+A table that holds stems records the version. When that is not today's, its generated columns and indexes are computed
+again (formats.py). Other columns of lexemes do not say from which text they came, so they are marked, and named to the
+user until REINDEX TABLE. An index for text search also records the version in its own `key_formats`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from msgspec.structs import replace
+
+from phantomdb.core.catalog.dependencies import parts
+from phantomdb.core.catalog.objects import Column, Index, Table
+from phantomdb.core.plans import plan
+from phantomdb.core.values import Type
+
+STEMS = 0  # stands for a table's stems among the ids of its keys
+_RELEASED = "1, stems 3.1.0"  # the only version that 0.3.0 had, which therefore is not recorded
+
+
+def todays_stemmer() -> str:
+    """The value of Table.stemmer for stems of this process."""
+    from phantomdb.core.text_search.configurations import version
+
+    return "" if version() == _RELEASED else version()
+
+
+def _has_lexemes(type_: Type) -> bool:
+    inner = type_.innermost
+    return (
+        inner.name in ("tsvector", "tsquery")
+        if inner.composite is None
+        else any(map(_has_lexemes, inner.composite.types))
+    )
+
+
+def _may_stem(definition: object) -> bool:
+    """Whether a definition has a call that takes or gives lexemes, or looks a word up in a dictionary."""
+    return any(
+        isinstance(part, plan.Call)
+        and (part.name == "ts_lexize" or any(_has_lexemes(value.type) for value in (part, *part.arguments)))
+        for part in parts(definition)
+    )
+
+
+def written_columns(table: Table) -> list[Column]:
+    """The columns whose lexemes a program or trigger writes."""
+    return [column for column in table.columns if column.generated is None and _has_lexemes(column.type)]
+
+
+def generated_columns(table: Table) -> list[Column]:
+    return [column for column in table.columns if column.generated is not None and _may_stem(column.generated)]
+
+
+def stemming_indexes(table: Table) -> list[Index]:
+    """The indexes that depend on the stemmer in a way that their own formats do not record."""
+    return [
+        index
+        for index in table.indexes
+        if _may_stem((index.predicate, *[part.expression for part in index.columns if index.structure != "text"]))
+    ]
+
+
+def holds_stems(table: Table) -> bool:
+    return bool(written_columns(table) or generated_columns(table) or stemming_indexes(table))
+
+
+def has_outdated_stems(table: Table) -> bool:
+    return holds_stems(table) and table.stemmer != todays_stemmer()
+
+
+def with_stemmer(table: Table, old: Table | None) -> Table:
+    """A changed table, with today's stemmer if it has held no stems before."""
+    if holds_stems(table) and (old is None or not holds_stems(old)):
+        return replace(table, stemmer=todays_stemmer())
+    return table
+
+
+def with_marks(table: Table, marked: Iterable[Column]) -> Table:
+    """The table in which exactly these columns are marked as having other stems."""
+    numbers = {column.id for column in marked}
+    return replace(table, columns=tuple([replace(one, has_other_stems=one.id in numbers) for one in table.columns]))
+
+
+def stems_warning(table: Table) -> str | None:
+    """What the user must do about a table's stems; None if they are all today's."""
+    if has_outdated_stems(table):
+        return (
+            f'table "{table.name}" has stems of another version of PyStemmer, so searches miss some words: '
+            f'open the database for writing, or run REINDEX TABLE "{table.name}"'
+        )
+    if marked := [column.name for column in written_columns(table) if column.has_other_stems]:
+        return f'{other_stems(table.name, marked)}, then run REINDEX TABLE "{table.name}"'
+    return None
+
+
+def import_warnings(table: Table, names: Iterable[str]) -> list[str]:
+    """The warning, if any, for loading these columns from a file, which does not say what has made its stems."""
+    loaded = {column.name for column in written_columns(table)}.intersection(names)
+    return [other_stems(table.name, [name]) for name in sorted(loaded)]
+
+
+def other_stems(table: str, columns: Iterable[str]) -> str:
+    named = ", ".join([f'"{table}"."{column}"' for column in columns])
+    return (
+        f"{named} may have lexemes of another stemmer, which searches miss: compute the values again from their texts"
+    )
