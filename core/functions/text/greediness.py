@@ -1,4 +1,4 @@
-"""PostgreSQL's rules for a regular expression that has lazy quantifiers.
+"""PostgreSQL's rules for a regular expression that has lazy quantifiers or alternatives.
 
 In Python each quantifier is greedy or lazy on its own. In PostgreSQL the first one decides whether the whole match is
 the longest or the shortest, and the others only divide that match among the groups. So two patterns are matched:
@@ -7,17 +7,23 @@ the longest or the shortest, and the others only divide that match among the gro
     (.*?)(\\d+?)(.*?)    finds the extent of the match, abc0
     (.*?)(\\d+)(.*)      divides the extent
 
+Python also takes the first alternative that fits, and PostgreSQL the longest, so (a|ab) is written as (ab|a).
+
 The input is a pattern in Python's syntax, as a list of pieces: a quantifier, a parenthesis, a bar, or any other atom.
 """
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 _GROUPS = ("(", "(?:")
 _CONSTRAINTS = ("(?=", "(?!", "(?<=", "(?<!")
+_WITHOUT_WIDTH = ("(?", "\\b", "\\B", "\\A", "\\Z")  # how constraints and comments begin
+_COUNTS = {"": "1", "?": "0,1", "*": "0,", "+": "1,"}
+_COMPARED_MAX = 50  # alternatives of varying widths, which are compared in pairs
 
 
 @dataclass
@@ -39,6 +45,51 @@ class _Atom:
 
     def has_inner_groups(self) -> bool:
         return any(atom.text == "(" or atom.has_inner_groups() for branch in self.branches for atom in branch)
+
+    def width(self) -> tuple[float, float]:
+        """The fewest and the most characters that the atom matches."""
+        if self.text in _GROUPS:
+            lows, highs = zip(*map(_width, self.branches), strict=True)
+            low, high = min(lows), max(highs)
+        elif self.text.startswith("(?:"):  # a back reference
+            low, high = 0, math.inf
+        else:
+            low = high = int(not self.text.startswith(_WITHOUT_WIDTH))
+        counts = _COUNTS.get(self.count, self.count[1:-1]).split(",")
+        most = float(counts[-1] or math.inf)
+        return low * float(counts[0] or 0), high and most and high * most
+
+
+def _width(branch: list[_Atom]) -> tuple[float, float]:
+    widths = [atom.width() for atom in branch]
+    return sum(low for low, _ in widths), sum(high for _, high in widths)
+
+
+def _by_length(branches: list[list[_Atom]], is_shortest_first: bool) -> list[list[_Atom]]:
+    """Alternatives in the order of their matches' lengths, as far as the pattern tells it. Groups keep their order,
+    which gives them their numbers."""
+    if len(branches) == 1 or sum(_Atom("", [branch]).has_inner_groups() for branch in branches) > 1:
+        return branches
+    widths = {id(branch): _width(branch) for branch in branches}
+    if all(low == high for low, high in widths.values()):
+        return sorted(branches, key=lambda branch: widths[id(branch)], reverse=not is_shortest_first)
+
+    def precedes(one: list[_Atom], other: list[_Atom]) -> bool:
+        short, long = (one, other) if is_shortest_first else (other, one)
+        return widths[id(short)][1] <= widths[id(long)][0] or long[: len(short)] == short
+
+    ordered: list[list[_Atom]] = []
+    for branch in branches[:_COMPARED_MAX]:
+        place = len(ordered)
+        while place and precedes(branch, ordered[place - 1]) and not precedes(ordered[place - 1], branch):
+            place -= 1
+        ordered.insert(place, branch)
+    return ordered + branches[_COMPARED_MAX:]
+
+
+def preferring(pieces: Sequence[str], *, shortest: bool) -> str:
+    """The pattern that tries short matches first, or long ones. The parentheses must be balanced."""
+    return _written(_parsed(iter(pieces)), shortest)
 
 
 def is_lazy(piece: str) -> bool:
@@ -78,6 +129,7 @@ def _prefers_shortest(branches: list[list[_Atom]]) -> bool | None:
 def _written(branches: list[list[_Atom]], all_lazy: bool | None) -> str:
     """Writes branches back as a pattern. `all_lazy`: whether all quantifiers become lazy or greedy; None: they keep
     their own way."""
+    branches = _by_length(branches, bool(all_lazy))
     return "|".join("".join(_written_atom(atom, all_lazy) for atom in branch) for branch in branches)
 
 

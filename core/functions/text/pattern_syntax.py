@@ -21,7 +21,7 @@ from phantomdb.core.errors.statements import (
     InvalidRegularExpression,
 )
 from phantomdb.core.functions.text.expressions import Expression
-from phantomdb.core.functions.text.greediness import extent_and_division, is_lazy
+from phantomdb.core.functions.text.greediness import extent_and_division, is_lazy, preferring
 from phantomdb.core.functions.text.pattern_cache import cached
 from phantomdb.core.functions.text.pattern_limits import require_short
 from phantomdb.core.functions.text.strings import folded
@@ -85,14 +85,33 @@ def _general_test(parts: list[list[str | None]], pattern: str) -> Callable[[str]
 
 # -------------------------------------------------------------------- SIMILAR TO
 
-_UNCHANGED_IN_SIMILAR = set("|*+?{}()")
+_UNCHANGED_IN_SIMILAR = set("|*+?)")
 _MIDDLE_START, _MIDDLE_END = "){1,1}?(", "){1,1}(?:"
 
 
 @cached
 def similar_pattern(pattern: str, escape: str | None = "\\") -> Expression:
-    """The expression must match the whole text. In a pattern of three parts, separated by escape and quote, the middle
-    part is the only group."""
+    """The expression must match the whole text."""
+    return Expression(f"(?:{''.join(_similar_pieces(pattern, escape))})", re.DOTALL, pattern)
+
+
+@cached
+def similar_substring(pattern: str, escape: str | None) -> Expression:
+    """The expression to search with for substring(). Of the three parts between escape and quote, the first matches as
+    little as it can, and then the middle one, which is the only group, as much."""
+    similar_pattern(pattern, escape)  # for its errors
+    pieces = _similar_pieces(pattern, escape)
+    start = pieces.index(_MIDDLE_START) if _MIDDLE_START in pieces else -1
+    end = pieces.index(_MIDDLE_END) if _MIDDLE_END in pieces else len(pieces)
+    first = preferring(pieces[: max(start, 0)], shortest=True)
+    middle, last = preferring(pieces[start + 1 : end], shortest=False), "".join(pieces[end + 1 :])
+    if not (last and _may_take_longest(middle)):
+        return Expression(rf"\A(?:{first})({middle})(?:{last})\Z", re.DOTALL, pattern)
+    source = rf"\A(?>(?:{first})(?=(?:{middle})(?:{last})\Z))({middle})(?=(?:{last})\Z)"
+    return Expression(source, re.DOTALL, pattern, takes_longest=True)
+
+
+def _similar_pieces(pattern: str, escape: str | None) -> list[str]:
     if escape is not None and len(escape) > 1:
         raise InvalidEscapeSequence("invalid escape string: it must be empty or one character")
     require_short(pattern)
@@ -110,7 +129,6 @@ def similar_pattern(pattern: str, escape: str | None = "\\") -> Expression:
                 separators += 1
                 if separators > 2:
                     raise InvalidRegularExpression("an SQL regular expression has at most two separators")
-                # the outer parts match as little as possible, so the middle matches as much as it can
                 pieces.append(_MIDDLE_START if separators == 1 else _MIDDLE_END)
             else:
                 pieces.append(_ESCAPES.get(kept) or re.escape(kept))  # \\m is the start of a word
@@ -119,17 +137,16 @@ def similar_pattern(pattern: str, escape: str | None = "\\") -> Expression:
             pieces.append(bracket)
         elif letter == "(":
             pieces.append("(?:")
+        elif letter in "%_":
+            pieces += ".*" if letter == "%" else "."
+        elif letter == "?" and pieces and pieces[-1][0] in "*+?{":
+            pieces[-1] += letter
+        elif letter == "{" and (count := re.compile(r"[0-9]*,[0-9]*\}|[0-9]+\}").match(pattern, position)):
+            pieces.append(letter + count[0])
+            position = count.end()
         else:
-            pieces.append(
-                {"%": ".*", "_": "."}.get(letter) or (letter if letter in _UNCHANGED_IN_SIMILAR else re.escape(letter))
-            )
-    body = "".join(pieces)
-    if separators == 2:
-        start, end = pieces.index(_MIDDLE_START), pieces.index(_MIDDLE_END)
-        first, middle, last = map("".join, (pieces[:start], pieces[start + 1 : end], pieces[end + 1 :]))
-        shortest = re.sub(r"(?<!\\)([*+?}])", r"\1?", first)
-        body = f"(?:{shortest})({middle})(?:{last})"
-    return Expression(f"(?:{body})", re.DOTALL, pattern)
+            pieces.append(letter if letter in _UNCHANGED_IN_SIMILAR else re.escape(letter))
+    return pieces
 
 
 # -------------------------------------------------------------------- regular expressions
@@ -227,9 +244,11 @@ def regular_expression(pattern: str, flags: str = "", *, is_test: bool = False) 
     pieces = _translate(pattern, is_line_sensitive, bool(options & re.DOTALL), bool(options & re.VERBOSE))
     source = "".join(pieces)
     as_written = Expression(source, options, pattern, takes_longest=not is_test and _may_take_longest(source))
-    if is_test or not any(map(is_lazy, pieces)):
+    if is_test or not ("|" in pieces or any(map(is_lazy, pieces))):
         return as_written
     extent, division = extent_and_division(pieces)
+    if extent == division == source:
+        return as_written
     return Expression(extent, options, pattern, takes_longest=_may_take_longest(extent), division=division)
 
 

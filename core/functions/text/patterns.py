@@ -12,7 +12,13 @@ from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import scalar
 from phantomdb.core.functions.text.duckdb_patterns import like_sql, match_sql, replace_sql, similar_sql, substring_sql
-from phantomdb.core.functions.text.pattern_syntax import LINEAR_PATTERN, like_test, regular_expression, similar_pattern
+from phantomdb.core.functions.text.pattern_syntax import (
+    LINEAR_PATTERN,
+    like_test,
+    regular_expression,
+    similar_pattern,
+    similar_substring,
+)
 from phantomdb.core.values import BOOL, INT, TEXT, array
 from phantomdb.core.values.lengths import limited
 
@@ -321,8 +327,8 @@ def _substring_by(text: str, pattern: str) -> str | None:
 
 
 def _substring_similar(text: str, pattern: str, escape: str) -> str | None:
-    match = similar_pattern(pattern, escape or None).fullmatch(text)
-    return None if match is None else match.group(1 if match.groups() else 0)
+    match = similar_substring(pattern, escape or None).search(text)
+    return None if match is None else match.group(1)
 
 
 scalar(
