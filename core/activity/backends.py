@@ -19,7 +19,7 @@ from phantomdb.core.support.budgets import explained
 from phantomdb.core.support.cancellation import Cancellation
 
 if TYPE_CHECKING:
-    from phantomdb.core.activity.messages import Nodes
+    from phantomdb.core.activity.messages import Nodes, Tls
     from phantomdb.core.notifications.hub import Listener
 
 T = TypeVar("T")
@@ -37,6 +37,7 @@ class Backends:
         self._by_number: WeakValueDictionary[int, Backend] = WeakValueDictionary()
         self.history = History()
         self.nodes: Nodes | None = None  # of a cluster
+        self.connections_max: int | None = None  # of a server
 
     def add(self, backend: Backend) -> None:
         with self._mutex:
@@ -61,6 +62,7 @@ class Backend(BackendRuns):
     # A server sets these. Any thread may call `end`, which ends the connection and with it the transaction, and `wake`,
     # which says that `listener` may have more; only a protocol that can tell its client things unasked has `wake`.
     protocol, address = "embedded", ""
+    tls: Tls | None = None  # None: the protocol does not tell
     trace_parent = ""  # the header of that name
     is_connected = False  # it is listed while it is idle, too
     is_shadow = False  # its client is connected to another node, whose backend has the same number

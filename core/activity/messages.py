@@ -15,6 +15,14 @@ class Login(Struct, frozen=True):
     is_user: bool
 
 
+class Tls(Struct, frozen=True):
+    """The encryption of a connection, as SSLSocket.cipher() gives it. All is None for one without TLS."""
+
+    cipher: str | None = None
+    version: str | None = None
+    bits: int | None = None
+
+
 class SessionReport(Struct):
     """One session. Times are seconds since 1970, or 0 if there is none."""
 
@@ -33,6 +41,7 @@ class SessionReport(Struct):
     text: str = ""
     node: int = 0
     sent: str = ""  # as Backend.sent
+    tls: Tls | None = None
 
 
 class LockReport(Struct):

@@ -74,6 +74,7 @@ def _session(backend: Backend) -> SessionReport | None:
         backend.started_s,
         backend.transaction_started_s if is_inside else running.started_s if running else 0,
         sent=printable(backend.sent[:TEXT_MAX]),
+        tls=backend.tls,
     )
     if not running and (text := backend.fast_text) is not None:
         found.statement_started_s = found.changed_s = max(backend.fast_ended_s, found.transaction_started_s)

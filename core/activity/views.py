@@ -9,6 +9,8 @@ from datetime import UTC, datetime
 from functools import cached_property
 from typing import TYPE_CHECKING
 
+from msgspec.structs import asdict
+
 from phantomdb.core.access.rights import memberships
 from phantomdb.core.activity import reports, texts
 from phantomdb.core.activity.messages import LockReport, Login, Report, SessionReport, StatementReport
@@ -141,6 +143,13 @@ class Viewer:
                     "language": one.language or None,
                 }
             yield row
+
+    def encryption(self) -> Iterator[Row]:
+        for one in self._now().sessions:
+            if self._sees(one.login) and (tls := one.tls) is not None:
+                yield {"pid": one.pid, "ssl": tls.cipher is not None, **asdict(tls)}
+            elif self._is_admin or not one.login.is_user:
+                yield {"pid": one.pid}
 
     def locks(self) -> Iterator[Row]:
         for lock in self._now().locks:

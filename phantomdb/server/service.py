@@ -89,7 +89,8 @@ class Service:
         self.database, self.admission = database, admission
         database.store.key_names = admission.keys.names
         self.options, self.limits = admission.options, admission.http
-        database.queries.shared(Backends).history.slow_s = self.options.slow_statement_s
+        backends = database.queries.shared(Backends)
+        backends.history.slow_s, backends.connections_max = self.options.slow_statement_s, self.options.connections_max
         self._traces = None
         if self.options.traces is not None:
             from phantomdb.server.traces import provider_for

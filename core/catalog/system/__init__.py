@@ -32,6 +32,7 @@ _MODULES = (
     "information.constraints",
     "information.routines",
     "information.features",
+    "information.empty",
     "access",
 )
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import cache
+from itertools import pairwise
 
 from phantomdb.core import context
 from phantomdb.core.access.rights import require_connect, usable_schemas
@@ -41,8 +42,11 @@ from phantomdb.core.errors.statements import (
     UndefinedTable,
 )
 from phantomdb.core.functions.text.quoting import parse_ident, quote_ident
+from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import Type
 from phantomdb.core.values.numbers import read_int
+
+_TYPE_TOKEN = pattern(r'(?s)(?:"[^"]*")+|/\*.*?(?:\*/|$)|--[^\n]*|\[[\s\d]*\]|[^\s".\[/-]+|\S')
 
 
 def catalog() -> Catalog:
@@ -242,9 +246,24 @@ def local_type_name(number: int, modifier: int | None = None) -> str:
     return "???" if is_foreign else type_name(catalog(), number, modifier)
 
 
+def _plain_type_name(text: str) -> str:
+    """A type's name without comments, blanks around its dots, and its database; an array's with one pair of
+    brackets."""
+    words = [word for word in _TYPE_TOKEN.findall(text) if not word.startswith(("/*", "--"))]
+    is_array = False
+    while len(words) > 1 and (words[-1].lower() == "array" or (words[-1][0] == "[" and words[-1][-1] == "]")):
+        is_array = True
+        words.pop()
+    if words[1:4:2] == [".", "."] and parse_ident(words[0]) == [context.current().database]:
+        del words[:2]
+    spaced = [word if "." in (before, word) else f" {word}" for before, word in pairwise([".", *words])]
+    return "".join(spaced) + "[]" * is_array
+
+
 def find_type(text: str) -> int | None:
     if text.strip().isdecimal():
         return read_int(text, 64)
+    text = _plain_type_name(text)
     number = oid_of_name(text)
     if (
         number is not None

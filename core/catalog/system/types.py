@@ -74,7 +74,15 @@ def _named_alone() -> Iterator[TypeRow]:
 
 
 # The words of the standard, which PostgreSQL's parser maps to its own names.
-_SPELLINGS = {"int": "int4", "decimal": "numeric", "char": "bpchar", "float": "float8"}
+_CHARACTERS = ("char", "nchar", "national char", "national character")
+_REAL = pattern(r"^float\s*\(\s*(1?[0-9]|2[0-4])\s*\)")
+_SPELLINGS = {
+    "int": "int4",
+    "float": "float8",
+    **dict.fromkeys(("decimal", "dec"), "numeric"),
+    **dict.fromkeys(_CHARACTERS, "bpchar"),
+    **{f"{name} varying": "varchar" for name in _CHARACTERS},
+}
 _INTERVAL_FIELDS = pattern(
     "interval (year|(year to )?month|day|(day to )?hour|((day|hour) to )?minute|((day|hour|minute) to )?second)"
 )
@@ -144,7 +152,7 @@ def format_type(oid: int | None, modifier: int | None) -> str | None:
 
 def oid_of_name(name: str) -> int | None:
     """Accepts both names of a built-in type, quoted or not, with [] for an array."""
-    before, _, rest = name.strip().lower().partition("(")
+    before, _, rest = _REAL.sub("real", name.strip().lower()).partition("(")
     text = " ".join((before + rest.partition(")")[2]).split())
     if text.endswith("[]"):
         element = oid_of_name(text[:-2])

@@ -658,12 +658,12 @@ class Session(DefiningSession):
         return self.run(work, target=statement)
 
     def activity(self, name: str, catalog: Catalog) -> Iterable[Mapping[str, object]]:
-        """The rows of "sessions", "locks", "statements" or "traffic" that the session's role may see."""
+        """The rows of "sessions", "locks", "statements", "traffic" or "tls" that the session's role may see."""
         from phantomdb.core.activity.views import Viewer
 
         viewer = Viewer(self, catalog)
         views = {"sessions": viewer.activity, "locks": viewer.locks, "statements": viewer.statements}
-        return (views | {"traffic": viewer.sharded_statements})[name]()
+        return (views | {"traffic": viewer.sharded_statements, "tls": viewer.encryption})[name]()
 
     def interrupt(self) -> None:
         """Ends the running statement with StatementCancelled at its next check. Any thread may call this. A statement

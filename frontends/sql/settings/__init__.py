@@ -245,6 +245,7 @@ SETTINGS: dict[str, Setting] = {
     "lock_timeout": Setting(
         f"{LOCK_TIMEOUT_S:g}s", time_shown, "time a statement waits for a lock, in ms; 0: no limit", _lock_timeout
     ),
+    "max_connections": fixed("262143", "a server's `connections_max`; without one, the most that PostgreSQL allows"),
     "max_identifier_length": fixed("63", "bytes of a name"),
     "max_index_keys": fixed("32", "columns of an index"),
     "max_prepared_transactions": fixed("0", "there is no PREPARE TRANSACTION"),
@@ -329,6 +330,8 @@ def value_of(session: Session, name: str) -> str:
         return session.identity.session_user
     if name in ("lc_collate", "lc_ctype") and (database := session.catalog.database(session.name)) is not None:
         return database.lc_collate if name == "lc_collate" else database.lc_ctype
+    if name == "max_connections" and (most := session.backend.all.connections_max) is not None:
+        return str(most)
     if name == "is_superuser":
         return "on" if session.identity.role is Role.ADMIN else "off"
     if (

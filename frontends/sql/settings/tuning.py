@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
-from phantomdb.frontends.sql.settings.checks import Setting, amount, anything, boolean, one_of, only
+from phantomdb.frontends.sql.settings.checks import Setting, amount, anything, boolean, fixed, one_of, only
 
 _MEANING = "no effect: it tunes PostgreSQL"
 _LEVELS = "debug5 debug4 debug3 debug2 debug1 info notice warning error log fatal panic"
@@ -61,6 +61,19 @@ _AMOUNTS = """
     vacuum_multixact_freeze_min_age=5000000 vacuum_multixact_freeze_table_age=150000000 wal_sender_timeout=1min
     wal_skip_threshold=2MB
     hnsw.max_scan_tuples=20000 hnsw.scan_mem_multiplier=1 ivfflat.max_probes=32768"""
+# Those of PostgreSQL's server that tools read. Each has the value that says "none of that here", or else its default.
+_OF_THE_SERVER = """
+    archive_command= archive_mode=off archive_timeout=0 autovacuum=on autovacuum_analyze_scale_factor=0.1
+    autovacuum_analyze_threshold=50 autovacuum_freeze_max_age=200000000 autovacuum_max_workers=3
+    autovacuum_multixact_freeze_max_age=400000000 autovacuum_vacuum_cost_delay=2ms autovacuum_vacuum_cost_limit=-1
+    autovacuum_work_mem=-1 block_size=8192 checkpoint_completion_target=0.9 checkpoint_timeout=5min cluster_name=
+    data_checksums=on debug_assertions=off hot_standby=off hot_standby_feedback=off huge_pages=off
+    local_preload_libraries= log_destination=stderr log_timezone=UTC logging_collector=off max_function_args=100
+    max_locks_per_transaction=64 max_logical_replication_workers=0 max_pred_locks_per_transaction=64
+    max_replication_slots=0 max_wal_senders=0 max_wal_size=1GB max_worker_processes=8 min_wal_size=80MB segment_size=1GB
+    session_preload_libraries= shared_buffers=128MB shared_preload_libraries= superuser_reserved_connections=0
+    synchronous_standby_names= track_commit_timestamp=off wal_block_size=8192 wal_buffers=4MB wal_keep_size=0
+    wal_level=minimal wal_segment_size=16MB"""
 _LOCALES = ("C", "POSIX", "C.UTF-8", "C.utf8")
 
 
@@ -82,6 +95,7 @@ TUNING: dict[str, Setting] = {
     **{name: _hint(name, "off", boolean) for name in _OFF.split()},
     **{name: _choice(name, choices.split()) for name, choices in _CHOICES.items()},
     **{name: _hint(name, value, amount) for name, value in (pair.split("=") for pair in _AMOUNTS.split())},
+    **{name: fixed(value, _MEANING) for name, value in (pair.split("=") for pair in _OF_THE_SERVER.split())},
     "array_nulls": _always("array_nulls", "on", "NULL in the text of an array is a null"),
     "exit_on_error": _always("exit_on_error", "off", "an error leaves the session open"),
     "lc_monetary": Setting("C", partial(one_of, "lc_monetary", _LOCALES), "how money is shown"),

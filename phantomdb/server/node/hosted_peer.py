@@ -39,9 +39,11 @@ class HostedPeer(WirePeer):
         self.has_grant = False  # the loop runs a request with a grant that was asked for after it came
 
     def _begin(self) -> Conversation:
+        from phantomdb.core.activity.messages import Tls
         from phantomdb.server.node.hosting import NodeHost
 
-        self._host = NodeHost(self._server, self.client, self, is_encrypted=hasattr(self.connection, "cipher"))
+        cipher = self.connection.cipher() if hasattr(self.connection, "cipher") else None
+        self._host = NodeHost(self._server, self.client, self, Tls(*cipher or ()))
         own = self._hosted.converse(self._host)
         if self._server.across_nodes is not None and isinstance(own, MovingConversation):
             self._moving = own

@@ -9,6 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from phantomdb.core._ext.storage.transactions.open_commits import end_commit, log_commit
+from phantomdb.core.activity.messages import Tls
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
 from phantomdb.core.errors.statements import StatementCancelled, UndefinedDatabase
 from phantomdb.core.query.sessions.partial_commits import note_partial_commit
@@ -56,9 +57,9 @@ class NodeHost(HostFields):
 
     _new_cancellation = Cancellation
 
-    def __init__(self, server: ServerState, client: Client, line: Line, *, is_encrypted: bool) -> None:
-        self._server, self._client, self._line = server, client, line
-        self.is_exposed = client.origin.is_remote and not is_encrypted
+    def __init__(self, server: ServerState, client: Client, line: Line, tls: Tls) -> None:
+        self._server, self._client, self._line, self._tls = server, client, line, tls
+        self.is_exposed = client.origin.is_remote and tls.cipher is None
         self.file_bytes_max = server.admission.options.file_bytes_max
         self._keys, self._replica = server.admission.keys, server.database.store.replica
         self._generation, self._has_term = -1, True
@@ -107,7 +108,7 @@ class NodeHost(HostFields):
         """Makes it the session of this connection, and returns it."""
         self._session = session
         session.backend.connect(self._client.protocol, self._client.origin.address, self.end)
-        session.backend.wake = self._line.wake
+        session.backend.wake, session.backend.tls = self._line.wake, None if self.is_shadow else self._tls
         return session
 
     @property

@@ -131,6 +131,14 @@ def test_plaintext_sent_after_a_tls_request_is_refused(db: phantomdb.Database, c
         assert letters(client.ask(message(b"", struct.pack(">I", 80877103)), startup())) == "E"
 
 
+def test_pg_stat_ssl_tells_the_encryption(db: phantomdb.Database, certificate: tuple[Path, Path]) -> None:
+    own = "SELECT ssl, left(version, 4) FROM pg_stat_ssl WHERE pid = pg_backend_pid()"
+    with served(db, tls=tls_context(*certificate)) as port:
+        for mode, row in (("require", (True, "TLSv")), ("disable", (False, None))):
+            with psycopg.connect(f"postgresql://app@127.0.0.1:{port}/main", sslmode=mode) as connection:
+                assert connection.execute(own).fetchall() == [row]
+
+
 def test_without_a_certificate_there_is_no_tls(port: int) -> None:
     assert "does not support SSL" in user_of(port, sslmode="require")
     assert user_of(port, sslmode="prefer") == "local"

@@ -45,5 +45,20 @@ for _name, _definition in {
     "pg_transform": "oid oid, trftype oid, trflang oid, trffromsql regproc, trftosql regproc",
     "pg_user_mapping": "oid oid, umuser oid, umserver oid, umoptions text[]",
     "pg_user_mappings": "umid oid, srvid oid, srvname name, umuser oid, usename name, umoptions text[]",
+    "pg_file_settings": """sourcefile text, sourceline int, seqno int, name text, setting text, applied bool, error
+        text""",
+    "pg_hba_file_rules": """line_number int, type text, database text[], user_name text[], address text, netmask text,
+        auth_method text, options text[], error text""",
+    "pg_ident_file_mappings": """line_number int, map_name text, sys_name text, pg_username text, error text""",
+    "pg_replication_origin": """roident oid, roname text""",
+    "pg_replication_origin_status": """local_id oid, external_id text, remote_lsn text, local_lsn text""",
+    "pg_stats_ext": """schemaname name, tablename name, statistics_schemaname name, statistics_name name,
+        statistics_owner name, attnames name[], exprs text[], kinds char[], inherited bool, n_distinct text,
+        dependencies text, most_common_vals text[], most_common_val_nulls text[], most_common_freqs real[],
+        most_common_base_freqs real[]""",
+    "pg_stats_ext_exprs": """schemaname name, tablename name, statistics_schemaname name, statistics_name name,
+        statistics_owner name, expr text, inherited bool, null_frac real, avg_width int, n_distinct real,
+        most_common_vals text[], most_common_freqs real[], histogram_bounds text[], correlation real, most_common_elems
+        text[], most_common_elem_freqs real[], elem_count_histogram real[]""",
 }.items():
     empty(f"pg_catalog.{_name}", _definition)

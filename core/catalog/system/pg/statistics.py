@@ -121,6 +121,23 @@ for _name, _columns in {
         text""",
     "subscription": """subid oid, subname name, pid int, relid oid, received_lsn text, last_msg_send_time timestamptz,
         last_msg_receipt_time timestamptz, latest_end_lsn text, latest_end_time timestamptz""",
+    "subscription_stats": """subid oid, subname name, apply_error_count bigint, sync_error_count bigint, stats_reset
+        timestamptz""",
+    "slru": """name text, blks_zeroed bigint, blks_hit bigint, blks_read bigint, blks_written bigint, blks_exists
+        bigint, flushes bigint, truncates bigint, stats_reset timestamptz""",
+    "progress_analyze": """pid int, datid oid, datname name, relid oid, phase text, sample_blks_total bigint,
+        sample_blks_scanned bigint, ext_stats_total bigint, ext_stats_computed bigint, child_tables_total bigint,
+        child_tables_done bigint, current_child_table_relid oid""",
+    "progress_basebackup": """pid int, phase text, backup_total bigint, backup_streamed bigint, tablespaces_total
+        bigint, tablespaces_streamed bigint""",
+    "progress_cluster": """pid int, datid oid, datname name, relid oid, command text, phase text, cluster_index_relid
+        oid, heap_tuples_scanned bigint, heap_tuples_written bigint, heap_blks_total bigint, heap_blks_scanned bigint,
+        index_rebuild_count bigint""",
+    "progress_copy": """pid int, datid oid, datname name, relid oid, command text, type text, bytes_processed bigint,
+        bytes_total bigint, tuples_processed bigint, tuples_excluded bigint""",
+    "progress_create_index": """pid int, datid oid, datname name, relid oid, index_relid oid, command text, phase text,
+        lockers_total bigint, lockers_done bigint, current_locker_pid bigint, blocks_total bigint, blocks_done bigint,
+        tuples_total bigint, tuples_done bigint, partitions_total bigint, partitions_done bigint""",
     "progress_vacuum": f"""{_PROGRESS}, phase text, {_counters("heap_blks_total heap_blks_scanned heap_blks_vacuumed")},
         {_counters("index_vacuum_count max_dead_tuples num_dead_tuples")}""",
 }.items():

@@ -145,6 +145,13 @@ table(
     role name, protocol text, language text, node bigint""",
 )(partial(_of_activity, "sessions"))
 table(
+    "pg_catalog.pg_stat_ssl",
+    "pid int, ssl bool, version text, cipher text, bits int, client_dn text, client_serial bigint, issuer_dn text",
+)(partial(_of_activity, "tls"))
+table("pg_catalog.pg_stat_gssapi", "pid int, gss_authenticated bool=f, principal text, encrypted bool=f")(
+    lambda context: ({"pid": row["pid"]} for row in _of_activity("tls", context))
+)
+table(
     "pg_catalog.pg_locks",
     """locktype text, database oid, relation oid, page int, tuple int, virtualxid text,
     transactionid bigint, classid oid, objid oid, objsubid smallint, virtualtransaction text, pid int, mode text,
