@@ -96,14 +96,16 @@ class Executor(QueryExecutor):
     ) -> Result:
         """Runs a change. For the last three arguments see ChangeProgram.run()."""
         rows.write_to(program.table, program.reach.fences)
-        session, start = self.session, self.session.call_stack.statement_start
-        has_late_calls = program.is_late or program.late is not None
-        in_turn = partial(each_since, session.call_stack, start or StatementStart.of(rows)) if has_late_calls else None
-        session.call_stack.statement_start = None
+        session, call_stack, in_turn = self.session, self.session.call_stack, None
+        start, outer_start = call_stack.statement_start, call_stack.change_start
+        if program.is_interleaved or program.has_stable_calls:
+            call_stack.change_start = start or StatementStart.of(rows)
+            in_turn = partial(each_since, call_stack, call_stack.change_start) if program.is_interleaved else None
+        call_stack.statement_start = None
         try:
             result = program.result(program.run(self, rows, parameters, source, unfinished, readers, in_turn))
         finally:
-            session.call_stack.statement_start = start
+            call_stack.statement_start, call_stack.change_start = start, outer_start
         session.engine.statistics.note(program.table, result.row_count, is_update=program.tag == "UPDATE")
         return result
 

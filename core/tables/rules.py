@@ -27,7 +27,7 @@ from phantomdb.core.errors.statements import (
     TriggeredDataChange,
 )
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import VOLATILE, facts
+from phantomdb.core.plans.facts import CONTEXT, VOLATILE, facts
 from phantomdb.core.plans.rewrite import columns_of
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.tables import violations
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_expressions import RowExpression
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.objects import ForeignKey, StoredExpression
+    from phantomdb.core.catalog.objects import Check, ForeignKey, StoredExpression
     from phantomdb.core.catalog.partitions.routing import Router
     from phantomdb.core.catalog.sequences import SequenceStore
     from phantomdb.core.indexes.layout import IndexLayout
@@ -200,13 +200,13 @@ class TableRules(RowRules):
             item for item in layout.generated if concerns(table.columns[item[0]].generated, is_due=item[0] in writes)
         ]
         writes.update(position for position, _ in generated)
-        # A stored row may break what is NOT VALID. Each update tests such a check, unless it is a domain's; the
-        # database's own work does not.
+        # Each update tests the checks that a stored row may break; the database's own work does not.
         tested = {check.name: check for check in table.checks if check.is_valid or self._fires_triggers}
         checks = [
             item
             for item in layout.checks
-            if (check := tested.get(item[0])) and concerns(check.condition, is_due=not (check.is_valid or check.domain))
+            if (check := tested.get(item[0]))
+            and concerns(check.condition, is_due=self._fires_triggers and _may_be_broken(check))
         ]
         moves = changing(layout.row_key_positions)
         parents = [key for key in self.parents if changing(key.child_positions) or (moves and key.is_deferrable)]
@@ -419,6 +419,15 @@ class TableRules(RowRules):
 
     def missing_row(self) -> Exception:
         return CorruptionError(f'an index of table "{self.table.name}" leads to a row that is not there')
+
+
+def _may_be_broken(check: Check) -> bool:
+    """Whether a stored row may fail the check: it is NOT VALID, or depends on the time, a setting or a user's function.
+    That of a domain concerns only the values that are assigned."""
+    condition = check.condition
+    return not check.domain and (
+        not check.is_valid or bool(facts(condition.with_calls or condition.bound).traits & CONTEXT)
+    )
 
 
 def _taken_values(type_: Type) -> tuple[type | None, int | None]:

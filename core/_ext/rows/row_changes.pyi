@@ -37,9 +37,11 @@ class RowChange:
         tail: _Row = (),
         view_checks: tuple[tuple[str | None, Callable[..., object]], ...] = (),
         unfinished: Unfinished | None = None,
+        is_interleaved: bool = False,
     ) -> int | list[_Row]:
         """The number of changed rows, or the rows of RETURNING. Errors as of RowWriter. `unfinished`: of a statement
-        with several changes, which the caller finishes."""
+        with several changes, which the caller finishes. `is_interleaved`: it takes no source row before the previous
+        one is written."""
     def attempt(
         self,
         core: TransactionCore,

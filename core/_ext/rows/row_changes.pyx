@@ -63,6 +63,19 @@ def set_checks(RowWriter writer not None, tuple checks not None):
     writer.view_checks = checks
 
 
+@cython.final
+cdef class Interleaved:
+    """Source rows of which none may be computed before the previous one is written, not even to fetch its keys."""
+
+    cdef object rows
+
+    def __init__(self, rows):
+        self.rows = rows
+
+    def __iter__(self):
+        return iter(self.rows)
+
+
 cdef class RowChange:
     """Base of the three. Any thread may run one."""
 
@@ -75,12 +88,12 @@ cdef class RowChange:
         return 0
 
     def run(self, TransactionCore core not None, rows not None, source, tuple tail=(), tuple view_checks=(),
-            Unfinished unfinished=None):
+            Unfinished unfinished=None, bint is_interleaved=False):
         cdef RowWriter writer = RowWriter.__new__(RowWriter)
         writer.start(self.operation.rules, core, rows, self.numbers)
         writer.view_checks, writer.routines = view_checks, rows.routines
         writer.unfinished = unfinished
-        return self.run_with(writer, source, tail, False)
+        return self.run_with(writer, Interleaved(source) if is_interleaved else source, tail, False)
 
     cpdef attempt(self, TransactionCore core, rows, source, tail, bint is_raw, routines):
         if core is None:
@@ -108,7 +121,7 @@ cdef class RowChange:
             writer.begin(&work, type(source) is not list or len(<list> source) > 1)
             if self.operations:      # after begin(), so that what their triggers write is noticed
                 writer.announce_all(self.operations)
-            if writer.core.engine.has_router:
+            if writer.core.engine.has_router and type(source) is not Interleaved:
                 source = with_keys_ahead(writer, self.operation, source, self.upserts)
             count = self.write(writer, source, tail, is_raw, results, &work)
         finally:

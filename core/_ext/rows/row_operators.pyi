@@ -1,6 +1,6 @@
 """The row executor's operators: a query as a tree of iterators that pass rows to each other in one frame."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, Final, TypeAlias
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
@@ -149,3 +149,5 @@ class SubqueryRows:
 
     def __init__(self, root: Operator, outputs: Iterable[int], limit: int, is_correlated: bool) -> None: ...
     def __call__(self, row: Sequence[object]) -> list[tuple[Any, ...]]: ...
+    def __iter__(self) -> Iterator[tuple[Any, ...]]:
+        """All rows, each computed when it is asked for."""

@@ -660,3 +660,10 @@ cdef class SubqueryRows:
         if not self.is_correlated:
             self.cached_rows = rows
         return rows
+
+    def __iter__(self):
+        if self.execution is None:
+            raise ValueError("no run has begun")
+        start(self.root, self.execution)
+        while self.execution is not None and pull(self.root, self.execution):
+            yield pick(self.execution.frame, self.outputs)

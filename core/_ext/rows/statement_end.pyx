@@ -146,6 +146,8 @@ cdef int change_children(RowWriter writer, dict rows) except -1:
     cdef list keys = list(rows) if is_asked else None
     cdef Py_ssize_t done = 0
     cdef Work work
+    if writer.routines is not None:  # in PostgreSQL an action is a trigger, and pg_trigger_depth() counts it
+        writer.routines.trigger_depth += 1
     try:
         writer.begin(&work, False)
         for row_key, values in rows.items():
@@ -168,3 +170,5 @@ cdef int change_children(RowWriter writer, dict rows) except -1:
         return 0
     finally:
         writer.end(&work)
+        if writer.routines is not None:
+            writer.routines.trigger_depth -= 1

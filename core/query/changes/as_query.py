@@ -4,7 +4,7 @@
                                                                       Modify(Update)
 
 A plain change is a program whose query runs to its end first, in either executor (programs.py). That does not do for a
-change that locks rows, has other changes in WITH, or has subqueries which must run between its rows.
+change that locks rows, has other changes in WITH, or has subqueries or calls which must run between its rows.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import COMMON, EFFECTS, LOCKS, MODIFIES, SUBQUERY, facts, traits_of
 from phantomdb.core.plans.rewrite import outputs, substitute
+from phantomdb.core.query.changes.effects import between_rows, has_effects_in_query
 
 
 def as_it_runs(change: plan.Change) -> plan.Statement:
@@ -36,10 +37,12 @@ def is_plain(change: plan.Change, *, may_lock: bool = False) -> bool:
     traits = traits_of(change)
     if traits & (MODIFIES if may_lock else LOCKS | MODIFIES):
         return False
+    if traits & EFFECTS and has_effects_in_query(change):
+        return False
     if not traits & SUBQUERY:
         return True
     cells = [cell for row in source.rows for cell in row] if isinstance(source, plan.Values) else []
-    return not any(map(_needs_its_turn, _subqueries((*cells, *_between_rows(change)))))
+    return not any(map(_needs_its_turn, _subqueries((*cells, *between_rows(change)))))
 
 
 def _needs_its_turn(subquery: plan.Subquery) -> bool:
@@ -57,15 +60,3 @@ def _subqueries(expressions: tuple[plan.Expression, ...]) -> list[plan.Subquery]
 
     substitute(expressions, note)
     return found
-
-
-def _between_rows(change: plan.Change) -> list[plan.Expression]:
-    """The expressions that the row writer computes."""
-    if isinstance(change, plan.Merge):
-        return []
-    expressions = [item.expression for item in (change.returning.items if change.returning else ())]
-    if not isinstance(change, plan.Delete):
-        expressions += [check.condition for check in change.checks]
-    if isinstance(change, plan.Insert) and (conflict := change.on_conflict) is not None:
-        expressions += [conflict.condition or plan.TRUE, *[item.expression for item in conflict.assignments]]
-    return expressions

@@ -1,7 +1,7 @@
 """Compiles INSERT, UPDATE, DELETE and MERGE to programs (programs.py).
 
-The query of a program computes what it can before the first row is changed. Calls of users' functions that may change
-rows are left until their row is written, so that they see the rows before it.
+The query of a program computes what it can before the first row is changed. In an interleaved change (effects.py),
+volatile calls are left until their row is written, so that they see the rows before it.
 """
 
 from __future__ import annotations
@@ -12,13 +12,15 @@ from typing import TYPE_CHECKING, cast
 from msgspec.structs import replace
 
 from phantomdb.core._ext.rows.row_changes import OnConflict, RowChange, RowDelete, RowInsert, RowUpdate
+from phantomdb.core._ext.rows.row_expressions import RowExpression, RowFunction
 from phantomdb.core.catalog.objects import View
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import PARAMETER, RECORD, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts, traits_of
+from phantomdb.core.plans.facts import EFFECTS, PARAMETER, RECORD, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts, traits_of
 from phantomdb.core.plans.rewrite import columns_of, outputs, references, substitute, transform, walk
+from phantomdb.core.query.changes import effects
 from phantomdb.core.query.changes.merges import Clause, RowMerge
 from phantomdb.core.query.changes.programs import ChangeProgram, RowSubquery, over_row
-from phantomdb.core.query.changes.stable_calls import with_early_calls
+from phantomdb.core.query.changes.stable_calls import as_of_start, calls_stable, with_early_calls
 from phantomdb.core.query.rows.constants import copy_of, may_share
 from phantomdb.core.tables.reach import Reach, reach_of
 from phantomdb.core.tables.rules import rules_of
@@ -26,7 +28,6 @@ from phantomdb.core.tables.statement import require_changeable
 from phantomdb.core.values import BOOL, BYTES, INT
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.rows.row_expressions import RowExpression
     from phantomdb.core._ext.rows.write_rules import Operation
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.changes.instead import ViewChange
@@ -44,6 +45,8 @@ def compile_change(
     if isinstance(view := catalog.get(statement.table), View) and not isinstance(statement, plan.Merge):
         return _Compiler(statement, engine, catalog).of_view(statement, view)
     statement = with_early_calls(statement, catalog)
+    if traits_of(statement) & EFFECTS:
+        statement = effects.in_order_of_calls(statement, catalog.table(statement.table))
     compiler = _Compiler(statement, engine, catalog)
     match statement:
         case plan.Insert():
@@ -72,14 +75,17 @@ class _Compiler:
         self.operations: list[tuple[Operation, list[int]]] = []  # with the columns that may get defaults
         self.subqueries: list[RowSubquery] = []
         self.expressions: list[plan.Expression] = []
+        self.is_interleaved = effects.is_interleaved(statement, catalog)
+        self.has_late_calls = self.is_interleaved and not effects.has_effects_in_query(statement)
+        self.has_stable_calls = False  # in RETURNING or ON CONFLICT
 
     # ---------------------------------------------------------------- the statements
 
     def insert(self, statement: plan.Insert) -> ChangeProgram:
-        assignments = sorted(
-            (item for item in statement.assignments if not isinstance(item.expression, plan.Default)),
-            key=lambda item: self.positions[item.target],
-        )
+        assignments = list(statement.assignments)
+        if not traits_of(statement) & EFFECTS:  # the writer is fastest with whole rows in the order of the columns
+            assignments = [item for item in assignments if not isinstance(item.expression, plan.Default)]
+            assignments.sort(key=lambda item: self.positions[item.target])
         expressions = [item.expression for item in assignments]
         values: list[tuple[plan.Expression, ...]] = []
         if isinstance(self.source, plan.Values):
@@ -89,25 +95,23 @@ class _Compiler:
                 values.append(tuple([_with_cells(expression, cells) for expression in expressions]))
         if not values:
             expressions = self.without_late_calls(expressions) or [_NO_RECORD]  # a query needs a column
-            self.compute(expressions)
+            self.compute(expressions, assignments)
         positions = tuple([self.positions[item.target] for item in assignments])
         given = {
             position
             for at, position in enumerate(positions)
-            if not any(isinstance(row[at], plan.Default) for row in values)
+            if not any(isinstance(row[at], plan.Default) for row in values or [tuple(expressions)])
         }
         operation = self.rules.inserting(positions)
         self.operations.append((operation, [position for position in range(self.width) if position not in given]))
         returned = self.returned(statement.returning, {}, len(expressions))
         change = RowInsert(operation, self.numbers, *returned, self.on_conflict(statement.on_conflict))
-        return self.program(change, values=tuple(values))
+        return self.program(change, values=tuple(values), assignments=assignments)
 
     def without_late_calls(self, expressions: list[plan.Expression]) -> list[plan.Expression]:
-        """Moves calls of functions that may change rows from the SELECT list of an INSERT into its expressions."""
+        """Moves the calls that wait for their row from the SELECT list of an INSERT into its expressions."""
         source = self.source
-        if not isinstance(source, plan.Project) or not any(
-            facts(item.expression).traits & WRITES for item in source.items
-        ):
+        if not isinstance(source, plan.Project) or not any(self.is_late(item.expression) for item in source.items):
             return expressions
         meanings = {item.column.id: self.early(item.expression) for item in source.items}
         self.source, self.items = plan.Project(source.input, tuple(self.items)), []
@@ -127,8 +131,10 @@ class _Compiler:
         return OnConflict(
             arbiter,
             self.updating(clause.assignments),
-            self.over(expressions, columns, 2 * self.width),
-            None if clause.condition is None else self.over([clause.condition], columns, 2 * self.width)[0],
+            self.with_defaults(
+                self.between_rows(expressions, columns, 2 * self.width), expressions, clause.assignments
+            ),
+            None if clause.condition is None else self.between_rows([clause.condition], columns, 2 * self.width)[0],
             [position for number, position in existing.items() if number in used],
         )
 
@@ -138,7 +144,7 @@ class _Compiler:
         record = self.record(statement.key) if is_scan and reads_records else _NO_RECORD
         assignments = statement.assignments if isinstance(statement, plan.Update) else ()
         others = self.returned_of_source(statement.returning)
-        self.compute([*(item.expression for item in assignments), statement.key, record, *others])
+        self.compute([*(item.expression for item in assignments), statement.key, record, *others], assignments)
         first = len(assignments) + 2
         returned = self.returned(
             statement.returning, {column.id: first + at for at, column in enumerate(others)}, first + len(others)
@@ -169,8 +175,10 @@ class _Compiler:
             *(() if isinstance(statement, plan.Insert) else statement.old),
         ]
         others = self.returned_of_source(statement.returning)
+        if isinstance(statement, plan.Insert):
+            values = self.without_late_calls(values)
         values = values or [_NO_RECORD]  # a query needs a column
-        self.compute([*values, *others])
+        self.compute([*values, *others], ())
         places = {column.id: at for at, column in enumerate(others, len(values))}
         returning, _ = self.returned(statement.returning, places, len(values) + len(others))
         event = cast("Event", type(statement).__name__.upper())
@@ -180,7 +188,8 @@ class _Compiler:
         return replace(program, reach=Reach(frozenset({view.id}), True, False, ()))
 
     def merge(self, statement: plan.Merge) -> ChangeProgram:
-        statement = _with_choice(statement)
+        if not any(self.is_late(clause.condition or plan.TRUE) for clause in statement.clauses):
+            statement = _with_choice(statement)
         self.source = statement.source
         self.early(statement.key)
         early = [
@@ -193,9 +202,9 @@ class _Compiler:
         clauses = []
         for clause, expressions in zip(statement.clauses, early, strict=True):
             condition, *values = self.over_items(expressions)
-            clauses.append(Clause(clause.is_matched, condition, self.merging(clause), tuple(values)))
-        has_late_calls = any(facts(expression).traits & WRITES for some in early for expression in some)
-        return self.program(RowMerge(self.rules, clauses, has_late_calls=has_late_calls), key=0)
+            ordered = self.with_defaults(values, expressions[1:], clause.assignments)
+            clauses.append(Clause(clause.is_matched, condition, self.merging(clause), ordered))
+        return self.program(RowMerge(self.rules, clauses), key=0)
 
     def merging(self, clause: plan.MergeClause) -> Operation | None:
         if clause.action is plan.MergeAction.NOTHING:
@@ -227,6 +236,7 @@ class _Compiler:
         key: int | None = None,
         may_repeat: bool = False,
         values: tuple[tuple[plan.Expression, ...], ...] = (),
+        assignments: Sequence[plan.Assignment] = (),
     ) -> ChangeProgram:
         statement, query = self.statement, None
         if not values:
@@ -234,6 +244,8 @@ class _Compiler:
             columns = tuple([item.column for item in items])
             query = plan.Query(_projected(self.source, items), ("",) * len(columns), columns)
         cells = tuple([tuple([over_row(cell, subqueries=self.subqueries) for cell in row]) for row in values])
+        if self.is_interleaved:
+            cells = tuple([self.with_defaults(*row, assignments) for row in zip(cells, values, strict=True)])
         checks = statement.checks if isinstance(statement, plan.Insert | plan.Update) else ()
         conditions = self.over([check.condition for check in checks], self.positions, self.width)
         row_checks = None
@@ -247,7 +259,7 @@ class _Compiler:
         returning = (None if isinstance(statement, plan.Merge) else statement.returning) or plan.Returning((), (), ())
         takes_many = (
             bool(values)
-            and not self.subqueries
+            and not (self.subqueries or self.has_stable_calls)
             and len(self.operations) == 1
             and not any(facts(expression).traits & (PARAMETER | SUBQUERY) for expression in self.expressions)
         )
@@ -268,7 +280,7 @@ class _Compiler:
             key if may_repeat else None,
             key,
             self.late,
-            any(facts(cell).traits & WRITES for row in values for cell in row),
+            self.is_interleaved,
             change,
             tuple(zip([check.view for check in checks], conditions, strict=True)),
             tuple(self.subqueries),
@@ -280,6 +292,7 @@ class _Compiler:
             tuple([item.column.type for item in returning.items]),
             row_checks,
             is_streamed,
+            self.has_stable_calls,
         )
 
     # ---------------------------------------------------------------- the query
@@ -297,10 +310,14 @@ class _Compiler:
         self.source = source
         return record
 
-    def compute(self, expressions: Sequence[plan.Expression]) -> None:
-        """Makes the source rows consist of these values."""
-        if any(isinstance(expression, plan.Default) or facts(expression).traits & WRITES for expression in expressions):
-            self.late = self.over_items([self.early(expression) for expression in expressions])
+    def is_late(self, expression: plan.Expression) -> bool:
+        return self.has_late_calls and effects.depends_on_order(expression)
+
+    def compute(self, expressions: Sequence[plan.Expression], assignments: Sequence[plan.Assignment]) -> None:
+        """Makes the source rows consist of these values, of which the first are those of `assignments`."""
+        if any(isinstance(expression, plan.Default) or self.is_late(expression) for expression in expressions):
+            rest = [self.early(expression) for expression in expressions]
+            self.late = self.with_defaults(self.over_items(rest), rest, assignments)
         else:
             self.items = [plan.Item(plan.extra_column(expression.type), expression) for expression in expressions]
 
@@ -313,7 +330,7 @@ class _Compiler:
 
         if isinstance(expression, plan.Literal | plan.Default):
             return expression
-        if not facts(expression).traits & WRITES:
+        if not self.is_late(expression):
             return computed(expression)
         return substitute(
             expression, lambda part, _: computed(part) if isinstance(part, plan.Column | plan.Subquery) else None
@@ -326,6 +343,42 @@ class _Compiler:
     ) -> tuple[RowExpression, ...]:
         self.expressions += expressions
         return tuple([over_row(expression, columns, width, self.subqueries) for expression in expressions])
+
+    def between_rows(
+        self, expressions: Sequence[plan.Expression], columns: Mapping[int, int], width: int
+    ) -> list[RowExpression]:
+        """over() for RETURNING and ON CONFLICT, whose STABLE functions must not see the rows written so far."""
+        compiled = list(self.over(expressions, columns, width))
+        for at, expression in enumerate(expressions):
+            if calls_stable(expression, self.catalog):
+                compiled[at], self.has_stable_calls = as_of_start(compiled[at]), True
+        return compiled
+
+    def with_defaults(
+        self,
+        compiled: Sequence[RowExpression],
+        values: Sequence[plan.Expression],
+        assignments: Sequence[plan.Assignment],
+    ) -> tuple[RowExpression, ...]:
+        """The `compiled` values, where each DEFAULT that precedes a call with effects is computed in its place. The row
+        writer computes the other defaults after all values."""
+        ordered = list(compiled)
+        last = max((at for at, value in enumerate(values) if facts(value).traits & EFFECTS), default=0)
+        for at, item in enumerate(assignments[:last]):
+            if isinstance(values[at], plan.Default):
+                ordered[at] = self.default(self.positions[item.target]) or ordered[at]
+        return tuple(ordered)
+
+    def default(self, position: int) -> RowExpression | None:
+        sequence, numbers = self.rules.serials[position], self.numbers
+        if sequence is None:
+            return self.rules.layout.defaults[position]
+
+        def next_value(_row: object) -> int:
+            numbers.note(sequence, value := numbers.next(sequence))
+            return value
+
+        return RowFunction(next_value)
 
     def over_items(self, expressions: Sequence[plan.Expression]) -> tuple[RowExpression, ...]:
         """The expressions over a row of the query."""
@@ -351,7 +404,7 @@ class _Compiler:
         )
         expressions = [item.expression for item in returning.items]
         used = columns_of(tuple(expressions))
-        compiled = zip(expressions, self.over(expressions, columns, self.width + source_width + 1), strict=True)
+        compiled = zip(expressions, self.between_rows(expressions, columns, self.width + source_width + 1), strict=True)
         return (
             tuple([copy_of(value) if may_share(expression) else value for expression, value in compiled]),
             tuple([position for number, position in stored.items() if number in used]),
@@ -373,10 +426,8 @@ def _with_cells(expression: plan.Expression, cells: Mapping[int, plan.Expression
 
 
 def _with_choice(merge: plan.Merge) -> plan.Merge:
-    """A MERGE whose source chooses the clause for each row, so that the query computes the values of that clause alone.
-    Conditions that may change rows are left to the turn of their row."""
-    if any(facts(clause.condition or plan.TRUE).traits & WRITES for clause in merge.clauses):
-        return merge
+    """A MERGE whose source chooses the clause for each row, so that the query computes the values of that clause
+    alone."""
     chosen, branches, clauses = plan.extra_column(INT, "clause"), [], []
     for number, clause in enumerate(merge.clauses):
         applies = plan.Call(BOOL, "is not null" if clause.is_matched else "is null", (merge.key,))

@@ -36,10 +36,10 @@ class Clause(NamedTuple):
 
 class RowMerge:
     """Applies the clauses of a MERGE. A source row begins with the row key of its match, or None. The expressions read
-    that row, followed by the tail (see ChangeProgram). `has_late_calls`: they call functions that may change rows."""
+    that row, followed by the tail (see ChangeProgram)."""
 
-    def __init__(self, rules: TableRules, clauses: Sequence[Clause], *, has_late_calls: bool) -> None:
-        self._rules, self._clauses, self._has_late_calls = rules, clauses, has_late_calls
+    def __init__(self, rules: TableRules, clauses: Sequence[Clause]) -> None:
+        self._rules, self._clauses = rules, clauses
 
     def run(
         self,
@@ -49,6 +49,7 @@ class RowMerge:
         tail: Row,
         checks: tuple[tuple[str | None, Callable[..., object]], ...],
         unfinished: Unfinished | None = None,
+        is_interleaved: bool = False,
     ) -> int:
         """Returns the number of changed rows. The arguments are those of RowChange.run()."""
         writer = RowWriter(self._rules, core, rows, rows.sequences, unfinished)
@@ -56,7 +57,7 @@ class RowMerge:
         touched, count, mark = set[bytes](), 0, core.mark()
         operations = [clause.operation for clause in self._clauses if clause.operation is not None]
         writer.announce_all(sorted(operations, key=lambda item: ("INSERT", "UPDATE", "DELETE").index(item.event)))
-        caller, start = context.caller() if self._has_late_calls else None, StatementStart(mark, rows.catalog)
+        caller, start = context.caller() if is_interleaved else None, StatementStart(mark, rows.catalog)
 
         def computed(compute: Callable[..., T], *arguments: object) -> T:
             return (
@@ -65,7 +66,7 @@ class RowMerge:
                 else since(caller[0].call_stack, start, partial(compute, *arguments))
             )
 
-        if core.engine.routing is not None and not self._has_late_calls:  # the source has computed all else
+        if core.engine.routing is not None and not is_interleaved:  # the source has computed all else
             source = self._with_keys_ahead(writer, iter(source), tail)
         for row in source:
             row_key, whole = row[0], (*row, *tail)

@@ -10,7 +10,7 @@ compile.py makes programs. Rows of VALUES need no query: they are computed from 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
@@ -84,7 +84,7 @@ class ChangeProgram(Struct, frozen=True):
     key: int | None  # position of the row key in the query's result, if a row may come twice
     key_position: int | None  # ... in any case; None for an INSERT
     late: tuple[RowExpression, ...] | None  # turn a row of the query into a source row, when its turn has come
-    is_late: bool  # the cells, too, wait for their turn
+    is_interleaved: bool  # a row must be written before the next one is computed: effects.py
     change: RowChange | RowMerge | ViewChange
     view_checks: tuple[tuple[str, RowExpression], ...]
     subqueries: tuple[RowSubquery, ...]  # outside of `query`
@@ -96,6 +96,7 @@ class ChangeProgram(Struct, frozen=True):
     types: tuple[Type, ...]
     row_checks: RowChecks | None  # of row security
     is_streamed: bool  # a row may be written before the query has computed the next one
+    has_stable_calls: bool  # in RETURNING or ON CONFLICT: see stable_calls.as_of_start()
 
     def run(
         self,
@@ -120,9 +121,8 @@ class ChangeProgram(Struct, frozen=True):
 
         def write(source_rows: Iterable[Row]) -> int | list[Row]:
             shaped = self.shaped(source_rows, tail)
-            return self.change.run(
-                rows.transaction.core, rows, shaped if in_turn is None else in_turn(shaped), tail, checks, unfinished
-            )
+            shaped = shaped if in_turn is None else in_turn(shaped)
+            return self.change.run(rows.transaction.core, rows, shaped, tail, checks, unfinished, self.is_interleaved)
 
         if source is not None:
             return write(source)
@@ -137,7 +137,8 @@ class ChangeProgram(Struct, frozen=True):
 
     def run_many(self, rows: RowTransaction, parameters: Sequence[Sequence[object]]) -> int:
         """Runs an INSERT that `takes_many` for all rows of parameters as one statement."""
-        changed = self.change.run(rows.transaction.core, rows, self.rows_of_cells(parameters), (), self._checks(()))
+        source = self.rows_of_cells(parameters)
+        changed = self.change.run(rows.transaction.core, rows, source, (), self._checks(()), None, self.is_interleaved)
         return changed if isinstance(changed, int) else len(changed)
 
     def result(self, changed: int | list[Row]) -> Result:
@@ -146,7 +147,7 @@ class ChangeProgram(Struct, frozen=True):
         return Result(self.names, self.types, changed, None, self.tag, len(changed))
 
     def rows_of_cells(self, tails: Sequence[Sequence[object]]) -> Iterable[Row]:
-        if not self.is_late:
+        if not self.is_interleaved:
             return rows_of_cells(self.cells, tails)
         return (computed_rows((tail,), cells)[0] for tail in tails for cells in self.cells)
 
@@ -154,6 +155,7 @@ class ChangeProgram(Struct, frozen=True):
         """Turns the rows of the query into source rows: one for each row key, with the late expressions computed."""
         if self.key is not None:
             source = _first_of_each(source, self.key)
+            source = source if self.is_interleaved else list(source)
         if (late := self.late) is None:
             return source
         return (computed_rows(((*row, *tail),), late)[0] for row in source)
@@ -195,12 +197,13 @@ def rows_of_cells(cells: Cells, tails: Sequence[Sequence[object]]) -> list[Row]:
     return [row for tail in tails for expressions in cells for row in computed_rows((tail,), expressions)]
 
 
-def _first_of_each(rows: Iterable[Row], key: int) -> list[Row]:
+def _first_of_each(rows: Iterable[Row], key: int) -> Iterator[Row]:
     """The rows without repetitions of the same `key`, which joins may give; the first one counts."""
-    by_key: dict[bytes, Row] = {}
+    seen: set[bytes] = set()
     for row in rows:
-        by_key.setdefault(row[key], row)
-    return list(by_key.values())
+        if row[key] not in seen:
+            seen.add(row[key])
+            yield row
 
 
 def over_row(

@@ -8,15 +8,19 @@ the statement's writes in sight (sessions/earlier_view.py).
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from phantomdb.core import context
+from phantomdb.core._ext.rows.row_expressions import RowExpression, RowFunction
 from phantomdb.core.catalog.objects import Function, View
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import ROUTINE, VOLATILE, WRITES, facts
+from phantomdb.core.plans.facts import ROUTINE, WRITES, facts
 from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.query.sessions.earlier_view import since
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
@@ -32,12 +36,15 @@ def stable_defaults(catalog: Catalog, table: int) -> _Defaults:
     return {
         column.id: column.default.bound
         for column in catalog.table(table).columns
-        if column.default is not None and _is_stable_call(column.default.bound, catalog)
+        if column.default is not None and calls_stable(column.default.bound, catalog)
     }
 
 
 def with_early_calls(statement: plan.Change, catalog: Catalog) -> plan.Change:
     defaults = stable_defaults(catalog, statement.table)
+    if defaults and isinstance(statement, plan.Insert) and (conflict := statement.on_conflict):
+        conflict = replace(conflict, assignments=_written_out(conflict.assignments, defaults))
+        statement = replace(statement, on_conflict=conflict)
     match statement:
         case plan.Insert(source=plan.Values() as values):
             return _of_values(statement, values, defaults)
@@ -102,9 +109,22 @@ def _completed(assignments: _Assignments, defaults: _Defaults) -> _Assignments:
     )
 
 
-def _is_stable_call(expression: plan.Expression, catalog: Catalog) -> bool:
-    return facts(expression).traits & (ROUTINE | VOLATILE) == ROUTINE and any(
+def calls_stable(expression: plan.Expression, catalog: Catalog) -> bool:
+    """Whether the expression calls a user's STABLE function."""
+    return bool(facts(expression).traits & ROUTINE) and any(
         isinstance(function := catalog.get(plan.called_routine(part) or 0), Function)
         and function.volatility == "stable"
         for part in walk(expression)
     )
+
+
+def as_of_start(expression: RowExpression) -> RowExpression:
+    """An expression for the row writer, whose STABLE functions do not see what the running change has written."""
+
+    def value(row: Sequence[object]) -> object:
+        caller = context.caller()
+        assert caller is not None
+        call_stack = caller[0].call_stack
+        return since(call_stack, call_stack.change_start, partial(expression, row))
+
+    return RowFunction(value)

@@ -6,9 +6,9 @@ the frame of the whole statement, so they read the statement's WITH queries like
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
@@ -113,14 +113,16 @@ def _run(
     assert caller is not None
     session, rows = caller
     session.identity.require_writing("change rows")
-    source = None if read_source is None else read_source(frame)
+    source: Iterable[tuple[Any, ...]] | None = read_source
+    if read_source is not None and not program.is_interleaved:
+        source = read_source(frame)
     readers = [subquery.reader(frame) for subquery in subqueries]
     unfinished = changes.before_writing(change, frame)
-    if source and (at := program.key_position) is not None:  # a statement changes a row at most once
+    if source and changes.in_with and (at := program.key_position) is not None:  # a row is changed at most once
         prefix, core = bytes([ROWS_PREFIX]) + rows.layout(change.table).key_of(b""), rows.transaction.core
-        source = [
-            row for row in source if row[at] is None or not changes.earlier.is_written_since(core, prefix + row[at])
-        ]
+        is_written = partial(changes.earlier.is_written_since, core)
+        source = (row for row in source if row[at] is None or not is_written(prefix + row[at]))
+        source = source if program.is_interleaved else list(source)
     result = session.executor.change(program, rows, evaluation.parameters, source, unfinished, readers)
     changed: list[Row] = result.fetchall() if result.has_rows else [()] * result.row_count
     return changed

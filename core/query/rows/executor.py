@@ -42,6 +42,7 @@ from phantomdb.core.plans.facts import (
     LOCKS,
     MODIFIES,
     RECORD,
+    SCANS,
     SCORES,
     SUBQUERY,
     VOLATILE,
@@ -265,6 +266,18 @@ def _optimistic(first: _Preparer) -> RowPlan | None:
     return RowPlan(preparer, root, int(MOST_COST)) if root.cost + root.once <= MOST_COST else None
 
 
+def _scans_after_calls(node: plan.Node) -> bool:
+    """Whether a table may be read after a user's function has written, which the scan must then not see. The input
+    below the first such call is read before it: see collected()."""
+    while facts(node).traits & WRITES:
+        if not isinstance(node, plan.Project | plan.Filter | plan.Sort | plan.Aggregate | plan.Limit | plan.Lock):
+            return bool(facts(node).traits & SCANS)
+        if facts(replace(node, input=plan.Values((), ()))).traits & SCANS:  # in its own subqueries
+            return True
+        node = node.input
+    return False
+
+
 class _Preparer:
     """Prepares one query: the Preparer of parts.py."""
 
@@ -282,7 +295,7 @@ class _Preparer:
         self.counts_trips = True
         self.tenant: Sequence[plan.Expression] = ()
         traits = facts(query.plan).traits
-        self.has_changes = bool(traits & MODIFIES)
+        self.has_changes = bool(traits & MODIFIES or (traits & WRITES and _scans_after_calls(query.plan)))
         self._is_beside_writes = bool(traits & WRITES)
         self._has_effects = bool(traits & (EFFECTS | LOCKS | MODIFIES))
         self._may_delegate = self._has_effects and not self._is_beside_writes

@@ -218,7 +218,7 @@ def cost_of_all(nodes: Sequence[PhysicalNode]) -> float:
 
 class Preparer(Protocol):
     """Finds physical nodes. `is_repeated`: the node being prepared runs for each outer row; `is_forced`: the vector
-    executor must not take over; `may_give_up`: it may do so even during a run; `has_changes`: the plan has a Modify.
+    executor must not take over; `may_give_up`: it may do so even during a run; `has_changes`: it scans between writes.
     `has_guessed`: only a run knows the size of a range, or if a part is reached; `is_optimistic`: both count as small.
     `counts_trips`: the rows of a sharded table have to be fetched from its groups (planning/trips.py).
     `may_look_up`: a scan may keep its column (lookups.py); `cost_without_lookup`: the least that a scan which has

@@ -22,6 +22,7 @@ class CallStack(CallStackFields):
 
     __slots__ = (
         "_locks",
+        "change_start",
         "earlier_view",
         "ending_depth",
         "has_committed",
@@ -40,6 +41,7 @@ class CallStack(CallStackFields):
         self.is_call_read_only = False  # the transaction is read-only just for the time of a function
         self.writing_depth = 0  # how many of the running routines may change rows
         self.statement_start: StatementStart | None = None  # None: STABLE functions see all that is written
+        self.change_start: StatementStart | None = None  # the same for RETURNING and ON CONFLICT of the running change
         self.earlier_view: EarlierView | None = None  # of the running STABLE function
         self.transition: Changes = ()  # the rows of the transition tables of the innermost trigger that has some
         self.read_relations: set[int] | None = None  # if set, it collects the relations that routines name
@@ -77,6 +79,10 @@ class CallStack(CallStackFields):
         if key not in self._locks:
             self._locks.add(key)
             self.is_behind_lock |= has_old_snapshot
+
+    def forget_lock(self, key: Hashable) -> None:
+        """Forgets a lock that was released, since others may commit under it before it is taken again."""
+        self._locks.discard(key)
 
     def forget_locks(self) -> None:
         """Forgets the locks of note_lock(), before the first attempt of a statement."""

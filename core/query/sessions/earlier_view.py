@@ -3,8 +3,8 @@
     SELECT name_of(new_user('ann'))          NULL: the STABLE name_of() does not see what new_user() has inserted
 
 A statement that may write while it computes notes its start in the call stack. If something has been written since,
-the function runs with a view of the transaction's writes that lacks it. What the row writer computes has no such start,
-so a check or a policy that counts rows sees those of its own statement.
+the function runs with a view of the transaction's writes that lacks it. Checks and policies for new rows have no such
+start, so one that counts rows sees those of its own statement.
 """
 
 from __future__ import annotations

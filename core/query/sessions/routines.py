@@ -78,6 +78,10 @@ class SessionRoutines(Struct, eq=False):
     def trigger_depth(self) -> int:
         return self._running()[0].call_stack.trigger_depth
 
+    @trigger_depth.setter
+    def trigger_depth(self, depth: int) -> None:
+        self._running()[0].call_stack.trigger_depth = depth
+
     @property
     def volatile_steps(self) -> int:
         session = self._session()

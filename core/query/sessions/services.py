@@ -149,7 +149,7 @@ class SessionLocks(Struct, eq=False):
                 repetition.note_lock((target, mode), is_new=is_new)
             else:
                 repetition.note_taken(partial(session.advisory_holder.release, target, mode))
-        if not session.transaction_state.refresh(self.rows) and is_taken and is_local:
+        if not session.transaction_state.refresh(self.rows) and is_taken:
             session.transaction_state.note_lock(self.rows, numbers)
         return is_taken
 
@@ -171,7 +171,11 @@ class SessionLocks(Struct, eq=False):
     def give_back(self, numbers: tuple[int, ...], *, is_shared: bool) -> bool:
         """Releases a session lock; False: the session does not hold it."""
         lock, repetition = self._lock(numbers, is_shared), self.session.repetition
-        release = partial(self.session.advisory_holder.release, *lock)
+
+        def release() -> bool:
+            self.session.call_stack.forget_lock(numbers)
+            return self.session.advisory_holder.release(*lock)
+
         return release() if repetition is None else repetition.release(lock, release)
 
     def give_back_all(self) -> None:

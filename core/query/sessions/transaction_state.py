@@ -255,7 +255,7 @@ class TransactionState(TransactionFields):
                 raise RetryableConflict(f'sequence "{old.name}" was restarted; run the transaction again') from None
 
     def note_lock(self, rows: RowTransaction, key: Hashable) -> None:
-        """Records that a statement has taken a lock for its transaction. At "read committed" an enclosed routine must
+        """Records that a statement has taken a lock, of any duration. At "read committed" an enclosed routine must
         then see what the previous holder has committed, which its snapshot may lack."""
         call_stack, transaction = self._call_stack, rows.transaction
         if not (call_stack.depth and call_stack.is_enclosed):

@@ -84,6 +84,8 @@ def _join(node: plan.Join, read: Read) -> plan.Node:
     if node.condition is not None:
         read |= facts(node.condition).columns
     right = _pruned(node.right, read)
+    if node.is_lateral and facts(right).traits & VOLATILE and facts(right).columns != facts(node.right).columns:
+        right = node.right  # it runs for each left row because it names that row, even in a column that nobody reads
     left = _pruned(node.left, read | facts(right).columns if node.is_lateral else read)
     return node if left is node.left and right is node.right else replace(node, left=left, right=right)
 
