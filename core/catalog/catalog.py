@@ -50,7 +50,7 @@ from phantomdb.core.errors.statements import (
     UndefinedTable,
     WrongObjectType,
 )
-from phantomdb.core.values import Composite, Enumeration
+from phantomdb.core.values import Composite, Enumeration, Type
 
 Relation = Table | View | SequenceObject
 R = TypeVar("R", Table, View, SequenceObject)
@@ -176,6 +176,10 @@ class Catalog:
             raise UndefinedObject(f"domain {number} does not exist")
         return item
 
+    def view_types(self, number: int) -> tuple[Type, ...]:
+        """The declared types of the columns of a view."""
+        return self.view(number).declared_types
+
     def composite(self, number: int) -> Composite | None:
         """A composite type, or the type of the rows of a table or view."""
         item = self.objects.get(number)
@@ -188,7 +192,7 @@ class Catalog:
                 tuple([column.type for column in item.columns]),
             )
         if isinstance(item, View):
-            return Composite(item.id, item.schema, item.name, item.column_names, item.column_types)
+            return Composite(item.id, item.schema, item.name, item.column_names, item.declared_types)
         return item if isinstance(item, Composite) else None
 
     def field_domains(self, number: int) -> dict[str, Domain]:

@@ -572,6 +572,18 @@ class View(PublicStruct, frozen=True):
     def has_trigger_instead(self, event: str) -> bool:
         return any(trigger.is_instead and trigger.is_on(event) for trigger in self.triggers)
 
+    @property
+    def declared_types(self) -> tuple[Type, ...]:
+        """`column_types` without the modifiers that the plan has derived: what clients are shown, and what values
+        are converted to."""
+        if self.partition is not None:
+            return self.column_types
+        from phantomdb.core.plans.declared_types import declared_types  # a start does not need it
+
+        columns = self.query.columns
+        outputs = zip(columns, self.column_types, declared_types(self.query, columns), strict=True)
+        return tuple([declared if column.type == type_ != declared else type_ for column, type_, declared in outputs])
+
 
 class PipelineView(PublicStruct, frozen=True):
     """A view of the document frontend: the documents of `source` after a pipeline. As in MongoDB the source is a name,

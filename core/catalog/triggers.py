@@ -68,7 +68,7 @@ def enable_all_triggers(catalog: Catalog, table: int, is_enabled: bool) -> Chang
 
 def table_for(view: View) -> Table:
     """A view as its triggers and defaults see it. The ids of the columns are their positions from 1."""
-    named = zip(view.column_names, view.column_types, strict=True)
+    named = zip(view.column_names, view.declared_types, strict=True)
     defaults = dict(view.defaults)
     columns = tuple([Column(at, name, type_, default=defaults.get(at)) for at, (name, type_) in enumerate(named, 1)])
     ids = tuple([column.id for column in columns])

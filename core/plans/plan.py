@@ -19,6 +19,7 @@ Nodes are values: immutable, compared by content. `core/plans/builder.py` makes 
 from __future__ import annotations
 
 from collections.abc import Callable
+from decimal import Decimal
 from enum import StrEnum
 from itertools import count
 from typing import Any, Self, cast
@@ -94,9 +95,34 @@ class Literal(Expression, frozen=True):
     value: Value
     is_untyped: bool = False  # a quoted string without a type, which its context decides
 
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, Literal):
+            return NotImplemented
+        return _is_same(self.value, other.value) and self.type == other.type and self.is_untyped == other.is_untyped
+
+    __ne__ = object.__ne__  # the negation of __eq__
+
     def __hash__(self) -> int:
         # Lists and dicts cannot be hashed, but equal ones have the same repr().
         return hash((self.type, repr(self.value)))
+
+
+def _is_same(one: object, other: object) -> bool:
+    """Whether one constant can stand for another. For Python's ==, true is 1, 1.0 is 1.00, and -0 is 0."""
+    if one is other:
+        return True
+    if isinstance(one, bool) or isinstance(other, bool):
+        return False
+    if isinstance(one, list) and isinstance(other, list):
+        return len(one) == len(other) and all(map(_is_same, one, other))
+    if isinstance(one, dict) and isinstance(other, dict):
+        return one.keys() == other.keys() and all(_is_same(value, other[key]) for key, value in one.items())
+    if isinstance(one, _NUMBERS) and isinstance(other, _NUMBERS):
+        return str(one) == str(other)
+    return one == other
+
+
+_NUMBERS = (int, float, Decimal)
 
 
 class Parameter(Expression, frozen=True):

@@ -161,6 +161,18 @@ def without_parameters(type_: Type) -> Type:
     return replace(type_, precision=None, scale=None, length=None)
 
 
+def undeclared(type_: Type) -> Type:
+    """The type without the modifiers that a plan may have derived, also in the fields of a row of no named type. The
+    limit of `name` belongs to that type, and the dimensions of a vector never change a value."""
+    inner = type_.innermost
+    if inner.composite is not None and not inner.composite.id:
+        if type_.element is not None:
+            return array(undeclared(type_.element))
+        return record(inner.composite.names, [undeclared(field) for field in inner.composite.types])
+    is_derivable = inner.has_modifiers and inner.list_type is None and inner.data_type.typmod >= 0
+    return without_parameters(type_) if is_derivable else type_
+
+
 def unlimited(type_: Type) -> Type:
     """without_parameters() of a text or a timestamp, whose values every executor keeps alike under any limit."""
     inner = type_.innermost
@@ -258,8 +270,8 @@ def _meet(a: Type, b: Type, is_compared: bool) -> Type | None:
     if _is_taken_for_text(a) and _is_taken_for_text(b):
         return TEXT
     if can_cast(b, a, I):
-        return a
-    return b if can_cast(a, b, I) else None
+        return undeclared(a)
+    return undeclared(b) if can_cast(a, b, I) else None
 
 
 def _is_taken_for_text(type_: Type) -> bool:

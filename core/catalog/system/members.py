@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import columns_of
@@ -27,7 +26,6 @@ from phantomdb.core.catalog.objects import (
 from phantomdb.core.catalog.partitions import shown
 from phantomdb.core.catalog.system.oids import PRIMARY_INDEX, HashedOids, oid
 from phantomdb.core.catalog.triggers import table_for
-from phantomdb.core.plans.declared_types import declared_type
 from phantomdb.core.types import Enumeration
 
 
@@ -182,13 +180,6 @@ def _index_behind(key: ForeignKey, target: Member | None) -> int:
 def not_null_name(table: Table, column: Column) -> str:
     """The standard represents NOT NULL as a check; its name is formed as in PostgreSQL."""
     return f"{oid(table.schema)}_{oid(table.id)}_{column.id}_not_null"
-
-
-def with_shown_types(view: View) -> View:
-    """The view with the types of columns that PostgreSQL would show. Restoring a dump there may depend on them."""
-    outputs = zip(view.query.columns, view.column_types, strict=True)
-    types = [declared_type(view.query.plan, column) if column.type == type_ else type_ for column, type_ in outputs]
-    return replace(view, column_types=tuple(types))
 
 
 def has_default(catalog: Catalog, column: Column) -> bool:

@@ -24,7 +24,7 @@ from phantomdb.core.query.changes.as_query import is_plain
 from phantomdb.core.query.changes.programs import ChangeProgram, over_row
 from phantomdb.core.query.fast.attempts import Attempt, needs_session
 from phantomdb.core.query.fast.parameters import fitting
-from phantomdb.core.query.fast.parts import ISO_PARSERS, NotFast, Preparer, simple_scan_of
+from phantomdb.core.query.fast.parts import ISO_PARSERS, NotFast, Preparer, iso_parser, simple_scan_of
 from phantomdb.core.query.fast.prepared import MOST_PASSED
 from phantomdb.core.query.fast.statements import FastChange, FastStatement, Parameters, expressions_of
 from phantomdb.core.query.rows.executor import MOST_COST
@@ -225,8 +225,9 @@ def _without_checked_cast(cell: plan.Expression, column_type: Type) -> plan.Expr
     """Returns the cell without a cast to its column's type, if the writer's own checks do all that the cast does."""
     if not isinstance(cell, plan.Cast) or cell.type != column_type:
         return cell
-    only_checks_size = column_type.kind in (Kind.INT, Kind.TEXT)
-    return cell.argument if only_checks_size or cell.argument.type.kind is Kind.NULL else cell
+    source = cell.argument.type  # a char(n) loses its blanks, and an inet gains its mask
+    only_checks_size = column_type.kind in (Kind.INT, Kind.TEXT) and source.is_primitive and not source.is_padded
+    return cell.argument if only_checks_size or source.kind is Kind.NULL else cell
 
 
 def _iso_conversion(cell: plan.Expression) -> RowExpression | None:
@@ -235,9 +236,9 @@ def _iso_conversion(cell: plan.Expression) -> RowExpression | None:
     if (
         isinstance(cell, plan.Cast)
         and isinstance(cell.argument, plan.Parameter)
-        and (cell.argument.type.kind is Kind.TEXT and cell.type.kind in ISO_PARSERS)
+        and (cell.argument.type.kind is Kind.TEXT and cell.type.kind in ISO_PARSERS and cell.type.is_primitive)
     ):
-        return FunctionValue(ISO_PARSERS[cell.type.kind], [ColumnValue(cell.argument.index)], True)
+        return FunctionValue(iso_parser(cell.type), [ColumnValue(cell.argument.index)], True)
     return None
 
 

@@ -90,11 +90,18 @@ def _free_places(part: object) -> list[plan.Expression]:
     match part:
         case plan.Project():
             return [item.expression for item in part.items]
-        case plan.Cast():
+        case plan.Cast() if not _relies_on_size(part):
             return [part.argument]
         case plan.Call() if part.operation in COMPARISONS:  # which work alike on NULL and integers of any size
             return list(part.arguments)
     return []
+
+
+def _relies_on_size(cast: plan.Cast) -> bool:
+    """Whether the cast of an integer does not test its value, though it would refuse some bigint."""
+    target = cast.type
+    is_narrow = target.kind is Kind.DECIMAL and not target.scale and 10 <= (target.precision or 0) < 19
+    return cast.argument.type == INT and (is_narrow or target.kind is Kind.BOOL)
 
 
 def _float_array_in(cell: plan.Part) -> int | None:

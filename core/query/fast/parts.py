@@ -21,7 +21,7 @@ from phantomdb.core.plans.evaluate import is_immutable_cast
 from phantomdb.core.query.fast.statements import Operand
 from phantomdb.core.query.planning.access import choose
 from phantomdb.core.tables.layout import TableLayout
-from phantomdb.core.values import BIGINT, Kind, Type
+from phantomdb.core.values import BIGINT, Kind, Type, class_of
 from phantomdb.core.values.casts import caster
 
 if TYPE_CHECKING:
@@ -137,7 +137,7 @@ def operand_of(expression: plan.Expression) -> Operand:
         case plan.Cast(argument=plan.Parameter(type=Type(kind=Kind.TEXT)) as inner) if (
             expression.type.kind in ISO_PARSERS
         ):
-            return Operand(inner.index, None, ISO_PARSERS[expression.type.kind])
+            return Operand(inner.index, None, iso_parser(expression.type))
         case plan.Cast(argument=plan.Literal() | plan.Parameter() as inner):
             # one plan serves all integers up to 64 bits, whatever the size of the first one
             source = BIGINT if inner.type.kind is Kind.INT else inner.type
@@ -152,6 +152,10 @@ def operand_of(expression: plan.Expression) -> Operand:
             if isinstance(inner, plan.Parameter):
                 if convert is not None and source.kind is Kind.DECIMAL:
                     convert = partial(_of_checked, convert)
+                if convert is not None:
+                    convert = partial(_of_class, class_of(source.kind), convert)
+                elif source.kind is Kind.NULL and (expression.type.has_modifiers or not expression.type.is_primitive):
+                    raise NotFast  # a later value would need a conversion
                 return Operand(inner.index, None, convert)
             return Operand(None, inner.value if convert is None else convert(inner.value))
     raise NotFast
@@ -160,10 +164,25 @@ def operand_of(expression: plan.Expression) -> Operand:
 _SAME = caster(BIGINT, BIGINT)
 
 
+def _of_class(class_: type | None, convert: Callable[[Any], Any], value: object) -> Any:
+    """Converts a value of the class that the plan was made for. Raises GiveUp for another."""
+    if value is not None and class_ is not None and value.__class__ is not class_:
+        raise GiveUp
+    return convert(value)
+
+
 def _of_checked(convert: Callable[[Any], Any], number: object) -> Any:
     """Converts a Decimal after checking that it is a valid numeric, which not every Decimal is."""
     type_of_value(number)
     return convert(number)
+
+
+def iso_parser(type_: Type) -> Callable[[Any], Any]:
+    """The function that reads a value of the type in ISO format, and rounds it to the type's precision."""
+    if not type_.is_primitive:
+        raise NotFast
+    parse, fit = ISO_PARSERS[type_.kind], caster(Type(type_.kind), type_)
+    return parse if fit is _SAME else lambda text: fit(parse(text))
 
 
 def _iso_date(text: str | None) -> datetime.date | None:
@@ -187,13 +206,15 @@ def _iso_timestamp(text: str | None, *, has_zone: bool) -> datetime.datetime | N
         raise GiveUp
     try:
         timestamp = datetime.datetime.fromisoformat(text)
-    except ValueError:
+        return timestamp.astimezone(datetime.UTC) if has_zone else timestamp
+    except (ValueError, OverflowError):
         raise GiveUp from None
-    return timestamp.astimezone(datetime.UTC) if has_zone else timestamp
 
 
 _DATE = re.compile(r"\d{4}-\d\d-\d\d", re.ASCII)
-_TIMESTAMP = re.compile(_DATE.pattern + r"[ T]\d\d:\d\d(?::\d\d(?:\.\d{1,6})?)?(Z|[+-]\d\d(?::\d\d)?)?", re.ASCII)
+_TIMESTAMP = re.compile(
+    _DATE.pattern + r"[ T]\d\d:\d\d(?::\d\d(?:\.\d{1,6})?)?(Z|[+-](?:0\d|1[0-5])(?::[0-5]\d)?)?", re.ASCII
+)
 ISO_PARSERS: dict[Kind, Callable[[Any], Any]] = {
     Kind.DATE: _iso_date,
     Kind.TIMESTAMP: partial(_iso_timestamp, has_zone=False),

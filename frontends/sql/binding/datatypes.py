@@ -16,12 +16,13 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.types import DataType
 from phantomdb.core.types.index import RESERVED as RESERVED_TYPES
+from phantomdb.core.types.index import WITH_MODIFIERS
 from phantomdb.core.types.registry import named as data_type_named
 from phantomdb.core.types.registry import names as data_type_names
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql.binding.json.calls import keeps_text
 from phantomdb.frontends.sql.syntax import hints
-from phantomdb.frontends.sql.syntax.parse import names_of
+from phantomdb.frontends.sql.syntax.parse import names_of, nodes_in
 
 if TYPE_CHECKING:
     from phantomdb.core.plans import plan
@@ -253,6 +254,14 @@ def _domain_named(type_name: pg.TypeName, names: Names) -> Domain | None:
     if is_built_in(type_name) or _names_array(type_name):
         return None
     return names.domain(names_of(type_name["names"]), type_name.get("location"))
+
+
+def may_change_modifiers(statement: pg.Node) -> bool:
+    """Returns whether an output may have a cast that declares or lifts modifiers. Only a plan that was bound with
+    `makes_table` shows every such cast."""
+    targets = [node for node in nodes_in(statement) if "ResTarget" in node]
+    casts = (node["TypeCast"] for node in nodes_in(targets) if "TypeCast" in node)
+    return any(name_of_type(cast["typeName"]) in WITH_MODIFIERS for cast in casts)
 
 
 def modifiers_of(type_name: pg.TypeName) -> list[int]:

@@ -25,7 +25,7 @@ from phantomdb.core.plans.builder import COMPARISONS, is_untyped
 from phantomdb.core.plans.facts import VOLATILE, facts
 from phantomdb.core.plans.rewrite import transform
 from phantomdb.core.values import ANY, BIT, BOOL, INT, JSON, REAL, RECORD, TEXT, Kind, Type, array
-from phantomdb.core.values.coercion import category, common_type, without_parameters
+from phantomdb.core.values.coercion import category, common_type, undeclared, without_parameters
 from phantomdb.core.values.numbers import read_numeric
 from phantomdb.frontends.sql.binding import catalog_types
 from phantomdb.frontends.sql.binding.binders import BY_BYTES, BaseExpressionBinder
@@ -216,7 +216,8 @@ class ExpressionBinder(BaseExpressionBinder):
             return self._under_quantifier(operator, value, items, word == "any", body.get("location"))
         if is_untyped(items):
             keeps_blanks = "~" in operator and value.type.is_padded
-            items = self.builder.cast(items, array(TEXT if keeps_blanks else self.builder.resolve_type(value).type))
+            element = TEXT if keeps_blanks else undeclared(self.builder.resolve_type(value).type)
+            items = self.builder.cast(items, array(element))
         has_dimensions = (items.type.element or items.type).element is not None
         is_written_as_array = isinstance(value, plan.Literal) and str(value.value).startswith("{")
         if has_dimensions and value.type.element is None and not is_written_as_array:
@@ -225,7 +226,7 @@ class ExpressionBinder(BaseExpressionBinder):
             isinstance(value, plan.Parameter) and value.type.is_text and self.builder.keeps_text_beside(items.type)
         )
         if is_untyped(value) and items.type.element is not None and not stays_text:
-            value = self.builder.cast(value, items.type.element)
+            value = self.builder.cast(value, undeclared(items.type.element))
         return self.builder.call(name, [value, items], body.get("location"))
 
     def _under_quantifier(
@@ -241,7 +242,12 @@ class ExpressionBinder(BaseExpressionBinder):
         if test.type != BOOL:
             raise WrongObjectType("op ANY/ALL (array) requires operator to yield boolean", position=position)
         value, item = test.arguments
-        arguments = [value, builder.cast(items, array(item.type)), builder.literal(operator), builder.literal(is_any)]
+        arguments = [
+            value,
+            builder.cast(items, array(undeclared(item.type))),
+            builder.literal(operator),
+            builder.literal(is_any),
+        ]
         return builder.call("under quantifier", arguments)
 
     def _logic(self, body: pg.BoolExpr) -> plan.Expression:
@@ -399,9 +405,9 @@ class ExpressionBinder(BaseExpressionBinder):
             value = self._items(argument["A_ArrayExpr"], has_type=True) if is_array else self.bind(argument)
             value = catalog_types.converted(self.builder, self.builder.styled_for(value, target), target, position)
             if self.queries.makes_table:
-                from phantomdb.core.plans.declared_types import with_lifting_shown  # only definitions load it
+                from phantomdb.core.plans.declared_types import with_cast_shown  # plain queries do not load it
 
-                value = with_lifting_shown(value, target)
+                value = with_cast_shown(value, target)
         is_stored_row = isinstance(value, plan.Column) and value.type.composite is not None  # which has been tested
         if not (is_stored_row or (isinstance(value, plan.Literal) and value.value is None)):
             value = within_domains_of(type_name, self.queries.names, value)
@@ -480,7 +486,7 @@ class ExpressionBinder(BaseExpressionBinder):
                 (f"domain {domain.name} does not allow null values", plan.Call(BOOL, "is not null", (value,)))
             )
         for message, condition in conditions:
-            value = self.builder.call("under condition", [value, condition, self.builder.literal(message)])
+            value = self.builder.call("under condition", [value, condition, self.builder.literal(message, TEXT)])
         return value
 
     def _array(self, body: pg.A_ArrayExpr) -> plan.Expression:

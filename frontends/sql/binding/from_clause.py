@@ -25,7 +25,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ROUTINE, facts
 from phantomdb.core.plans.rewrite import outputs, renumbered, transform
 from phantomdb.core.roles import Role
-from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, OID, Composite, Kind, Type, row
+from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, OID, Composite, Type, row
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding import collections
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, CommonTable
@@ -325,10 +325,10 @@ class FromBinder:
         else:
             self.queries.calls_routines |= bool(facts(view.query.plan).traits & ROUTINE)
             query = renumbered(self._query_of(view), self.builder.column, self.queries.new_table)
-            if not self.queries.makes_table and any(column.type.kind is Kind.DECIMAL for column in query.columns):
-                from phantomdb.core.plans.declared_types import with_lifting_hidden
+            if not self.queries.makes_table and any(column.type.innermost.has_modifiers for column in query.columns):
+                from phantomdb.core.plans.declared_types import with_cast_hidden
 
-                query = transform(query, with_lifting_hidden)
+                query = transform(query, with_cast_hidden)
         relation = Relation(
             view.name,
             list(zip(view.column_names, query.columns, strict=True)),

@@ -27,8 +27,8 @@ from phantomdb.core.plans.builder import is_untyped, type_of_all
 from phantomdb.core.plans.facts import SET_CALL, facts, traits_of
 from phantomdb.core.plans.locks import locked
 from phantomdb.core.plans.rewrite import outputs, walk
-from phantomdb.core.values import BIGINT, INT, NUMERIC, Kind, Type
-from phantomdb.core.values.coercion import common_type, without_parameters
+from phantomdb.core.values import BIGINT, INT, Kind, Type
+from phantomdb.core.values.coercion import common_type, undeclared, without_parameters
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, ValuesColumn
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -172,10 +172,11 @@ class QueryBinder(BaseQueryBinder):
         first = self.resolve_types(self._query(body["larg"], outer))
         if any(_has_digits(column.type) for column in first.columns):  # later rows may have more
             items = [
-                plan.Item(self.builder.column(NUMERIC, column.name), plan.Cast(NUMERIC, column))
+                plan.Item(self.builder.column(type_, column.name), plan.Cast(type_, column))
                 if _has_digits(column.type)
                 else plan.Item(column, column)
                 for column in first.columns
+                for type_ in [undeclared(column.type)]
             ]
             first = replace(
                 first, plan=plan.Project(first.plan, tuple(items)), columns=tuple(item.column for item in items)
@@ -465,8 +466,8 @@ def _require_leading(order: Sequence[plan.SortKey], distinct_on: Sequence[plan.E
 
 
 def _has_digits(type_: Type) -> bool:
-    """Returns whether the type is a numeric with a declared precision, or with that of a literal."""
-    return type_.kind is Kind.DECIMAL and type_.precision is not None
+    """Returns whether the type has a precision, declared or derived, to which a conversion would round."""
+    return not type_.is_text and undeclared(type_) != type_
 
 
 def _is_recursive(query: pg.Node, name: str) -> bool:

@@ -16,7 +16,7 @@ from phantomdb.core.catalog.objects import Column, StoredExpression, Table, View
 from phantomdb.core.catalog.views import ShownRows, shown_rows, view_below
 from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedColumn
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.declared_types import with_lifting_hidden
+from phantomdb.core.plans.declared_types import with_cast_hidden
 from phantomdb.core.plans.rewrite import renumbered, transform
 from phantomdb.core.values import BOOL
 from phantomdb.frontends.sql.binding.from_clause import FromItem
@@ -93,9 +93,7 @@ class UpdatableView(Struct, frozen=True):
 def updatable(catalog: Catalog, view: View, position: int | None = None) -> UpdatableView:
     """Returns the view with its table. Raises ViewNotUpdatable if the view does not show the rows of one table."""
     # the columns of its subqueries must not be taken for those of the statement, or for stored ones
-    query = renumbered(
-        transform(view.query, with_lifting_hidden), plan.extra_column, lambda: plan.extra_column(BOOL).id
-    )
+    query = renumbered(transform(view.query, with_cast_hidden), plan.extra_column, lambda: plan.extra_column(BOOL).id)
     shown = shown_rows(replace(view, query=query), position)
     return UpdatableView(view, catalog.table(shown.scan.table), *shown, catalog)
 

@@ -54,7 +54,7 @@ from phantomdb.core.errors.statements import (
     WrongObjectType,
 )
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.declared_types import declared_type
+from phantomdb.core.plans.declared_types import declared_types
 from phantomdb.core.plans.rewrite import transform
 from phantomdb.core.tables.collections import compile_validator, validator_document
 from phantomdb.core.values import RECORD, TEXT, Type, array
@@ -256,7 +256,7 @@ def _source(names: Names, element: pg.TableLikeClause) -> Table:
         names.rights.require("select", relation)
     table = as_table(names.catalog, relation)
     if not isinstance(table, Table):
-        return _bare_table(table.column_names, table.column_types)
+        return _bare_table(table.column_names, table.declared_types)
     if table.is_flexible:
         raise FeatureNotSupported("LIKE of a collection is not supported", position=name.position)
     return table
@@ -402,9 +402,10 @@ def bind_create_as(ddl: DdlContext, node: pg.CreateTableAsStmt) -> None:
     names = names_of(into.get("colNames", []))
     if len(names) > len(query.names):
         raise SyntaxFailure("too many column names were specified", position=location_of(query_node))
+    types = declared_types(query, query.columns, ddl.names.catalog.view_types, must_be_certain=True)
     columns = tuple(
-        ColumnDefinition(shown, ddl.names.collated(_kept_type(ddl.names.catalog, query.plan, column), {}))
-        for shown, column in zip([*names, *query.names[len(names) :]], query.columns, strict=True)
+        ColumnDefinition(shown, ddl.names.collated(_kept_type(ddl.names.catalog, column, type_), {}))
+        for shown, column, type_ in zip([*names, *query.names[len(names) :]], query.columns, types, strict=True)
     )
 
     def insert(_catalog: Catalog, created: int) -> plan.Insert:
@@ -456,11 +457,10 @@ def _with_domains(catalog: Catalog, schema: int, name: str, models: dict[int, Co
     return Change(catalog)
 
 
-def _kept_type(catalog: Catalog, node: plan.Node, column: plan.Column) -> Type:
-    """Returns the type of a column of CREATE TABLE AS. A computed numeric gets no precision: later values may have more
-    digits. A row of a type that no column can have is stored as its text."""
+def _kept_type(catalog: Catalog, column: plan.Column, declared: Type) -> Type:
+    """Returns the type of a column of CREATE TABLE AS. A row of a type that no column can have becomes its text."""
     if column.type.innermost == RECORD or column.type.innermost.name == "cstring":
         raise InvalidDefinition(f'column "{column.name}" has pseudo-type {column.type}', column=column.name)
     if (composite := composite_of(column.type)) is not None and obstacle_to_storing(catalog, composite):
         return TEXT if column.type.element is None else array(TEXT)
-    return declared_type(node, column, must_be_certain=True)
+    return declared

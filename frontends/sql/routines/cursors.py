@@ -35,9 +35,10 @@ _unnamed = count(1)
 
 
 class Opened(NamedTuple):
-    """The rows of a cursor. `table`: as Cursor has it."""
+    """The rows of a cursor. `row`: their declared type. `table`: as Cursor has it."""
 
     rows: LazyRows | Result
+    row: Type
     table: int
     text: str
 
@@ -68,8 +69,8 @@ class Query:
             except QueryError:  # a view, an aggregate
                 self._unkeyed_in = frame.rows.catalog.version
             else:
-                return Opened(self._keyed.open(frame)[0], table, statement.text)
-        return Opened(self._plain.open(frame)[0], 0, statement.text)
+                return Opened(*self._keyed.open(frame), table, statement.text)
+        return Opened(*self._plain.open(frame), 0, statement.text)
 
 
 class BoundCursor(NamedTuple):
@@ -99,9 +100,9 @@ def open_cursor(frame: Frame, variable: Variable, query: Callable[[Frame], Opene
     session, name = frame.session, frame.values[variable.slot]
     if name in session.cursors:
         raise DuplicateCursor(f'cursor "{name}" already in use')
-    rows, table, text = query(frame)
+    rows, row, table, text = query(frame)
     cursor = Cursor(rows, session.engine.workspace, is_held=False, is_scrollable=is_scrollable, table=table)
-    cursor.text = text
+    cursor.text, cursor.declared = text, row.composite
     if name is None and variable.is_constant:
         raise ConstantAssigned(f'variable "{variable.name}" is declared CONSTANT')
     if name is None:

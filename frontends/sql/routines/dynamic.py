@@ -12,12 +12,15 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, TypeVar
 
 from phantomdb.core.errors.statements import InvalidCursorDefinition, NullValueNotAllowed
+from phantomdb.core.plans.declared_types import declared_row
 from phantomdb.core.plans.facts import VOLATILE, traits_of
 from phantomdb.core.query.result import Result
 from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.values import BOOL, TEXT, VOID, Type, record
+from phantomdb.core.values import BOOL, TEXT, VOID, Type
+from phantomdb.core.values.coercion import undeclared
 from phantomdb.frontends.sql._ext.frames import RowDestination
 from phantomdb.frontends.sql._ext.passed_values import parameter_values
+from phantomdb.frontends.sql.binding.datatypes import may_change_modifiers
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.routines import cursors
 from phantomdb.frontends.sql.routines.checks import row_count_error
@@ -62,7 +65,7 @@ class Dynamic:
         """Begins the query of a loop. May raise InvalidCursorDefinition."""
         written, inner = self._evaluated(frame)
         if not isinstance(found := self._statements_or_rows(written, inner, _lazily), list):
-            return found, record(found.names, found.types)
+            return found
         if len(found) != 1:
             raise InvalidCursorDefinition("FOR needs exactly one query")
         return found[0].open(inner)
@@ -77,13 +80,13 @@ class Dynamic:
 
     def _run(self, written: str, inner: Frame) -> list[tuple[Result, Type]]:
         if not isinstance(found := self._statements_or_rows(written, inner, _at_once), list):
-            return [(found, record(found.names, found.types))]
+            return [found]
         return [statement.run(inner) for statement in found] or [(Result(), TEXT)]
 
     def _statements_or_rows(
         self, written: str, inner: Frame, run_shared: Callable[[Frame, BoundStatement, Sequence[object]], R]
-    ) -> list[EmbeddedStatement] | R:
-        """Returns the statements of a text, or what `run_shared` gives if a shared plan serves it."""
+    ) -> list[EmbeddedStatement] | tuple[R, Type]:
+        """Returns the statements of a text, or the rows of `run_shared` and their type if a shared plan serves it."""
         if (statements := self._statements.get(written)) is not None:
             return statements
         parts = split(written)
@@ -97,23 +100,28 @@ class Dynamic:
         if (written := self._text.value_as(frame, TEXT)) is None:
             raise NullValueNotAllowed("query string argument of EXECUTE is null")
         using = [value.value(frame) for value in self._using]
-        inner = Frame(frame.sql, [False, *[value for value, _ in using]], [BOOL, *[type_ for _, type_ in using]], VOID)
+        types = [type_ if type_.composite else undeclared(type_) for _, type_ in using]
+        inner = Frame(frame.sql, [False, *[value for value, _ in using]], [BOOL, *types], VOID)
         inner.tables = frame.tables
         return written, inner
 
 
-def _by_shared_plan(frame: Frame, text: str, run: Callable[[Frame, BoundStatement, Sequence[object]], R]) -> R | None:
+def _by_shared_plan(
+    frame: Frame, text: str, run: Callable[[Frame, BoundStatement, Sequence[object]], R]
+) -> tuple[R, Type] | None:
     """Runs a text by the plan of those that differ from it only in constants. Returns None if there is none."""
     sql, call_stack = frame.sql, frame.session.call_stack
 
-    def run_general(statement: Statement, parameters: Parameters) -> R | None:
-        def work(bound: BoundStatement) -> R:
+    def run_general(statement: Statement, parameters: Parameters) -> tuple[R, Type] | None:
+        def work(bound: BoundStatement) -> tuple[R, Type]:
             call_stack.volatile_steps += bool(traits_of(bound.statement) & VOLATILE)
             if call_stack.read_relations is not None:
                 call_stack.read_relations.update(bound.used)
-            return run(frame, bound, parameter_values(bound.keys, parameters))
+            row = declared_row(bound.statement, frame.rows.catalog.view_types)
+            return run(frame, bound, parameter_values(bound.keys, parameters)), row
 
         is_planned = not statement.is_select_into and change_at_cursor(statement.node) is None
+        is_planned = is_planned and not may_change_modifiers(statement.node)
         return sql.bound(statement, parameters, work) if is_planned else None
 
     return sql.with_lifted(text, run_general)

@@ -35,14 +35,16 @@ from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
 from phantomdb.core.plans.conditions import conjuncts
+from phantomdb.core.plans.declared_types import declared_row, with_cast_hidden
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import CONTEXT, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts, traits_of
-from phantomdb.core.plans.rewrite import substitute, walk
+from phantomdb.core.plans.rewrite import substitute, transform, walk
 from phantomdb.core.query.fast.attempts import needs_session
 from phantomdb.core.query.planning.routes import FunctionBodies
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.session import StalePlan
 from phantomdb.core.values import BIGINT, BOOL, TEXT, Composite, Type, record
+from phantomdb.core.values.coercion import undeclared
 from phantomdb.frontends.sql._ext.embedded_runs import ExpressionRuns, PlanFields, StatementRuns
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
@@ -191,7 +193,7 @@ class EmbeddedStatement(StatementRuns):
             raise FeatureNotSupported("EXPLAIN in a trigger with transition tables is not supported")
         else:
             result = frame.sql.run(self.statement)
-        return result, record(result.names, result.types)
+        return result, undeclared(record(result.names, result.types))
 
     def open(self, frame: Frame) -> tuple[LazyRows | Result, Type]:
         """Does what run() does, for a cursor or a loop: many rows are computed as they are asked for."""
@@ -239,7 +241,10 @@ class EmbeddedStatement(StatementRuns):
         return planned
 
     def _bind(self, frame: Frame, queries: BaseQueryBinder, planned: Plan) -> None:
+        queries.makes_table = True
         tree = queries.statement(self.statement.node)
+        planned.row = declared_row(tree, queries.names.catalog.view_types, has_variables=True)
+        tree = transform(tree, with_cast_hidden)
         most_rows = self._most_rows and self._most_rows(frame)
         if isinstance(tree, plan.Query) and most_rows and (not _is_short(tree.plan, queries.names.catalog)):
             tree = replace(tree, plan=plan.Limit(tree.plan, plan.Literal(BIGINT, most_rows)))
@@ -248,10 +253,6 @@ class EmbeddedStatement(StatementRuns):
     def _keep(self, frame: Frame, queries: BaseQueryBinder, planned: Plan, tree: plan.Query | plan.Change) -> None:
         planned.bound = frame.sql.planned(queries, tree, CHANGES.get(self.statement.kind, "SELECT"))
         planned.is_volatile = bool(traits_of(planned.bound.statement) & VOLATILE)
-        if isinstance(tree, plan.Query):
-            planned.row = record(tree.names, [column.type for column in tree.columns])
-        elif not isinstance(tree, plan.Merge) and tree.returning is not None:
-            planned.row = record(tree.returning.names, [item.column.type for item in tree.returning.items])
         if not (queries.opened_frames or frame.session.engine.store.is_sharded):
             planned.dependencies = frame.sql.dependencies(queries.names, planned.bound.statement)
 
@@ -293,6 +294,11 @@ def _is_short(node: plan.Node, catalog: Catalog) -> bool:
     return isinstance(node, plan.Limit) or below == _NO_TABLE or (isinstance(below, plan.Aggregate) and not below.keys)
 
 
+def _held_type(type_: Type) -> Type:
+    """Returns the type of an expression for the routine. A record variable takes over that of a row."""
+    return type_ if type_.innermost.composite is None else undeclared(type_)
+
+
 def _only_value(query: plan.Query) -> plan.Expression | None:
     """Returns the expression of a query that has one column, and neither a table nor a subquery."""
     tree = query.plan
@@ -315,7 +321,7 @@ class _Evaluated(EmbeddedStatement, ExpressionRuns):
         inputs = queries.variables.inputs
         planned.evaluate, planned.type = self._in_place(frame, value, inputs) or (
             _compiled(value, inputs),
-            query.columns[0].type,
+            _held_type(query.columns[0].type),
         )
         planned.needs_context, planned.needs_session = bool(facts(value).traits & CONTEXT), needs_session(value)
         planned.is_volatile = bool(facts(value).traits & VOLATILE)
@@ -369,7 +375,6 @@ class EmbeddedSelect(_Evaluated):
         if value is None or value.type.composite is not None or needs_session(value, tries_functions=True):
             super()._keep(frame, queries, planned, tree)
             return
-        planned.row = record(tree.names, [tree.columns[0].type])
         self._compile(frame, queries, planned, tree, value)
 
 
@@ -415,7 +420,7 @@ class EmbeddedExpression(_Evaluated):
         query = self._query(queries)
         if len(query.columns) != 1:
             raise SyntaxFailure(f"query returned {len(query.columns)} columns")
-        planned.type = query.columns[0].type
+        planned.type = _held_type(query.columns[0].type)
         if (value := _only_value(query)) is None:
             self._keep(frame, queries, planned, query)
         else:

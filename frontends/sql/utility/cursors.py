@@ -26,13 +26,16 @@ from phantomdb.core.errors.statements import (
     UndefinedCursor,
 )
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.declared_types import declared_row
 from phantomdb.core.query.result import Result, Row, RowStream, result_of
 from phantomdb.core.query.result.stored import StoredRows
 from phantomdb.core.query.rows.paused import LazyRows
 from phantomdb.core.query.workspace import Workspace
-from phantomdb.core.values import Type, record
+from phantomdb.core.values import Composite, Type, record
+from phantomdb.core.values.coercion import undeclared
 from phantomdb.frontends.sql._ext.passed_values import parameter_values
 from phantomdb.frontends.sql.base_session import BaseSqlSession
+from phantomdb.frontends.sql.binding.datatypes import may_change_modifiers
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.syntax.parse import Statement, location_of, with_condition
 
@@ -54,6 +57,7 @@ class Cursor:
         self.is_binary = False  # whether a simple query of the protocol gets binary values
         self.is_in_loop = False  # of a FOR in PL/pgSQL, which goes on after a COMMIT in its body
         self.names, self.types = stream.names, stream.types
+        self.declared: Composite | None = None  # the declared types of those columns, if the query's plan is known
         self._rows = stream if isinstance(stream, LazyRows) else StoredRows(stream, workspace)
         self._is_held, self._is_lasting, self._is_scrollable = is_held, False, is_scrollable
         self.text, self._created = "", datetime.now(UTC)
@@ -72,7 +76,11 @@ class Cursor:
 
     @cached_property
     def row_type(self) -> Type:
-        return record(*self.columns)
+        """The type of a record into which a row is fetched."""
+        names, types = self.columns
+        if self.declared is None:
+            return undeclared(record(names, types))
+        return record(names, self.declared.types[: len(names)])
 
     def fetch(self, numbers: range) -> list[Row]:
         """Returns the rows that move() has named."""
@@ -169,6 +177,9 @@ def declare(sql: BaseSqlSession, name: str, query: Statement, parameters: Parame
         Cursor, workspace=session.engine.workspace, is_held=is_held, is_scrollable=not options & NO_SCROLL, table=table
     )
     cursor = sql.stream(query, new_cursor, parameters) if begun is None else new_cursor(begun)
+    has_modifiers = any(type_.innermost.has_modifiers for type_ in cursor.types)
+    if has_modifiers and query.kind == "SelectStmt" and not may_change_modifiers(query.node):
+        cursor.declared = declared_row(sql.bind(query, parameters).statement, sql.names().catalog.view_types).composite
     cursor.is_binary, cursor.text = bool(options & _BINARY), query.text.rstrip()
     if session.in_transaction or cursor.outlives(is_committed=True):
         session.cursors[name] = cursor

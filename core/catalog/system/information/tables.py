@@ -10,7 +10,6 @@ from phantomdb.core.catalog.dependencies import uses_column
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Column, Domain, Function, Sequence, Table, View
 from phantomdb.core.catalog.system import definitions, lookup, oids
 from phantomdb.core.catalog.system.expressions import expression_text
-from phantomdb.core.catalog.system.members import with_shown_types
 from phantomdb.core.catalog.system.ownership import current_rights, owner_name
 from phantomdb.core.catalog.system.table import Row, VirtualContext, own, referring, table
 from phantomdb.core.catalog.system.types import TYPES, UserType, type_oid
@@ -159,7 +158,7 @@ def _columns(context: VirtualContext) -> Iterator[Row]:
         relation = named(context, "table", item) | {
             "is_updatable": yes(isinstance(item, Table) or is_updatable(item.query))
         }
-        of = item if isinstance(item, Table) else table_for(with_shown_types(item))
+        of = item if isinstance(item, Table) else table_for(item)
         for column in context.columns(of):
             if not any(rights.may(name, stored, column.id) for name in PRIVILEGES["column"]):
                 continue

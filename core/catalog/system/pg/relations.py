@@ -28,7 +28,7 @@ from phantomdb.core.catalog.partitions import tree
 from phantomdb.core.catalog.sharding import shard_names
 from phantomdb.core.catalog.system import all_tables, definitions, oids
 from phantomdb.core.catalog.system.expressions import expression_text
-from phantomdb.core.catalog.system.members import IndexEntry, has_default, with_shown_types
+from phantomdb.core.catalog.system.members import IndexEntry, has_default
 from phantomdb.core.catalog.system.objects import Directory
 from phantomdb.core.catalog.system.oids import TYPE, oid
 from phantomdb.core.catalog.system.origins import node_tree
@@ -214,7 +214,7 @@ def _attributes(context: VirtualContext) -> Iterator[Row]:
             for entry in context.directory.indexes_of(item):
                 yield from _fields(entry.oid, _index_fields(context.catalog, item, entry.index))
         elif isinstance(item, View):
-            columns = zip(item.column_names, with_shown_types(item).column_types, strict=True)
+            columns = zip(item.column_names, item.declared_types, strict=True)
             for number, row in enumerate(_fields(oid(item.id), columns)):
                 row["atthasdef"] = number + 1 in dict(item.defaults)
                 yield row | {"attacl": partial(acl_of, context.catalog, item, number + 1)}
