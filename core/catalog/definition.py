@@ -61,6 +61,7 @@ from phantomdb.core.errors.statements import (
     WrongObjectType,
 )
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.collations import without_default
 from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.values import ANY, BIGINT, JSON, Kind, Type, with_documents
 from phantomdb.core.values.coercion import unlimited
@@ -461,8 +462,9 @@ def _check_replacement(old: View, view: View) -> None:
             _is_declared(old.query, position) and _is_declared(view.query, position)
         )
         # Earlier releases gave `name::text` the type of `name`.
-        has_no_limit = unlimited(kind) == new_kind or kind == unlimited(new_kind)
-        if with_documents(kind) != with_documents(new_kind) and not (has_free_digits or has_no_limit):
+        before, after = without_default(kind), without_default(new_kind)
+        has_no_limit = unlimited(before) == after or before == unlimited(after)
+        if with_documents(before) != with_documents(after) and not (has_free_digits or has_no_limit):
             raise InvalidDefinition(
                 f'cannot change data type of view column "{name}" from {kind} to {new_kind}', table=view.name
             )

@@ -166,7 +166,9 @@ def _below(term: KeyTerm, statistics: ColumnStatistics | None) -> float:
         rest = max(0.0, 1 - statistics.null_fraction - _common_fraction(statistics))
         if slices < 1:
             return min(1.0, common + (0.0 if statistics.most_common else rest * BOUND_FRACTION))
-        below = min(1.0, max(0.0, _slices_below(statistics.histogram, key, term.value.value) / slices))
+        # The bounds are in the order of code points. In that of a collation they are still an even sample.
+        bounds = sorted(statistics.histogram, key=key) if term.side.type.collation else statistics.histogram
+        below = min(1.0, max(0.0, _slices_below(bounds, key, term.value.value) / slices))
         return min(1.0, common + rest * (below if is_below else 1 - below))
     except TypeError:  # the value's class differs from that of the statistics
         return BOUND_FRACTION

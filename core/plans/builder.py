@@ -30,7 +30,15 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.functions.properties import ARITHMETIC, COMPARING, Operation
 from phantomdb.core.functions.registry import FunctionKind, Like, Resolved, overloads, resolve
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.collations import Derivation, declared_with, is_collatable, under, with_collation
+from phantomdb.core.plans.collations import (
+    BY_CODE_POINT,
+    Derivation,
+    declared_with,
+    is_collatable,
+    under,
+    with_collation,
+    with_default,
+)
 from phantomdb.core.types import Collation
 from phantomdb.core.values import (
     ANY,
@@ -53,6 +61,7 @@ from phantomdb.core.values import (
     coercion,
     decimal,
     dimensions_of,
+    record,
     with_documents,
 )
 from phantomdb.core.values.coercion import Context
@@ -400,6 +409,8 @@ class Builder:
             takes_arrays = Like.ARRAY in resolved.declared.arguments
             styled = [self.styled(item, by_element=takes_arrays) for item in operands]
             operands, resolved = self._resolved(name, styled, position)
+        elif self.styles is not None and _writes_json(resolved):
+            operands, resolved = self._resolved(name, list(map(self._styled_in_json, operands)), position)
         call = plan.Call(resolved.result, name, tuple(operands)).meaning(resolved.declared)
         if resolved.overload.operation in COMPARING or name == "nullif":
             self.require_comparable(operands[:1], position)
@@ -423,6 +434,17 @@ class Builder:
             return value
         name = "styled elements" if by_element and value.type.element is not None else "styled text"
         return self.call(name, [value, self.literal(" ".join(self.styles))])
+
+    def _styled_in_json(self, value: plan.Expression) -> plan.Expression:
+        """styled() for a value that becomes JSON, where dates keep the form of ISO 8601."""
+        assert self.styles is not None
+        if value.type.data_type.styled_format(self.styles._replace(date="ISO")) is None:
+            return value
+        if (row := value.type.composite) is None:
+            return value if value.type.innermost.composite else self.styled(value, by_element=True)
+        fields, is_null = self.parts(value)
+        styled = [self._styled_in_json(self.resolve_type(field)) for field in fields]
+        return self.row(record(row.names, [field.type for field in styled]), styled, is_null)
 
     def styled_for(self, value: plan.Expression, target: Type) -> plan.Expression:
         """styled(), if a cast to `target` writes the value as a text."""
@@ -483,6 +505,8 @@ class Builder:
         self, type_: Type, fields: Sequence[plan.Expression], is_null: plan.Expression = plan.FALSE
     ) -> plan.Expression:
         """The value of a composite type that has these fields."""
+        if (default := self._collations.default) and type_.composite is not None and not type_.composite.id:
+            type_ = record(type_.composite.names, [with_default(one, default) for one in type_.composite.types])
         texts = []
         for field in map(self.resolve_type, fields):
             if field.type.name == "inet":  # a cast would add the mask
@@ -543,7 +567,7 @@ class Builder:
         for index, type_ in enumerate(resolved.arguments):
             if untyped[index] or (types[index] is not type_ and types[index] != type_):
                 operands[index] = self.cast(operands[index], type_, is_explicit=False, position=position)
-        if self._collations.default and name in _BY_COLLATION and not resolved.is_collated:
+        if self._collations.default and name in _BY_COLLATION and not self._collations.common(arguments, position):
             arguments = operands = self._collations.defaulted(operands)
             resolved = replace(resolved, is_collated=True)
         if resolved.is_collated or self._collations.explicit:
@@ -620,7 +644,8 @@ class Builder:
         number = {Kind.INT: BIGINT, Kind.FLOAT: DOUBLE, Kind.DECIMAL: NUMERIC}.get(known.kind, known)
         count = self.mismatches.get(path, 0)
         if count == 0 and known.kind in _FIELD_KINDS:
-            return number
+            # Texts keep the order that calls on documents give them.
+            return with_collation(number, BY_CODE_POINT) if self._collations.default else number
         wider = [*_NUMBERS[_NUMBERS.index(number) + 1 :], ANY] if number in _NUMBERS else [ANY]
         return wider[min(count, len(wider)) - 1]
 
@@ -646,6 +671,8 @@ class Builder:
             keys = [key.expression for key in order_by]
             arguments = [key if (key := self._collations.defaulted([item])[0]) in keys else item for item in arguments]
         arguments, resolved = self._resolved(name, arguments, position)
+        if self.styles is not None and _writes_json(resolved) and not is_distinct:
+            arguments, resolved = self._resolved(name, list(map(self._styled_in_json, arguments)), position)
         if is_distinct or resolved.overload.operation in COMPARING:
             self.require_comparable(arguments, position)
         self.require_comparable([key.expression for key in order_by], position)
@@ -695,6 +722,13 @@ class Builder:
     @staticmethod
     def negate(condition: plan.Expression) -> plan.Call:
         return plan.Call(BOOL, "not", (condition,))
+
+
+def _writes_json(resolved: Resolved) -> bool:
+    """Whether the function makes json or jsonb of values of any type."""
+    return resolved.result.is_json and (
+        Like.ANY in resolved.declared.arguments or resolved.declared.name == "array_to_json"
+    )
 
 
 def _by_oid(expression: plan.Expression, target: Type) -> plan.Expression | None:

@@ -17,6 +17,8 @@ from phantomdb.core.errors.statements import CollationMismatch, DatatypeMismatch
 from phantomdb.core.plans import plan
 from phantomdb.core.types import Collation, Type
 
+BY_CODE_POINT = Collation(0, 0, "C", "", overrides_default=True)  # COLLATE "C" in a database with a locale
+
 
 def is_collatable(type_: Type) -> bool:
     return type_.innermost.is_text
@@ -38,6 +40,12 @@ def with_default(type_: Type, default: Collation | None) -> Type:
     if default is None or type_.innermost.collation is not None or type_.innermost.name in ("name", "char"):
         return type_
     return with_collation(type_, default)
+
+
+def without_default(type_: Type) -> Type:
+    """The inverse of with_default(). SQL takes the two types for the same."""
+    collation = type_.innermost.collation
+    return with_collation(type_, None) if collation is not None and collation.is_default else type_
 
 
 def declared_with(type_: Type, collation: Collation, position: int | None = None) -> Type:
@@ -66,10 +74,9 @@ class Derivation:
         self.default: Collation | None = None  # of the database
 
     def defaulted(self, expressions: Sequence[plan.Expression]) -> list[plan.Expression]:
-        """Values that are ordered together, under the default if none has a collation. The fields of a collection keep
-        the order that documents give them."""
+        """Values that are ordered together, under the default if none has a collation."""
         texts = [item for item in expressions if is_collatable(item.type)]
-        if any(isinstance(item, plan.Field) or with_default(item.type, self.default) is item.type for item in texts):
+        if any(with_default(item.type, self.default) is item.type for item in texts):
             return list(expressions)
         return [under(item, self.default) for item in expressions]
 

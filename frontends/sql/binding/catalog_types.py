@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
+from phantomdb.core.plans.collations import with_collation
 from phantomdb.core.values import INT, OBJECT_NAMES, REGTYPE, TEXT, VECTORS, Kind, Type
 from phantomdb.frontends.sql.binding.json import calls as json_calls
 
@@ -47,7 +48,7 @@ def converted(builder: Builder, value: plan.Expression, target: Type, position: 
     value = builder.cast(value, target, position=position)
     if isinstance(value, plan.Literal) and value.type.is_text:  # else a varchar(3) stays one where a text is asked for
         return replace(value, type=replace(target, collation=value.type.collation))
-    named = _named_like(value.type, target)
+    named = _named_like(value.type, with_collation(target, value.type.innermost.collation))
     return value if named.full_name == value.type.full_name else replace(value, type=named)
 
 

@@ -53,6 +53,8 @@ def bind_partitioning(ddl: DdlContext, table: Table, node: pg.PartitionSpec) -> 
         if (default := ddl.names.database.collation) and node["strategy"] == "PARTITION_STRATEGY_RANGE":
             collation = named or with_default(key[-1].bound.type, default).innermost.collation
             key[-1] = key[-1].changed(partial(under, collation=collation))
+            if named is not None and not named.is_default:
+                key[-1] = replace(key[-1], text=f'({key[-1].text}) COLLATE "C"')
     partitioning = Partitioning(node["strategy"].removeprefix("PARTITION_STRATEGY_").lower(), tuple(key))
     require_key(table, partitioning)
     return partitioning

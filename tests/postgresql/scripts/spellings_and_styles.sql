@@ -1,0 +1,14 @@
+create type mood as enum ('ok');
+select n, to_regtype(n)::text from unnest(array['PG_CATALOG . int8', 'int [ 3 ] []', 'text ARRAY', 'int array[2]', 'public . "mood" [1]', 'dec(4, 1)', 'float(24)', 'float(25)', 'char varying(3)', 'national character', 'double /* or */ precision', 'timestamp (3) with time zone []']) n order by n;
+select to_regtype(current_database() || '.pg_catalog.int4')::text;
+select substring('abcd' similar '#"(a|ab)#"%' escape '#'), substring('abcde' similar '#"(ab|a)(c|bcd)#"%' escape '#');
+select substring('abcd' similar '(ab|a)#"%' escape '#'), substring('aaab' similar 'a{1,2}#"_+#"b' escape '#');
+select regexp_match('5min', '(m|min)(.*)'), regexp_substr('abab', '(a|ab)+'), regexp_match('xab', '(.*?)(ab|a)');
+select regexp_match('1.5kg', '(\d+|\d+\.\d+)(.*)'), regexp_match('ab', '((a)|(ab))');
+select count(*) from pg_stat_gssapi where pid = pg_backend_pid() and not encrypted;
+select count(*) from information_schema.foreign_tables, pg_stat_progress_create_index, pg_stats_ext;
+select current_setting('max_connections')::int > 0, current_setting('block_size');
+set intervalstyle = iso_8601;
+set bytea_output = escape;
+select to_json(i)::text, to_jsonb(array[i])::text, row_to_json(r)::text, json_build_object('r', r)::text from (select interval '36 hours' i, date '2024-01-02' d, 'a'::bytea b) r;
+select json_agg(i)::text, jsonb_object_agg('k', i)::text, jsonb_agg(r)::text from (select interval '1 day' i) r;
