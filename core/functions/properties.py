@@ -84,6 +84,8 @@ class Operation(StrEnum):
     HAS_ALL_ELEMENTS = auto()
     HAS_ANY_ELEMENT = auto()
     MATCHES_FILTER = auto()
+    READINGS = auto()  # the values of any type that equal one of its arguments
+    PROMOTE = auto()  # a value of any type, in the type in which it is compared
     WRITE_JSON = auto()  # it writes each argument once, into a json text; also as an aggregate
 
     # of the session and the catalog

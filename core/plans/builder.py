@@ -108,7 +108,11 @@ def is_untyped(expression: plan.Expression) -> bool:
 def _is_of_unknown_type(expression: plan.Expression) -> bool:
     """Whether the expression is a field that no sampled document has, or the result of a Python function without
     annotations."""
-    return expression.type.kind is Kind.ANY and (isinstance(expression, plan.Field) or plan.calls_python(expression))
+    if expression.type.kind is not Kind.ANY:
+        return False
+    if isinstance(expression, plan.Call) and expression.operation is Operation.COALESCE:
+        return all(map(_is_of_unknown_type, expression.arguments))
+    return isinstance(expression, plan.Field) or plan.calls_python(expression)
 
 
 def _require_one_enumeration(operator: str, left: Type, right: Type, position: int | None) -> None:
@@ -242,8 +246,11 @@ class Builder:
         if isinstance(expression, plan.Parameter) and is_untyped(expression):
             if target.kind is not Kind.NULL:
                 self.asked_types.setdefault(expression.index, target)
-            typed = plan.Parameter(source, expression.index)
+            # beside a field of documents, each value decides how it is read: see dynamic_comparisons.py
+            typed = plan.Parameter(source, expression.index, is_untyped=target.kind is Kind.ANY and source.is_text)
             return typed if source == target else plan.Cast(target, typed, is_explicit)
+        if target.element == ANY and source.element == TEXT and self.is_programs_document(expression):
+            return plan.Cast(target, replace(expression, is_untyped=True), is_explicit)  # likewise
         if target == JSON_TEXT and self.is_programs_document(expression):
             return self.call("json of parameter", [self.cast(expression, JSON)])
         if source.innermost == JSON_TEXT and target.kind is Kind.ANY:
@@ -632,6 +639,8 @@ class Builder:
                 return argument
             if isinstance(argument, plan.Field):
                 return plan.Field(self.field_type(argument.path, type_), argument.document, argument.path)
+            if isinstance(argument, plan.Call) and argument.operation is Operation.COALESCE:
+                return self.call("coalesce", [typed(item, type_) for item in argument.arguments])
             # f(x) + 1 may have a fraction
             is_arithmetic = type_.kind is Kind.INT and resolved.overload.operation in ARITHMETIC
             return self.cast(argument, NUMERIC if is_arithmetic else type_, is_explicit=False)

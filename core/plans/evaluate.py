@@ -137,6 +137,23 @@ _COMPARISONS: dict[str, Callable[[Any, Any], bool]] = {
     ">=": operator.ge,
 }
 _EQUALITIES = ("=", "<>")
+_COMPARING_NAMES = frozenset(
+    [f"{symbol}{word}" for symbol in _COMPARISONS for word in ("", " any", " all")]
+    + ["in", "is distinct from", "is not distinct from", "nullif", "first equal", "greatest", "least"]
+)
+
+
+def is_dynamic_comparison(part: Call | Subquery) -> bool:
+    """Whether it compares values whose types only the rows tell: see dynamic_comparisons.py. A field that is read as
+    jsonb may hold any value, too."""
+    if isinstance(part, Subquery):
+        return part.operator in _COMPARISONS and any(value.type.kind is Kind.ANY for value in part.left)
+    if part.name not in _COMPARING_NAMES:
+        return False
+    kind = part.arguments[0].type.kind
+    if kind is Kind.JSON and part.name in _COMPARISONS and part.name not in _EQUALITIES:
+        return any(isinstance(argument, Field) for argument in part.arguments)
+    return kind is Kind.ANY
 
 
 def comparison(name: str, left: Type, right: Type) -> Callable[[Any, Any], Any]:
@@ -180,6 +197,10 @@ class _Compiler:
             return Constant(expression.value)
         if type(expression) is Parameter:
             return ParameterValue(self.context, expression.index)
+        if (type(expression) is Call or type(expression) is Subquery) and is_dynamic_comparison(expression):
+            from phantomdb.core.plans.dynamic_comparisons import rewrite
+
+            expression = rewrite(expression)
         if type(expression) is Call:
             special = _SPECIAL.get(expression.operation)
             return special(self, expression, depth + 1) if special else self.calls(expression, depth + 1)
@@ -208,6 +229,7 @@ class _Compiler:
             (arguments := chain[-1].arguments)
             and isinstance(first := arguments[0], Call)
             and (first.operation not in _SPECIAL)
+            and not is_dynamic_comparison(first)
         ):
             chain.append(first)
         if len(chain) > MAX_CHAIN:

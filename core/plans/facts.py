@@ -21,7 +21,7 @@ from phantomdb.core._ext.plans import gathering
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import PYTHON_PREFIX, Volatility
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.evaluate import is_immutable_cast
+from phantomdb.core.plans.evaluate import is_dynamic_comparison, is_immutable_cast
 from phantomdb.core.plans.rewrite import creating_names, outputs, reading_names, walk
 from phantomdb.core.values import TEXT, Kind, Type
 
@@ -48,6 +48,7 @@ BATCHES = 1 << 24  # it calls a Python function that wants many rows at a time
 SCORES = 1 << 25  # it has `<@>`
 SCANS = 1 << 26  # it reads a table
 JOINS = 1 << 27  # it has a join, or a subquery that may become one
+DYNAMIC = 1 << 23  # it compares values of the type `any`
 
 
 class Facts(Struct, eq=False, gc=False):  # it holds only numbers, and a cached plan has dozens
@@ -119,6 +120,8 @@ def _of_call(call: plan.Call, found: Facts) -> None:
         traits |= OR
     elif call.name == "grouping":
         traits |= AGGREGATE
+    elif is_dynamic_comparison(call):
+        traits |= DYNAMIC
     elif overload.operation in _OF_OPERATION:
         traits |= _OF_OPERATION[overload.operation]
     elif call.name.startswith(PYTHON_PREFIX):
@@ -162,7 +165,7 @@ def _of_cast(conversion: plan.Cast, found: Facts) -> None:
 
 def _of_subquery(subquery: plan.Subquery, found: Facts) -> None:
     if subquery.kind is not plan.SubqueryKind.SCALAR:
-        found.traits |= ROWS | JOINS
+        found.traits |= ROWS | JOINS | (DYNAMIC if is_dynamic_comparison(subquery) else 0)
 
 
 def _of_scan(scan: plan.Scan, found: Facts) -> None:

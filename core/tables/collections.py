@@ -9,7 +9,9 @@ validator  MongoDB's: a filter, with or without $jsonSchema. A frontend checks i
 
 from __future__ import annotations
 
+import datetime
 import json
+from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, cast
@@ -27,6 +29,29 @@ if TYPE_CHECKING:
 
 SHARD_KEY = "shard key"  # in errors, as the name of a constraint
 _KEYS = KeyCodec([(int(Kind.ANY), False, False)])
+
+
+def with_old_times(new: object, old: object) -> Any:
+    """The new version of a document, with the old one's dates and timestamps where it has only their BSON form: in UTC
+    and whole milliseconds. So a change of one field leaves what SQL has stored in the others."""
+    known: dict[object, deque[object]] = {}
+
+    def note(key: object, value: object) -> None:
+        known.setdefault(key, deque()).append(value)
+
+    _map_times(old, (), note)
+    return _map_times(new, (), lambda key, value: known[key].popleft() if known.get(key) else value) if known else new
+
+
+def _map_times(value: object, path: tuple[str, ...], change: Callable[[object, object], object]) -> object:
+    """Calls `change` for each date and timestamp, with its path and millisecond. Elements share their array's path."""
+    if isinstance(value, dict):
+        return {name: _map_times(item, (*path, name), change) for name, item in value.items()}
+    if isinstance(value, list):
+        return [_map_times(item, path, change) for item in value]
+    if isinstance(value, datetime.date):
+        return change((path, value.timetuple()[:6], getattr(value, "microsecond", 0) // 1000), value)
+    return value
 
 
 def is_exact_in_keys(identity: object) -> bool:

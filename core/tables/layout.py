@@ -143,7 +143,7 @@ class TableLayout:
             if not column.is_nullable or column.id in table.primary_key
         )
         self.checks = tuple(
-            (check.name, self._compiled(check.condition.bound))
+            (check.name, self._compiled(self.check_condition(check.condition.bound)))
             for check in sorted(table.checks, key=lambda check: check.name)
         )
         self.generated = tuple(
@@ -231,6 +231,14 @@ class TableLayout:
             return FROM_KEY, position, None, self.keys.restore(position)
         position = self.table.record_columns.index(source)
         return FROM_RECORD, position, self.missing[position], None
+
+    def check_condition(self, condition: Expression) -> Expression:
+        """A check constraint as it is tested: a field whose value cannot be compared must not pass as NULL."""
+        if not self.table.is_flexible:
+            return condition
+        from phantomdb.core.plans.dynamic_comparisons import rewrite_all
+
+        return rewrite_all(condition, is_check=True)
 
     def _compiled(self, expression: Expression) -> RowExpression:
         return compile_expression(expression, self.positions, _NO_CONTEXT)

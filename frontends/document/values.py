@@ -29,6 +29,7 @@ from phantomdb.core.values import Interval
 from phantomdb.core.values.bson_classes import DECIMAL_CONTEXT, InvalidDocument, write_regex
 from phantomdb.core.values.parameters import own_value
 from phantomdb.frontends.document.collation import current as current_collation
+from phantomdb.frontends.document.datetimes import in_utc
 from phantomdb.frontends.document.errors import invalid_text
 
 __all__ = [
@@ -96,7 +97,7 @@ def encode(value: object) -> bytes:
         raise invalid_text(error) from None
 
 
-def pack(document: Document | list[object]) -> bytes:
+def pack(document: object) -> bytes:
     """Encodes a document for decode() without any loss: timestamps of SQL tables have microseconds."""
     try:
         return encode_document(document)
@@ -214,7 +215,7 @@ _MISSING, _MIN_KEY, _NULL, _NUMBER, _TEXT, _OBJECT, _ARRAY, _BYTES, _BINARY, _UU
     0x6C,
     0x70,
 )
-_DATE, _DATETIME, _TIME, _INTERVAL, _TIMESTAMP, _REGEX, _CODE, _MAX_KEY = 0x78, 0x7A, 0x7B, 0x7C, 0x80, 0x88, 0x90, 0xF0
+_DATETIME, _TIME, _INTERVAL, _TIMESTAMP, _REGEX, _CODE, _MAX_KEY = 0x7A, 0x7B, 0x7C, 0x80, 0x88, 0x90, 0xF0
 
 
 def order_key(value: Any) -> OrderKey:
@@ -231,10 +232,6 @@ def order_key(value: Any) -> OrderKey:
     if value is None:
         return (_NULL,)
     return _other_key(value)
-
-
-def _in_utc(value: datetime.datetime) -> datetime.datetime:
-    return value if value.tzinfo is None else value.astimezone(datetime.UTC).replace(tzinfo=None)
 
 
 def _regex_key(value: Regex[str] | re.Pattern[str]) -> OrderKey:
@@ -262,8 +259,8 @@ def _other_key(value: Any) -> OrderKey:
             return (_NUMBER, 0) if number.is_nan() else (_NUMBER, 1, number)
         case ObjectId():
             return (_OBJECT_ID, value.binary)
-        case datetime.datetime():
-            return (_DATETIME, _in_utc(value))
+        case datetime.date():
+            return (_DATETIME, in_utc(value))
         case Code():
             return (_CODE, str(value))
         case str():
@@ -286,8 +283,6 @@ def _other_key(value: Any) -> OrderKey:
             return (_MAX_KEY,)
         case Missing():
             return (_MISSING,)
-        case datetime.date():
-            return (_DATE, value)
         case datetime.time():
             return (_TIME, value)
         case Interval():

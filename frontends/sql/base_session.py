@@ -344,7 +344,7 @@ class BaseSqlSession(ABC):
         session, builder = self.session, Builder(types)
         builder.mismatches, builder.is_kept = dict(mismatches or {}), True
         builder.styles = session.scope.styles
-        fields = CollectionFields(session.known_fields)
+        fields = CollectionFields(session.known_fields, text=statement.text)
         queries = QueryBinder(
             builder,
             Names(catalog or session.catalog, session.name, session.search_path, fields),

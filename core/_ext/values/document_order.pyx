@@ -37,9 +37,7 @@ cdef enum:
     CLASS_UUID = 0x68
     CLASS_OBJECT_ID = 0x6C
     CLASS_BOOL = 0x70
-    CLASS_DATE = 0x78
-    CLASS_TIMESTAMP = 0x79
-    CLASS_TIMESTAMPTZ = 0x7A
+    CLASS_DATETIME = 0x7A          # also SQL's date and timestamp, which have classes of their own in keys
     CLASS_TIME = 0x7B
     CLASS_INTERVAL = 0x7C
     CLASS_BSON_TIMESTAMP = 0x80
@@ -54,7 +52,7 @@ cdef inline int damaged() noexcept nogil:
 
 cdef int document_class(int first) noexcept nogil:
     cdef int *classes = [CLASS_NULL, CLASS_BOOL, CLASS_NUMBER, CLASS_NUMBER, CLASS_NUMBER, CLASS_TEXT, CLASS_BYTES,
-                         CLASS_DATE, CLASS_TIME, CLASS_TIMESTAMP, CLASS_TIMESTAMPTZ, CLASS_INTERVAL, CLASS_UUID,
+                         CLASS_DATETIME, CLASS_TIME, CLASS_DATETIME, CLASS_DATETIME, CLASS_INTERVAL, CLASS_UUID,
                          CLASS_OBJECT, CLASS_ARRAY, -1, CLASS_OBJECT_ID, CLASS_REGEX, CLASS_MIN_KEY, CLASS_MAX_KEY,
                          CLASS_BSON_TIMESTAMP, CLASS_BINARY, CLASS_CODE]
     if not is_scalar(first):
@@ -281,6 +279,25 @@ cdef int compare_scalars(int kind, const char *a, size_t a_size, const char *b, 
     return 0
 
 
+cdef inline int64_t milliseconds_of(int kind, int64_t value) noexcept nogil:
+    if kind == VALUE_DATE:
+        return <int64_t> (<uint64_t> value * <uint64_t> (DAY_MICROSECONDS // 1000))
+    return value // 1000 - (value % 1000 < 0)
+
+
+cdef int compare_datetimes(int a_kind, const char *a, size_t a_size, int b_kind, const char *b, size_t b_size,
+                           int *order) noexcept nogil:
+    """Dates and timestamps, in UTC. Microseconds count only if both have some, since BSON cuts them off."""
+    cdef int64_t i = 0, j = 0
+    cdef int status = int_get(a, a_size, &i)
+    if status == 0:
+        status = int_get(b, b_size, &j)
+    if a_kind == VALUE_DATE or b_kind == VALUE_DATE or i % 1000 == 0 or j % 1000 == 0:
+        i, j = milliseconds_of(a_kind, i), milliseconds_of(b_kind, j)
+    order[0] = (i > j) - (i < j)
+    return status
+
+
 cdef int compare_spans(const Span *a, const Span *b) noexcept nogil:
     """Whole days and the rest, then months, then days, as in key tuples."""
     cdef int64_t a_days = a.months * 30 + a.days + a.microseconds // DAY_MICROSECONDS
@@ -361,6 +378,8 @@ cdef int compare_values(const char *a, size_t a_size, const char *b, size_t b_si
         return 0
     if a_class == CLASS_NUMBER:
         return compare_numbers(a_kind, a + 1, a_size - 1, b_kind, b + 1, b_size - 1, order)
+    if a_class == CLASS_DATETIME:
+        return compare_datetimes(a_kind, a + 1, a_size - 1, b_kind, b + 1, b_size - 1, order)
     if a_class == CLASS_OBJECT or a_class == CLASS_ARRAY:
         return compare_containers(a, a_size, b, b_size, depth, order)
     return compare_scalars(a_kind, a + 1, a_size - 1, b + 1, b_size - 1, order)

@@ -14,7 +14,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.objects import ShardPrefix, Table
-from phantomdb.core.functions.properties import Source
+from phantomdb.core.functions.properties import Operation, Source
 from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts, filtered
@@ -78,6 +78,8 @@ def portable(
 def _is_computed_before(value: plan.Expression) -> bool:
     if isinstance(value, plan.Parameter):
         return True
+    if isinstance(value, plan.Call) and value.operation is Operation.READINGS:  # an index is found by this call
+        return False
     about = facts(value)
     return (
         isinstance(value, _VALUES)

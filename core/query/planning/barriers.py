@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import facts
 from phantomdb.core.values import BIGINT, Kind
@@ -46,6 +47,8 @@ def compares_only(condition: plan.Expression, is_allowed: Callable[[plan.Express
 
 def is_safe_operand(operand: plan.Expression) -> bool:
     """Whether the operand is a plain value, or one that is converted to a type which holds all values of its own."""
+    if isinstance(operand, plan.Call) and operand.operation in (Operation.READINGS, Operation.PROMOTE):
+        return all(map(is_safe_operand, operand.arguments))
     while isinstance(operand, plan.Cast):
         source, target = operand.argument.type, operand.type
         if source.kind is not target.kind or not (

@@ -30,6 +30,7 @@ from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import PARAMETER, facts
 from phantomdb.core.plans.rewrite import transform
 from phantomdb.core.query.planning.guards import Guard, decided, guards_of
+from phantomdb.core.values import Kind
 
 Deciding = int | Guard  # the index of a parameter whose value matters, or a test of parameters
 FEW_VALUES = 20  # of a column; with more, each is assumed to be rare
@@ -148,7 +149,11 @@ def with_values(query: plan.Query, values: Mapping[Deciding, Any]) -> plan.Query
     def fixed(part: Any) -> Any:
         if isinstance(part, plan.Parameter) and part.index in values:
             value = values[part.index]
+            if part.is_untyped:  # a field's value decides how it is read
+                return part
         elif isinstance(part, plan.Cast) and any(part.argument is constant for constant in constants):
+            if part.type.innermost.kind is Kind.ANY:  # such a literal would count as a quoted text
+                return part
             if not isinstance(converted := compile_expression(part, {}, EvaluationContext()), Constant):
                 return part  # it fails, or depends on the session
             value = converted.constant

@@ -35,7 +35,7 @@ def validate(rows: RowTransaction, item: ValidateNotNull | ValidateCheck | Valid
             raise violations.null_in_column(table, layout.positions[item.column])
     else:
         condition = next(check.condition.bound for check in table.checks if check.name == item.name)
-        if has_row(rows, layout, plan.Call(BOOL, "not", (condition,))):
+        if has_row(rows, layout, plan.Call(BOOL, "not", (layout.check_condition(condition),))):
             raise violations.check_of_some_row(*violations.declared(rows.catalog, table, item.name))
 
 

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import datetime
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 from phantomdb.frontends.document import values
+from phantomdb.frontends.document.datetimes import are_equal
 from phantomdb.frontends.document.expressions.base import (
     Compile,
     Evaluate,
@@ -42,6 +44,8 @@ def not_(value: object) -> bool:
 
 def compare(a: object, b: object) -> int:
     """-1, 0, 1 in the order of all values; missing comes before null."""
+    if isinstance(a, datetime.date) and isinstance(b, datetime.date) and are_equal(a, b):
+        return 0
     left, right = values.order_key(a), values.order_key(b)
     return (left > right) - (left < right)
 

@@ -23,6 +23,7 @@ from phantomdb.core import context
 from phantomdb.core._ext.rows.documents.matcher import Matcher
 from phantomdb.core.support.long_calls import check_call
 from phantomdb.frontends.document import collation, values
+from phantomdb.frontends.document.datetimes import has_microseconds, in_utc
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, check_text, of_some_depth
 from phantomdb.frontends.document.expressions.base import CHECK, Variables, is_true
 from phantomdb.frontends.document.filters.conjuncts import Conjunct, FilterTerms, has_operators, is_regex, option_flags
@@ -34,7 +35,7 @@ Tree = tuple[Any, ...]
 Path = tuple[str, ...]
 
 # Classes of values whose key in an index only equal values have: an equality needs no further test.
-PLAIN = frozenset({int, Int64, str, bool, ObjectId, UUID, datetime.datetime})
+PLAIN = frozenset({int, Int64, str, bool, ObjectId, UUID})
 TRUE: Tree = ("and",)
 FALSE: Tree = ("or",)
 _NESTED_MAX = 150
@@ -81,11 +82,11 @@ class Filter(Struct, dict=True):
 
     def matches(self, document: Document) -> bool:
         """Whether a decoded document matches; `matcher` tests encoded ones."""
-        return self.matcher.matches(values.encode(document))
+        return self.matcher.matches(values.pack(document))
 
     def position(self, document: Document) -> int | None:
         """The position that Matcher.find gives; None: the document does not match."""
-        return self.matcher.find(values.encode(document))
+        return self.matcher.find(values.pack(document))
 
 
 def _check_limits(variables: Variables) -> None:
@@ -174,14 +175,26 @@ def _with_lists(parts: list[Tree]) -> list[Tree]:
             by_path.setdefault(part[1], []).append(part[2])
     if all(len(items) == 1 for items in by_path.values()):
         return parts
-    lists: list[Tree] = [("in", path, _ordered(items)) for path, items in by_path.items()]
+    lists: list[Tree] = [_among(path, items) for path, items in by_path.items()]
     return [*lists, *(part for part in parts if part[0] != "eq")]
 
 
-def _ordered(items: Iterable[bytes]) -> tuple[bytes, ...]:
-    """Encoded values without duplicates, in the order that "in" needs."""
-    unique = {values.order_key(values.decode_value(item)): item for item in items}
-    return tuple(unique[key] for key in sorted(unique))
+def _operand(value: object) -> bytes:
+    """Encodes a value that is compared. A time keeps its microseconds, which the rows of SQL have, too."""
+    if isinstance(value, datetime.datetime) and has_microseconds(value):
+        return values.pack(in_utc(value).replace(tzinfo=datetime.UTC))
+    return values.encode(value)
+
+
+def _among(path: Path, items: Iterable[bytes]) -> Tree:
+    """The test for one of some encoded values, which it searches in their order. Times with microseconds get a list of
+    their own, since they have no order beside the whole millisecond that they equal."""
+    lists: dict[bool, dict[values.OrderKey, bytes]] = {False: {}}
+    for item in items:
+        value = values.decode_value(item)
+        lists.setdefault(has_microseconds(value), {})[values.order_key(value)] = item
+    tests = [("in", path, tuple(unique[key] for key in sorted(unique))) for unique in lists.values()]
+    return tests[0] if len(tests) == 1 else ("or", *tests)
 
 
 class _Reader:
@@ -301,7 +314,7 @@ class _Reader:
         if is_regex(value) and how != "eq":
             raise BadValue(f"Can't have RegEx as arg to predicate over field '{'.'.join(path)}' (${how}).")
         if self.collator is None or not has_text(value):
-            return (how, path, values.encode(value))
+            return (how, path, _operand(value))
         if value.__class__ is not str:
             return self._with_inner_texts(self.collator, how, path, value)
         key, test = self.collator.key, _COMPARISONS[how]
@@ -344,7 +357,7 @@ class _Reader:
         if self.collator is not None and keys:
             key = self.collator.key
             others.append(self._of_text(path, lambda text: key(text) in keys))
-        tree: Tree = ("in", path, _ordered(map(values.encode, plain)))
+        tree: Tree = _among(path, map(_operand, plain))
         return ("or", tree, *others) if others else tree
 
     def not_in(self, path: Path, value: object, depth: int) -> Tree:

@@ -18,6 +18,7 @@ from bson import ObjectId
 from msgspec import Struct
 from msgspec.structs import replace
 
+from phantomdb.core.values import Interval
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import BadValue
 from phantomdb.frontends.document.values import MISSING, Regex
@@ -171,7 +172,7 @@ class FilterTerms:
                 self.conjuncts.append(Conjunct(path, "gte", _LEAST[value]))
 
     def _add_equal(self, path: str, value: object) -> None:
-        if _serves(value):
+        if _serves(value) or isinstance(value, Interval):  # which is a tuple, but no array
             self.conjuncts.append(Conjunct(path, "eq", value))
         elif isinstance(value, list | tuple) and (not value or _serves(value[0])):
             # An index has an entry for each element; an element that is an array is one entry.

@@ -20,6 +20,8 @@ from typing import TYPE_CHECKING, Any
 from msgspec import Struct, field
 from msgspec.structs import replace
 
+from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.catalog.objects import ColumnStatistics, Index, Table
 from phantomdb.core.indexes.access import ENTRY_COST, START_COST, Access, Statistics
 from phantomdb.core.indexes.keys import ByteRange
@@ -47,6 +49,7 @@ _DENIED = {"lt": ">=", "lte": ">", "gt": "<=", "gte": "<"}
 MAX_RANGES = 100_000  # of $in; more become one scan
 RANGE_COST = 10.0  # of starting another range, in documents read in key order
 MOST_ALIKE = 8  # values of one path that are compared to find the rarest
+MOST_PROBED = 8  # ranges that are mostly empty, and are looked into so that the others keep their order
 COUNTED = 100  # entries of an index at most, to compare several indexes
 MOST_SHARE, LEAST_SHARE = 0.1, 0.001  # of the documents that a condition is assumed to match
 NATURAL = "$natural"
@@ -397,6 +400,11 @@ def _access_path(
             ranges = None
     elif count <= MAX_RANGES:
         ranges = table.ranges(keys, equal, low, high)
+    if ranges and count <= MAX_RANGES:
+        more = table.datetime_ranges(keys, equal, *((None, None) if denied else (low, high)))
+        if len(more) > MOST_PROBED or any(_has_keys(core, within) for within in more):
+            ranges = sorted([*ranges, *more])
+            access_path.is_sorted = access_path.is_reverse = False
     if ranges is None or count > MAX_RANGES:  # a value does not fit the column
         access_path = AccessPath()
         ranges = [layout.range()]
@@ -406,6 +414,10 @@ def _access_path(
     if access_path.index is not None and len(ranges) > 1:  # an update may move a document into a later range
         access_path.may_repeat = True
     return access_path
+
+
+def _has_keys(core: TransactionCore, within: ByteRange) -> bool:
+    return next(iter(TransactionKeySpace(core, ROWS_PREFIX).scan(*within, False, 1)), None) is not None
 
 
 def _as_long(value: plan.Expression, conjuncts: Sequence[Conjunct]) -> plan.Expression:

@@ -183,7 +183,7 @@ class Stages:
         other = constant(wanted)  # values of other classes are neither less nor greater
         if other.type != value.type and not (other.type in NUMBERS and value.type in NUMBERS):
             raise NotPlanned
-        test = self.semantics.call(_COMPARISONS[operator], expression, other.expression)
+        test = self.semantics.test(_COMPARISONS[operator], expression, other.expression)
         if value.type == DOUBLE and operator in ("$gt", "$gte"):
             test = plan.Call(BOOL, "and", (test, self.semantics.call("<>", expression, NAN)))
         return test

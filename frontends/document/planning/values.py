@@ -24,6 +24,7 @@ from msgspec.structs import replace
 from phantomdb.core._ext.values.field_path import EXACT, LONG, NUMBER
 from phantomdb.core.plans import plan
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, TEXT, TIMESTAMP, TIMESTAMPTZ, Kind, Type
+from phantomdb.frontends.document.datetimes import as_kind, last_of
 from phantomdb.frontends.document.storage.tables import ID
 from phantomdb.frontends.document.values import ObjectId, is_long
 
@@ -285,11 +286,27 @@ class ValueSemantics:
         elif b.absence is not None:
             nulls = [(self.call("is null", right), plan.Literal(BOOL, behind))]
         if name in ("=", "<>") or DOUBLE not in (a.type, b.type):
-            test = self.call(name, left, right)
+            test = self.test(name, left, right)
         else:
             test = self._less(left, right) if name in ("<", ">=") else self._less(right, left)
             test = self.negated(test) if name in ("<=", ">=") else test
         return plan.Case(BOOL, tuple(nulls), test) if nulls else test
+
+    def test(self, name: str, left: plan.Expression, right: plan.Expression) -> plan.Expression:
+        """SQL's comparison, except that a time in whole milliseconds stands for all of its millisecond."""
+        exact = self.call(name, left, right)
+        if left.type != TIMESTAMPTZ:
+            return exact
+        if isinstance(right, plan.Literal) and isinstance(right.value, datetime.datetime):  # always in milliseconds
+            last = plan.Literal(TIMESTAMPTZ, as_kind(last_of(right.value), Kind.TIMESTAMPTZ))
+            if name not in ("=", "<>"):
+                return self.call(name, left, last) if name in (">", "<=") else exact
+            within = plan.Call(BOOL, "and", (self.call(">=", left, right), self.call("<=", left, last)))
+            return within if name == "=" else self.negated(within)
+        clocks = [self.call("clock in utc", side) for side in (left, right)]
+        cut = [self.call("date_trunc", plan.Literal(TEXT, "milliseconds"), clock) for clock in clocks]
+        is_whole = plan.Call(BOOL, "or", tuple([self.call("=", *pair) for pair in zip(clocks, cut, strict=True)]))
+        return plan.Case(BOOL, ((is_whole, self.call(name, *cut)),), exact)
 
     def _less(self, left: plan.Expression, right: plan.Expression) -> plan.Expression:
         """Whether one number is less than another; neither is NULL."""

@@ -32,7 +32,7 @@ from phantomdb.core.indexes.keys import ByteRange, OrderedKeys, Row
 from phantomdb.core.query.engine import QueryEngine
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.tables.class_ranges import class_range, denied_ranges
-from phantomdb.core.tables.collections import is_exact_in_keys
+from phantomdb.core.tables.collections import is_exact_in_keys, with_old_times
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import DEFAULT, HIDDEN
 from phantomdb.core.values import ANY, JSON, JSON_NULL, Kind, Type, Value, documents_reader
@@ -41,7 +41,7 @@ from phantomdb.core.values.coercion import Context as CastContext
 from phantomdb.core.values.coercion import can_cast
 from phantomdb.core.values.dynamic_types import type_of
 from phantomdb.core.values.json_text import store_in_order as json_of_document
-from phantomdb.frontends.document import values
+from phantomdb.frontends.document import datetimes, values
 from phantomdb.frontends.document.errors import ImmutableField, InvalidIdField, TypeMismatch, UnknownField
 from phantomdb.frontends.document.filters.compiler import Filter, Tree
 from phantomdb.frontends.document.filters.conjuncts import Conjunct
@@ -145,6 +145,30 @@ class DocumentTable:
         None: a value does not have the column's type."""
         raise NotImplementedError
 
+    def datetime_ranges(
+        self, keys: OrderedKeys, equal: Sequence[Sequence[object]], low: object, high: object
+    ) -> list[ByteRange]:
+        """What ranges() leaves out, since only SQL writes it: the times within the millisecond of one of `equal`, and
+        in a collection SQL's other kinds of dates."""
+        found: set[ByteRange] = set()
+        for position, alternatives in enumerate(equal):
+            own = keys.types[position].kind
+            kinds = datetimes.KINDS if own is Kind.ANY else (own,)
+            times = [value for value in alternatives if isinstance(value, datetime.date)]
+            for chosen in self._combinations(keys, equal[:position]) if times and own is not Kind.DATE else ():
+                for value, kind in itertools.product(times, kinds):
+                    first = datetimes.first_of(value) + datetimes.MICROSECOND * (kind is kinds[0])
+                    found.add(keys.range(chosen, datetimes.as_kind(first, kind), _upper(value, kind)))
+        bounds = [bound for bound in (low, high) if bound is not None]
+        if self.table.is_flexible and bounds and all(isinstance(bound, datetime.date) for bound in bounds):
+            for chosen, kind in itertools.product(self._combinations(keys, equal), datetimes.KINDS[1:]):
+                found.add(class_range(keys, chosen, _lower(low, kind), _upper(high, kind)))
+        return sorted(found)
+
+    def _combinations(self, keys: OrderedKeys, equal: Sequence[Sequence[object]]) -> Iterator[tuple[Value, ...]]:
+        """Each choice of one value for each of the first parts of a key, as keys hold them."""
+        raise NotImplementedError
+
     def ranges_without(self, keys: OrderedKeys, equal: Sequence[Sequence[object]], denied: Conjunct) -> list[ByteRange]:
         """The ranges of keys for whose next value the condition `denied` is false."""
         raise NotImplementedError
@@ -204,10 +228,7 @@ class CollectionTable(DocumentTable):
                 last = now - span
             except OverflowError:  # no date is that old
                 continue
-            gone: Tree = (
-                "or",
-                *(("lte", path, encode_document(when)) for when in (last, last.replace(tzinfo=None), last.date())),
-            )
+            gone: Tree = ("lte", path, encode_document(last))
             predicate = None if index.index.predicate is None else tree_in(index.index.predicate)
             rules.append(gone if predicate is None else ("and", predicate, gone))
         return ("nor", *rules) if rules else None
@@ -223,6 +244,8 @@ class CollectionTable(DocumentTable):
         identity = document[ID]
         self.check_id(identity)
         stored: Any = decode_document(values.encode(document))
+        if old is not None and isinstance(old[1], dict):
+            stored = with_old_times(stored, {ID: old[0], **old[1]})
         key = stored[ID]
         if is_exact_in_keys(key):
             del stored[ID]
@@ -254,23 +277,27 @@ class CollectionTable(DocumentTable):
     def _combinations(self, keys: OrderedKeys, equal: Sequence[Sequence[object]]) -> Iterator[tuple[Value, ...]]:
         nulls = [self._null_at(keys, position) for position in range(len(equal))]
         return itertools.product(
-            *[[_native(value, null) for value in some] for some, null in zip(equal, nulls, strict=True)]
+            *[
+                [null if value is None else _lower(value) for value in some]
+                for some, null in zip(equal, nulls, strict=True)
+            ]
         )
 
     def ranges(
         self, keys: OrderedKeys, equal: Sequence[Sequence[Any]], low: object, high: object
     ) -> list[ByteRange] | None:
-        low, high = (None if bound is None else _native(bound, None) for bound in (low, high))
+        first, last = _lower(low), _upper(high)
         ranges = set()
         for chosen in self._combinations(keys, equal):
             if low is None and high is None:
                 ranges.add(keys.range(chosen))
             else:
-                ranges.add(class_range(keys, chosen, low, high))
+                ranges.add(class_range(keys, chosen, first, last))
         return sorted(ranges)
 
     def ranges_without(self, keys: OrderedKeys, equal: Sequence[Sequence[object]], denied: Conjunct) -> list[ByteRange]:
-        bound = _native(denied.value, self._null_at(keys, len(equal)))
+        bound = (_lower if denied.operator in ("lt", "lte") else _upper)(denied.value)
+        bound = self._null_at(keys, len(equal)) if bound is None else bound
         return sorted(
             {
                 part
@@ -422,14 +449,20 @@ class SqlTable(DocumentTable):
         last = keys.types[min(len(equal), len(keys.types) - 1)]
         if last.has_key and (low is not None or high is not None):  # documents compare the texts of such values
             return None
-        exact = [
-            [_exactly(value, type_) for value in alternatives if not isinstance(value, Regex)]  # no row has one
-            for alternatives, type_ in zip(equal, keys.types, strict=False)
-        ]
-        low, high = (None if bound is None else _exactly(bound, last) for bound in (low, high))
+        exact = list(self._combinations(keys, equal))
+        is_time = isinstance(high, datetime.date) and last.kind in datetimes.KINDS
+        low, high = _exactly(low, last), _upper(high, last.kind) if is_time else _exactly(high, last)
         if MISSING in (low, high) or any(MISSING in chosen for chosen in exact):
             return None
-        return sorted({keys.range(chosen, low, high) for chosen in itertools.product(*exact)})
+        return sorted({keys.range(chosen, low, high) for chosen in exact})
+
+    def _combinations(self, keys: OrderedKeys, equal: Sequence[Sequence[object]]) -> Iterator[tuple[Any, ...]]:
+        return itertools.product(
+            *[
+                [_exactly(value, type_) for value in alternatives if not isinstance(value, Regex)]  # no row has one
+                for alternatives, type_ in zip(equal, keys.types, strict=False)
+            ]
+        )
 
 
 def _dated(value: object) -> object:
@@ -443,10 +476,19 @@ def _dated(value: object) -> object:
     return value
 
 
-def _native(value: object, null: object) -> Any:
+def _native(value: object) -> Any:
     """A value in core's classes."""
-    native: object = decode_document(values.encode(value))
-    return null if native is None else native
+    return decode_document(values.encode(value))
+
+
+def _lower(value: object, kind: Kind = Kind.TIMESTAMPTZ) -> Any:
+    """_native() for the start of a range of keys: a time is the first of its millisecond, as a value of `kind`."""
+    return datetimes.as_kind(datetimes.first_of(value), kind) if isinstance(value, datetime.date) else _native(value)
+
+
+def _upper(value: object, kind: Kind = Kind.TIMESTAMPTZ) -> Any:
+    """_native() for the end of a range of keys: a time is the last of its millisecond, as a value of `kind`."""
+    return datetimes.as_kind(datetimes.last_of(value), kind) if isinstance(value, datetime.date) else _native(value)
 
 
 def _assigned(name: str, value: object, target: Type) -> Any:
@@ -464,6 +506,8 @@ def _assigned(name: str, value: object, target: Type) -> Any:
 
         if (vector := vector_of(value)) is not None:
             return caster(target.list_type, target, False)(Vector.values.numbers(vector))
+    if isinstance(value, datetime.date) and target.kind in datetimes.KINDS:  # in UTC, as it is read
+        value = datetimes.as_kind(datetimes.in_utc(value), target.kind)
     source = type_of(value)
     how = CastContext.ASSIGNMENT if target.is_primitive else CastContext.EXPLICIT
     if not can_cast(source, target, how):
@@ -475,7 +519,9 @@ def _exactly(value: object, target: Type) -> Any:
     """The value of a column that equals a value of a document; MISSING: there is none."""
     if value is None:
         return None
-    native = _native(value, None)
+    if isinstance(value, datetime.date):
+        return _lower(value, target.kind) if target.kind in datetimes.KINDS else MISSING
+    native = _native(value)
     try:
         converted = _assigned("", native, target)
         same = values.equal(values.decode_value(encode_document(_dated(converted))), value)

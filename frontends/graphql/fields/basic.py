@@ -37,7 +37,15 @@ from phantomdb.frontends.graphql.planning.compiler import (
     Selection,
     join_condition,
 )
-from phantomdb.frontends.graphql.planning.conditions import AT, Slot, at_path, combine_conditions, condition, value_of
+from phantomdb.frontends.graphql.planning.conditions import (
+    AT,
+    Slot,
+    at_path,
+    combine_conditions,
+    condition,
+    has_key,
+    value_of,
+)
 from phantomdb.frontends.graphql.planning.groups import GroupedSource, Groups
 from phantomdb.frontends.graphql.planning.searches import ScoredSource, criteria_of, searched_rows
 from phantomdb.frontends.graphql.schema.model import AGGREGATE, CONNECTIVES, Attribute, Entity, Key, Relation
@@ -156,7 +164,7 @@ def key_test(source: RowSource, key: Key, arguments: Arguments) -> plan.Expressi
     builder = source.builder
     test = builder.both(
         *(
-            builder.compare("=", source.value(item), value_of(builder, arguments[item.name], scalar_of(item.type).type))
+            has_key(builder, source.value(item), arguments[item.name], scalar_of(item.type).type)
             for item in key.attributes
         )
     )

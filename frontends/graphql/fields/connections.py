@@ -334,9 +334,7 @@ def _after_cursor(
             assert both is not None
             choices.append(both)
         ties.append(
-            plan.Call(BOOL, "is null", (key.expression,))
-            if value is None
-            else builder.compare("=", key.expression, value)
+            plan.Call(BOOL, "is null", (key.expression,)) if value is None else _in_order(source, "=", key, value)
         )
     if len(choices) < 2:
         return choices[0] if choices else plan.FALSE
@@ -344,10 +342,18 @@ def _after_cursor(
     test: plan.Expression | None = plan.Call(BOOL, "or", tuple(choices))
     if bound is not None and not _has_nulls_last(source, first):  # so that an index scan can begin there
         test = builder.both(
-            builder.compare("<=" if first.is_descending else ">=", first.expression, _cursor_literal(source, bound)),
+            _in_order(source, "<=" if first.is_descending else ">=", first, _cursor_literal(source, bound)),
             test,
         )
     return test
+
+
+def _in_order(source: RowSource, symbol: str, key: plan.SortKey, value: plan.Expression) -> plan.Expression:
+    """Compares a sort key with a cursor's value as the sort does, for which values of all types have an order."""
+    builder, sides = source.builder, [key.expression, value]
+    if key.expression.type.kind is Kind.ANY:
+        sides = [builder.call("dynamic rank", [builder.cast(side, key.expression.type)]) for side in sides]
+    return builder.call(symbol, sides)
 
 
 def _cursor_literal(source: RowSource, cursor_value: tuple[object, Type]) -> plan.Expression:
@@ -365,7 +371,7 @@ def _after(source: RowSource, key: plan.SortKey, value: plan.Expression | None) 
     """Whether a row's value follows `value`; None: no value does."""
     if value is None:
         return plan.Call(BOOL, "is not null", (key.expression,)) if key.nulls_first else None
-    test = source.builder.compare("<" if key.is_descending else ">", key.expression, value)
+    test = _in_order(source, "<" if key.is_descending else ">", key, value)
     if _has_nulls_last(source, key):
         return plan.Call(BOOL, "or", (test, plan.Call(BOOL, "is null", (key.expression,))))
     return test

@@ -35,7 +35,7 @@ from phantomdb.frontends.graphql.planning.compiler import (
     SchemaField,
     Selection,
 )
-from phantomdb.frontends.graphql.planning.conditions import value_of
+from phantomdb.frontends.graphql.planning.conditions import has_key
 from phantomdb.frontends.graphql.planning.slots import PackedValues, node_id, pack
 from phantomdb.frontends.graphql.schema.model import NODE_ID
 
@@ -88,11 +88,7 @@ class NodeField(SchemaField):
         def test(source: RowSource) -> plan.Expression | None:
             builder = source.builder
             return builder.both(
-                *(
-                    builder.compare("=", source.value(item), value_of(builder, *value))
-                    for item, value in pairs
-                    if value is not None
-                )
+                *(has_key(builder, source.value(item), *value) for item, value in pairs if value is not None)
             )
 
         return row_field(compiler, name, nodes, entity, test)

@@ -34,7 +34,7 @@ from phantomdb.frontends.graphql.fields.basic import require_conditions, where
 from phantomdb.frontends.graphql.library import VariableValues
 from phantomdb.frontends.graphql.limits import TOO_MANY_ROWS, Meter
 from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource, Run, Selection
-from phantomdb.frontends.graphql.planning.conditions import Slot, value_of
+from phantomdb.frontends.graphql.planning.conditions import Slot, has_key
 from phantomdb.frontends.graphql.planning.slots import type_of, with_slots
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity, Relation
@@ -283,7 +283,7 @@ class MutationWriter:
             rows.output_index(rows.source.column(plan.ROW_KEY))
             builder = compiler.builder
             links = [
-                builder.compare("=", rows.source.value(item), value_of(builder, Slot(index), type_))
+                has_key(builder, rows.source.value(item), Slot(index), type_)
                 for index, (item, type_) in enumerate(zip(attributes, types, strict=True))
             ]
             query = rows.query(rows.node(builder.both(*links, where(rows.source, test)), (), None, None))

@@ -11,7 +11,6 @@ values reuses the plan.
 from __future__ import annotations
 
 import datetime
-import math
 from collections.abc import Callable
 from functools import cache
 from typing import Any, Literal
@@ -60,8 +59,18 @@ def value_of(builder: Builder, value: Any, type_: Type) -> Expression:
     return builder.literal(value) if isinstance(value, str) and type_.kind is Kind.TEXT else plan.Literal(type_, value)
 
 
+def operand_beside(builder: Builder, value: Expression, operand: Expression) -> Expression:
+    """An operand of a comparison with `value`. Beside a field of documents a String is a text: "5" is not 5."""
+    return builder.resolve_type(operand) if value.type.kind is Kind.ANY and operand.type.is_text else operand
+
+
 def _compare(symbol: str) -> Callable[[Builder, Expression, Expression], Expression]:
-    return lambda builder, value, other: builder.compare(symbol, value, other)
+    return lambda builder, value, other: builder.compare(symbol, value, operand_beside(builder, value, other))
+
+
+def has_key(builder: Builder, value: Expression, key: Any, type_: Type) -> Expression:
+    """Whether `value` equals a key from a request, which is read as a scalar for `type_`."""
+    return _compare("=")(builder, value, value_of(builder, key, type_))
 
 
 def _call(name: str) -> Callable[[Builder, Expression, Expression], Expression]:
@@ -72,7 +81,8 @@ def _in(builder: Builder, value: Expression, items: Expression) -> Expression:
     if isinstance(items, plan.Literal) and isinstance(items.value, list) and len(items.value) < MANY_ITEMS:
         element = items.type.element
         assert element is not None
-        one, *others = builder.unify([value, *(value_of(builder, item, element) for item in items.value)], "in")
+        listed = [operand_beside(builder, value, value_of(builder, item, element)) for item in items.value]
+        one, *others = builder.unify([value, *listed], "in")
         return plan.Call(BOOL, "in", (one, *others))
     return builder.call("= any", [value, items])
 
@@ -148,49 +158,28 @@ def _of_one_type(operator: Operator) -> Operator:
 
     def build(builder: Builder, value: Expression, other: Expression) -> Expression:
         one, two = (builder.call("jsonb_typeof", [item]) for item in (value, other))
-        return plan.Call(BOOL, "and", (operator.build(builder, value, other), builder.compare("=", one, two)))
+        shown = plan.Cast(JSON, value)  # not the field itself, whose dates are no strings
+        return plan.Call(BOOL, "and", (operator.build(builder, shown, other), builder.compare("=", one, two)))
 
     return replace(operator, build=build)
 
 
-# For values in documents: the least value of the type's class, and the least value behind the class, in sort order.
-_CLASSES: dict[Kind, tuple[Any, Any]] = {
-    **dict.fromkeys((Kind.INT, Kind.FLOAT, Kind.DECIMAL), (-math.inf, "")),
-    Kind.TEXT: ("", {}),
-    Kind.TIMESTAMPTZ: (datetime.datetime.min, datetime.time.min),
+# For values in documents: one value of the type's class. Only those of the same class can be compared with it.
+_CLASSES: dict[Kind, Any] = {
+    **dict.fromkeys((Kind.INT, Kind.FLOAT, Kind.DECIMAL), 0),
+    Kind.TEXT: "",
+    Kind.TIMESTAMPTZ: datetime.datetime(2000, 1, 1, tzinfo=datetime.UTC),
 }
 
 
 def of_class(builder: Builder, value: Expression, type_: Type) -> Expression:
     """A value of a document, cast to the type; NULL where the document has a value of another class."""
-    low, beyond = _CLASSES[type_.kind]
-    test = plan.Call(
-        BOOL,
-        "and",
-        tuple(
-            builder.compare(symbol, value, plan.Literal(ANY, bound)) for symbol, bound in ((">=", low), ("<", beyond))
-        ),
-    )
+    test = plan.Call(BOOL, "is not null", (builder.compare("<", value, plan.Literal(ANY, _CLASSES[type_.kind])),))
     return plan.Case(type_, ((test, builder.cast(value, type_)),), plan.Literal(type_, None))
 
 
 def has_class(type_: Type) -> bool:
     return type_.kind in _CLASSES
-
-
-def _of_its_class(name: str, kind: Kind) -> Operator:
-    """An operator of _ORDER for a field of documents: "forty" is neither less nor greater than the number 45."""
-    operator, (low, beyond) = _ORDER[name], _CLASSES[kind]
-    symbol, bound = ("<", beyond) if name[0] == "g" else (">=", low)
-
-    def build(builder: Builder, value: Expression, other: Expression) -> Expression:
-        return plan.Call(
-            BOOL,
-            "and",
-            (operator.build(builder, value, other), builder.compare(symbol, value, plan.Literal(ANY, bound))),
-        )
-
-    return replace(operator, build=build)
 
 
 AT = "at"  # for a JSON value: conditions on the value at a path in it
@@ -222,8 +211,6 @@ def condition(builder: Builder, value: Expression, attribute: Attribute, tests: 
     operators = operators_of(scalar.type, attribute.type.kind is Kind.ARRAY)
     if value.type.kind is Kind.ANY and attribute.type.kind is Kind.ARRAY:
         operators = {**operators, **_DOCUMENT_ARRAY}
-    elif value.type.kind is Kind.ANY and scalar.type.kind in _CLASSES:
-        operators = {**operators, **{name: _of_its_class(name, scalar.type.kind) for name in _ORDER}}
     return builder.both(
         *(
             _test(builder, value, name, operators[name], operand, attribute)

@@ -132,7 +132,7 @@ def _with_clauses(
 def _condition(ddl: DdlContext, table: Table, node: pg.Node, word: str) -> StoredExpression:
     """Binds the condition behind USING or CHECK. The fields of collections have no known types here: a policy holds for
     documents of any shape."""
-    names = Names(ddl.names.catalog, ddl.names.database.name, ddl.names.search_path)
+    names = Names(ddl.names.catalog, ddl.names.database.name, ddl.names.search_path, ddl.names.fields.kept())
     names.keeps_views, names.used = True, ddl.names.used
     queries = QueryBinder(Builder(), names)
     own = FromBinder(queries, None).stored(table, table.name)

@@ -15,11 +15,12 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, FLEXIBLE_KEY, Column, Table
-from phantomdb.core.errors.statements import DuplicateColumn, FeatureNotSupported, QueryError
+from phantomdb.core.errors.statements import DuplicateColumn, FeatureNotSupported, QueryError, UndefinedColumn
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder, is_untyped
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.planning.known_fields import DOCUMENT_COLUMN, KnownFields, column_type
+from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import ANY, JSON, JSON_TEXT, TEXT, Kind, Type, array
 from phantomdb.frontends.sql.syntax.parse import text_of
 
@@ -27,17 +28,27 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 Path = tuple[str, ...]
+_WORD = pattern(r"(?s)'[^']*'|\"[^\"]*\"|--[^\n]*|/\*.*?(?:\*/|$)|(\w+)")  # outside of quotes and comments
+_FOLDED = {letter: letter + ord("a") - ord("A") for letter in range(ord("A"), ord("Z") + 1)}
 
 
 class CollectionFields:
     """The known fields that one statement uses. `is_kept`: the statement is a view; its fields are `any`, so that it
     fits all future documents. `versions`: of the known fields of each collection. `are_decisive`: with other known
-    fields the plan would differ, because the statement lists them or reads a value as the type of one."""
+    fields the plan would differ, because the statement lists them or reads a value as the type of one. `text`: the
+    statement, which alone has the capitals of names without quotes."""
 
-    def __init__(self, known: Callable[[Table], KnownFields] | None = None, is_kept: bool = False) -> None:
-        self._known, self._is_kept = known, is_kept
+    def __init__(
+        self, known: Callable[[Table], KnownFields] | None = None, is_kept: bool = False, text: str = ""
+    ) -> None:
+        self._known, self._is_kept, self._text = known, is_kept, text
+        self._spellings: dict[str, str] | None = None
         self.versions: dict[int, int] = {}
         self.are_decisive = False
+
+    def kept(self) -> CollectionFields:
+        """Returns the same for a part of the statement that is stored, as a view is."""
+        return CollectionFields(self._known, True, self._text)
 
     def type_of(self, table: Table, path: Path) -> Type:
         """Returns the type of a field as a column; the path of _id is ()."""
@@ -50,6 +61,36 @@ class CollectionFields:
         """Returns the known top-level fields except _id."""
         hidden = (FLEXIBLE_KEY, DOCUMENT_COLUMN, FLEXIBLE_FIELDS)
         return [field.name for field in self._of(table) if field.name not in hidden]
+
+    def spelled(self, table: Table, path: Path) -> Path:
+        """Returns the path of an unknown field with the capitals that the statement has written and SQL has folded.
+        Raises UndefinedColumn if a known field has them: the folded name would be NULL in every document."""
+        if self._spellings is None:
+            words = _WORD.findall(self._text)
+            self._spellings = {word.translate(_FOLDED): word for word in words if word != word.translate(_FOLDED)}
+        if self._spellings.keys().isdisjoint(path) or (known := self._of(table)).find(*path) is not None:
+            return path
+        for depth, name in enumerate(path):
+            if name in self._spellings and known.find(*path[: depth + 1]) is None:
+                self._refuse_twin(table, path[: depth + 1])
+        written = [self._spellings.get(name, name) for name in path]
+        return tuple([name if word.isupper() else word for name, word in zip(path, written, strict=True)])
+
+    def require_no_twin(self, table: Table, path: Path) -> None:
+        """Raises UndefinedColumn if an unknown field without quotes differs from a known one only by its case,
+        unless the statement names both."""
+        for depth, name in enumerate(path, 1):
+            if self._of(table).find(*path[:depth]) is None and f'"{name}"' not in self._text:
+                self._refuse_twin(table, path[:depth], unless_in=self._text)
+
+    def _refuse_twin(self, table: Table, path: Path, unless_in: str = "") -> None:
+        parent = self._of(table).find(*path[:-1]) if len(path) > 1 else self._of(table)
+        for other in () if parent is None else parent.fields:
+            if other.name.translate(_FOLDED) == path[-1] and f'"{other.name}"' not in unless_in:
+                raise UndefinedColumn(
+                    f'column "{path[-1]}" does not exist; did you mean "{other.name}", in double quotes?',
+                    column=path[-1],
+                )
 
     def _of(self, table: Table) -> KnownFields:
         if self._known is None:
@@ -76,7 +117,12 @@ def field(
     """Returns one field. For _id the path is (), and `document` is its own column."""
     if path == (FLEXIBLE_FIELDS,):  # the column that stores the document
         return document
-    type_ = builder.field_type(path, fields.type_of(table, path))
+    known = fields.type_of(table, path)
+    if known == ANY and path:
+        fields.require_no_twin(table, path)
+        if (spelled := fields.spelled(table, path)) != path:  # documents outside the sample may have either name
+            return builder.call("coalesce", [plan.Field(ANY, document, either) for either in (path, spelled)])
+    type_ = builder.field_type(path, known)
     return plan.Field(type_, document, path) if path or type_ != ANY else document
 
 
@@ -100,6 +146,7 @@ class FieldTargets:
         """Returns a value converted for the field: a quoted literal to the known type of the field, a number to a type
         of documents."""
         builder, path = self._builder, self._paths[column.id]
+        self._fields.spelled(table, path)  # may refuse it
         if isinstance(value, plan.Literal) and value.type == JSON_TEXT and value.value is not None:
             value = plan.Literal(JSON, JSON_TEXT.data_type.to_python(value.value))
         if path == (DOCUMENT_COLUMN,):

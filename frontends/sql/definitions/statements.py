@@ -182,7 +182,7 @@ def _perform(
     rights = sql.session.identity.limited_rights(rows.catalog) if isinstance(sql.session.identity.role, str) else None
     types, passed_names = passed_types(parameters) if statement.parameters else ((), ())
     known_fields = partial(sql.session.engine.fields.of, rows=rows) if rights is None else sql.session.known_fields
-    fields = CollectionFields(known_fields, statement.kind == "ViewStmt")
+    fields = CollectionFields(known_fields, statement.kind == "ViewStmt", statement.text)
     builder = Builder(() if variables else parameter_types(statement.parameters, types, passed_names))
     builder.mismatches, builder.are_types_declared = mismatches, isinstance(parameters, TypedValues)
     names = Names(rows.catalog, sql.session.name, search_path, fields)

@@ -6,14 +6,16 @@ of the statement.
 """
 cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
-from libc.stdint cimport int64_t, uint8_t
+from libc.stdint cimport int64_t, uint8_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcmp
 
 from ...storage.platform cimport get_u64
 from ...storage.transactions.transaction cimport TransactionCore
-from ...values.document cimport document_append_bson, document_append_fields
-from ...values.scalars cimport Buffer, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, fits_32, is_scalar
+from ...values.document cimport (Container, MAX_DOCUMENT_DEPTH, container_open, container_piece, document_append,
+                                 document_append_bson, document_append_fields, document_to_python)
+from ...values.scalars cimport (Buffer, VALUE_DATE, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, VALUE_JSON, VALUE_TIMESTAMP,
+                                VALUE_TIMESTAMPTZ, fits_32, int_get, is_scalar)
 from .index cimport first_id
 from ..ahead.keys cimport add_checked_keys, is_sharded
 from ..row_writer cimport NO_ARBITER, RowWriter, Work
@@ -25,6 +27,26 @@ cdef enum:
     FETCHED_ROWS = 2048
 
 cdef bytes ONE_FIELD = b"\x08"       # the first byte of a record of one field (record.pyx)
+
+
+cdef bint has_sql_times(const char *p, size_t size, int depth) noexcept:
+    """Whether a stored value holds a date or timestamp that BSON has no exact form for."""
+    cdef Container container
+    cdef const char *piece
+    cdef size_t piece_size
+    cdef int64_t moment = 0
+    cdef uint64_t i
+    cdef int kind = <uint8_t> p[0] if size else 0
+    if kind == VALUE_TIMESTAMPTZ:
+        return int_get(p + 1, size - 1, &moment) == 0 and moment % 1000 != 0
+    if is_scalar(kind) or depth > MAX_DOCUMENT_DEPTH or container_open(p, size, &container) < 0:
+        return kind == VALUE_TIMESTAMP or kind == VALUE_DATE
+    for i in range(container.piece_count):
+        if container.kind == VALUE_JSON and i % 2 == 0:     # a name
+            continue
+        if container_piece(&container, i, &piece, &piece_size) == 0 and has_sql_times(piece, piece_size, depth + 1):
+            return True
+    return False
 
 
 cdef inline bint keeps_id(const char *id, size_t size) noexcept:
@@ -106,6 +128,13 @@ cdef class DocumentWriter:
             writer.begin(&work, False)
             out = &work.now.bytes
             document_append_fields(document, first_id(PyBytes_AS_STRING(old), size, &id, &id_size) == 1, out)
+            if has_sql_times(PyBytes_AS_STRING(old), size, 0):
+                from phantomdb.core.tables.collections import with_old_times
+
+                fields = with_old_times(document_to_python(out.data, out.size),
+                                        document_to_python(PyBytes_AS_STRING(old), size))
+                out.size = 0
+                document_append(fields, out)
             if out.size == size and memcmp(out.data, PyBytes_AS_STRING(old), size) == 0:
                 return False
             writer.read_row(row_key, record, &work)

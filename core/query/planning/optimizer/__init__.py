@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import COMMON, FIELD, MODIFIES, NULL, OR, SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.facts import COMMON, DYNAMIC, FIELD, MODIFIES, NULL, OR, SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import apart_from_changes
 from phantomdb.core.query.planning.optimizer.common import copy_common_tables
 from phantomdb.core.query.planning.optimizer.constants import fold_branches
@@ -23,12 +23,20 @@ from phantomdb.core.query.planning.optimizer.subqueries import optimize_subqueri
 Rule = Callable[[plan.Query], plan.Query]
 ALWAYS = 0
 
+
+def _rewrite_comparisons(query: plan.Query) -> plan.Query:
+    from phantomdb.core.plans.dynamic_comparisons import rewrite_all
+
+    return rewrite_all(query)
+
+
 # In their order, each with the traits without which a query is spared it.
 RULES: tuple[tuple[Rule, int], ...] = (
     (copy_common_tables, COMMON),  # each scan of a NOT MATERIALIZED table gets its own query
     (fold_nulls, NULL),  # f(x, NULL) becomes NULL
     (fold_branches, OR),  # 1 = 0 OR x becomes x
     (make_lists, OR),  # x = 1 OR x = 2 becomes x IN (1, 2)
+    (_rewrite_comparisons, DYNAMIC),  # unlike the others it decides the result: a field is compared in its own type
     (place_effects, VOLATILE),  # calls with effects move above ORDER BY, and are made once
     (optimize_subqueries, SUBQUERY),  # the next two rules, in each subquery
     (push_filters, ALWAYS),  # conditions move down, at best to a scan

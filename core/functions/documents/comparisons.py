@@ -1,0 +1,269 @@
+"""Comparisons of values of the type `any`, each of which has a type of its own.
+
+A category holds the types that convert to each other: all numbers; dates and timestamps; any other type by itself.
+Values of two categories are not equal, and neither is less. A quoted text has no type yet, so it comes as the array of
+its *readings*, one for each type that can parse it, and the value beside it chooses one.
+
+core/plans/dynamic_comparisons.py puts these functions into plans.
+"""
+
+from __future__ import annotations
+
+import datetime
+import operator
+import re
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Any
+
+from phantomdb.core._ext.values.document import decode
+from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors.statements import DatatypeMismatch
+from phantomdb.core.functions.properties import Operation, Source
+from phantomdb.core.functions.registry import Like, Pattern, Volatility, scalar
+from phantomdb.core.values import (
+    ANY,
+    BOOL,
+    BYTES,
+    DATE,
+    DOUBLE,
+    INT,
+    INTERVAL,
+    JSON,
+    NUMERIC,
+    TEXT,
+    TIME,
+    TIMESTAMP,
+    TIMESTAMPTZ,
+    UUID_TYPE,
+    Kind,
+    Type,
+    array,
+)
+from phantomdb.core.values.casts import cast
+from phantomdb.core.values.dynamic_types import type_of
+from phantomdb.core.values.order_bytes import any_bytes, json_bytes
+from phantomdb.core.values.ordering import any_key
+
+_ORDERS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
+_DATETIMES = (TIMESTAMPTZ, TIMESTAMP, DATE)
+_OBJECT_ID = re.compile(r"[0-9a-fA-F]{24}")
+_MONTH_OR_DAY = "jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec|mon|tue|wed|thu|fri|sat|sun"
+# How a text of each type begins. A parser that fails is slow, and most texts are only texts.
+_BEGINNINGS = [
+    (re.compile(beginning, re.IGNORECASE), types)
+    for beginning, types in {
+        r"[-+]?([\d.]+(e[-+]?\d+)?|inf|infinity|nan)$": (NUMERIC,),
+        r"(t|tr|tru|true|y|ye|yes|on|1|f|fa|fal|fals|false|n|no|of|off|0)$": (BOOL,),
+        rf"\d+[-/. t]|j?\d{{6,8}}$|\d*({_MONTH_OR_DAY})\D*\d|([-+]?infinity|epoch|now|today|tomorrow|yesterday)\b": (
+            _DATETIMES
+        ),
+        r"[^:]*\d:\d|t?\d{4,6}$|(now|allballs)$": (TIME,),
+        r"[-+@ ]*[\d.]+([-: hmswy]|d(?![\db-f])|$)|pt?-?\d": (INTERVAL,),
+        r"\{?[-\da-f]{32,39}\}?$": (UUID_TYPE,),
+        r"\\": (BYTES,),
+        r"[\[{]": (JSON,),
+    }.items()
+]
+
+
+def is_only_text(text: str) -> bool:
+    """Whether a quoted text has no other reading, in any session."""
+    return not (_OBJECT_ID.fullmatch(text) or _possible_types(text))
+
+
+def _possible_types(text: str) -> list[Type]:
+    stripped = text.strip()
+    return [type_ for beginning, types in _BEGINNINGS if beginning.match(stripped) for type_ in types]
+
+
+def _readings_of(text: str) -> Iterator[object]:
+    """The text itself, and then its value in each type that can parse it."""
+    yield text
+    if _OBJECT_ID.fullmatch(text):
+        with suppress(TypeError):  # without PyMongo no document has an object id
+            yield decode(bytes((Kind.OBJECT_ID,)) + bytes.fromhex(text))
+    for type_ in _possible_types(text):
+        with suppress(PhantomError):
+            yield cast(text, TEXT, type_)
+
+
+def _equal_values(value: object) -> Iterator[object]:
+    """The value, and a date or timestamp also in each of the other two types that holds it."""
+    yield value
+    if isinstance(value, datetime.date):
+        for type_ in _DATETIMES:
+            with suppress(PhantomError):
+                if type_ != type_of(value) and _promoted(other := cast(value, ANY, type_)) == _promoted(value):
+                    yield other
+
+
+def _readings(types: Sequence[Type], *operands: Any) -> list[object] | None:
+    """All values that equal one of the operands, or an element of one. Those of the type text count as quoted."""
+    found: list[object] = []
+    for type_, operand in zip(types, operands, strict=True):
+        if operand is None and type_.element is not None:
+            return None
+        for item in (operand,) if type_.element is None else operand:
+            found += _readings_of(item) if type_.innermost == TEXT and isinstance(item, str) else _equal_values(item)
+    return found
+
+
+def _promoted(value: object) -> object:
+    """A date or timestamp as a timestamptz, in which SQL compares them; any other value as it is."""
+    if isinstance(value, datetime.date) and getattr(value, "tzinfo", None) is None:
+        with suppress(PhantomError):  # at the ends of the calendar
+            return cast(value, ANY, TIMESTAMPTZ)
+    return value
+
+
+def _key(value: object) -> tuple[Any, ...]:
+    """The category of a value, followed by its place in that category."""
+    if isinstance(value, dict | list):  # as jsonb, which a field of only such values is
+        return any_key(type(value)())[0], json_bytes(value)
+    return any_key(_promoted(value))
+
+
+def _beside(readings: list[object], value: object) -> object:
+    """The reading that has the type of `value`, or else the text."""
+    if value is not None and len(readings) > 1:
+        own = type_of(value)
+        wanted = NUMERIC if own.is_number else own
+        for reading in readings:
+            if type_of(reading) == wanted:
+                return reading
+    return readings[0]
+
+
+def _with_readings(function: Callable[..., object], types: Sequence[Type]) -> Callable[..., object]:
+    """`function` for operands of which those with an array type are readings."""
+    quoted = [place for place, type_ in enumerate(types) if type_.element is not None]
+    typed = [place for place in range(len(types)) if place not in quoted]
+
+    def chosen(*operands: Any) -> object:
+        values, model = list(operands), None
+        for place in typed:
+            if (model := operands[place]) is not None:
+                break
+        for place in quoted:
+            values[place] = _beside(operands[place], model)
+        return function(*values)
+
+    return chosen if quoted else function
+
+
+def _ordered(test: Callable[[Any, Any], bool], left: object, right: object) -> bool | None:
+    if left is None or right is None:
+        return None
+    first, second = _key(left), _key(right)
+    return test(first, second) if first[0] == second[0] else None
+
+
+def _checked(test: Callable[[Any, Any], bool], left: object, right: object) -> bool | None:
+    """_ordered() for where NULL would be taken for an answer."""
+    result = _ordered(test, left, right)
+    if result is None and left is not None and right is not None:
+        raise DatatypeMismatch(
+            f"a value of type {type_of(left)} cannot be compared with one of type {type_of(right)}; "
+            "give the field values of one type, or CAST it"
+        )
+    return result
+
+
+def _equal(left: object, right: object) -> bool | None:
+    return None if left is None or right is None else any_key(_promoted(left)) == any_key(_promoted(right))
+
+
+def _is_same(left: object, right: object) -> bool:
+    return left is right or bool(_equal(left, right))
+
+
+def _extreme(test: Callable[[Any, Any], bool], *values: object) -> object:
+    best = None
+    for value in values:
+        if best is None or _checked(test, value, best):
+            best = value
+    return best
+
+
+def _first_equal(value: object, *others: object) -> int:
+    return next((place for place, other in enumerate(others) if _equal(value, other)), len(others))
+
+
+def _quantified(test: Callable[[Any, Any], bool | None], is_any: bool, types: Sequence[Type]) -> Callable[..., object]:
+    """ANY or ALL. The value may be readings, and the elements of an array of texts count as quoted."""
+    are_quoted = types[1].element == TEXT
+    compare = _with_readings(test, (types[0], array(ANY) if are_quoted else ANY))
+
+    def quantified(value: object, items: list[object] | None) -> bool | None:
+        if items is None:
+            return None
+        results = {compare(value, _readings((TEXT,), item) if are_quoted else item) for item in items}
+        return is_any if is_any in results else None if None in results else not is_any
+
+    return quantified
+
+
+def _define(
+    name: str, arguments: tuple[Pattern, ...], result: Type, python: Callable[..., object], **more: Any
+) -> None:
+    scalar(
+        name,
+        arguments,
+        result,
+        python,
+        summary="a part of a comparison of values of any type",
+        volatility=Volatility.STABLE,
+        depends_on=Source.TIME_ZONE,
+        is_internal=True,
+        **more,
+    )
+
+
+def _define_comparison(name: str, result: Type, make: Callable[..., object], shown_as: str, **more: Any) -> None:
+    _define(
+        name, (Like.ANY, Like.ANY), result, make, is_strict=False, is_made_for_types=True, shown_as=shown_as, **more
+    )
+
+
+_define(
+    "dynamic readings",
+    (Like.ANY,),
+    array(ANY),
+    _readings,
+    is_variadic=True,
+    is_strict=False,
+    takes_types=True,
+    operation=Operation.READINGS,
+    shown_as="{all}",
+)
+_define("dynamic promoted", (ANY,), ANY, _promoted, operation=Operation.PROMOTE)
+_define("dynamic category", (ANY,), DOUBLE, lambda value: float(_key(value)[0]), shown_as="category({0})")
+scalar("dynamic rank", (ANY,), BYTES, any_bytes, summary="the place of a value in ORDER BY", is_internal=True)
+
+_TESTS: dict[str, Callable[[Any, Any], bool | None]] = {
+    "dynamic =": _equal,
+    "dynamic <>": lambda left, right: None if (is_equal := _equal(left, right)) is None else not is_equal,
+    **{f"dynamic {symbol}": partial(_ordered, test) for symbol, test in _ORDERS.items()},
+    **{f"checked {symbol}": partial(_checked, test) for symbol, test in _ORDERS.items()},
+}
+for _name, _test in _TESTS.items():
+    _mode, _symbol = _name.split()
+    _define_comparison(
+        _name, BOOL, partial(_with_readings, _test), f"({{0}} {_symbol} {{1}})", is_leakproof=_mode == "dynamic"
+    )
+    for _word in ("any", "all"):
+        _shown = f"({{0}} {_symbol} {_word.upper()} ({{1}}))"
+        _define_comparison(f"{_name} {_word}", BOOL, partial(_quantified, _test, _word == "any"), _shown)
+
+_OTHERS: dict[str, tuple[Type, Callable[..., object], str]] = {
+    "is distinct from": (BOOL, lambda left, right: not _is_same(left, right), "({0} IS DISTINCT FROM {1})"),
+    "is not distinct from": (BOOL, _is_same, "({0} IS NOT DISTINCT FROM {1})"),
+    "nullif": (ANY, lambda left, right: None if _equal(left, right) else left, "NULLIF({all})"),
+    "greatest": (ANY, partial(_extreme, operator.gt), "GREATEST({all})"),
+    "least": (ANY, partial(_extreme, operator.lt), "LEAST({all})"),
+    "first equal": (INT, _first_equal, "CASE {0} WHEN {rest}"),
+}
+for _name, (_result, _function, _shown) in _OTHERS.items():
+    _define_comparison(f"dynamic {_name}", _result, partial(_with_readings, _function), _shown, is_variadic=True)
