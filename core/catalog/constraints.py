@@ -57,7 +57,7 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.types import Context
 from phantomdb.core.values import Kind, Type
-from phantomdb.core.values.coercion import can_cast
+from phantomdb.core.values.coercion import are_other_enumerations, can_cast
 
 MAX_KEY_COLUMNS = 32  # of an index, a key or a foreign key; PostgreSQL's limit
 SELF = 0  # ForeignKeyDefinition.target: the table itself
@@ -295,7 +295,7 @@ def _add_foreign_key(catalog: Catalog, table: Table, definition: ForeignKeyDefin
     if not is_key(target, (column.id for column in target_columns)):
         raise refuse(f'there is no unique constraint matching given keys for referenced table "{target.name}"')
     for column, other in zip(columns, target_columns, strict=True):
-        if not are_comparable(column.type, other.type):
+        if not are_comparable(column.type, other.type) or are_other_enumerations(column.type, other.type):
             raise DatatypeMismatch(
                 f'foreign key constraint "{name}" cannot be implemented: key columns "{column.name}" and '
                 f'"{other.name}" are of incompatible types: {column.type} and {other.type}',

@@ -21,6 +21,7 @@ from msgspec import Struct
 
 from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, QueryError
 from phantomdb.core.query.vector.values import arrow_type, to_python
+from phantomdb.core.types.index import NARROW, STORED_NAMES
 from phantomdb.core.values import (
     BIGINT,
     BOOL,
@@ -123,6 +124,9 @@ class RowInErrors:
 def values_of(column: ColumnData, target: Type, locate: Callable[[int], str], *, is_strict: bool = False) -> list[Any]:
     """A column of a batch as values of a stored column's type. May raise DatatypeMismatch, FeatureNotSupported, and the
     errors of casts."""
+    if has_own_input(target):
+        given = column if isinstance(column, list) else plain_array(column).to_pylist()
+        return _converted(given, _of_any_class(target), locate)
     if isinstance(column, list):
         if target.kind in _OWN_CLASSES or not _TEXT_OR_NULL.issuperset(map(type, column)):
             return _converted(column, _of_any_class(target), locate)
@@ -187,7 +191,21 @@ def values_or_errors(
     return converted, errors
 
 
+def has_own_input(target: Type) -> bool:
+    """Whether the type reads values otherwise than the rest of its family, as oid does."""
+    return target.name in NARROW or target.name in STORED_NAMES
+
+
+def _narrowed(target: Type, value: object) -> object:
+    if value is None:
+        return None
+    plain = value if isinstance(value, str) else caster(type_of(value), Type(target.kind, target.bits))(value)
+    return target.data_type.narrow(plain, TEXT)
+
+
 def _of_any_class(target: Type) -> Callable[[object], object]:
+    if has_own_input(target):
+        return partial(_narrowed, target)
     """A cast for Python values of any class; it is chosen once for each class."""
     if target.is_json:
         return partial(_as_document, _json_reader(target))

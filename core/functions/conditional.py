@@ -12,7 +12,7 @@ from phantomdb.core.functions.duckdb_sql import once
 from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import DuckDBSql, FunctionKind, Like, Overload, register
 from phantomdb.core.support.pattern import pattern
-from phantomdb.core.values import BOOL, INT, TEXT, Kind, Type
+from phantomdb.core.values import BOOL, INT, OID, TEXT, Kind, Type
 from phantomdb.core.values.ordering import sort_key
 
 T = TypeVar("T")
@@ -197,6 +197,26 @@ register(
         is_internal=True,
     )
 )
+
+
+def _narrowing(target: Type, types: Sequence[Type]) -> Callable[[object], object]:
+    return partial(target.data_type.narrow, source=types[0])
+
+
+for _target in (Type(Kind.TEXT, length=63, name="name"), Type(Kind.TEXT, length=1, name="char"), OID):
+    register(
+        Overload(
+            f"as {_target.name}",
+            FunctionKind.SCALAR,
+            (Like.ANY,),
+            _target,
+            partial(_narrowing, _target),
+            summary="a text or an integer as a value of that type",
+            is_made_for_types=True,
+            is_internal=True,
+            shown_as='({0})::"char"' if _target.name == "char" else f"({{0}})::{_target.name}",
+        )
+    )
 
 
 _ROW_ADDRESS = pattern(r"\s*\(\s*[0-9]+\s*,\s*[0-9]+\s*\)\s*")

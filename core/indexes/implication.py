@@ -18,7 +18,7 @@ from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.functions.properties import COMPARISONS, Operation
 from phantomdb.core.indexes.terms import Sources, column_of, elements_of, is_stored, stored_expression
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.conditions import conjuncts, rejects_nulls
+from phantomdb.core.plans.conditions import branches, conjuncts, rejects_nulls
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import facts
 from phantomdb.core.values import Kind, Type
@@ -86,6 +86,22 @@ def predicate_parts(predicate: plan.Expression) -> list[plan.Expression]:
         else:
             parts.append(part)
     return parts
+
+
+def implies(premises: Sequence[plan.Expression], conclusion: plan.Expression) -> bool:
+    """Whether conditions in stored form together imply another one, through any AND and OR."""
+    if conclusion in premises:
+        return True
+    if len(parts := predicate_parts(conclusion)) > 1:
+        return all(implies(premises, part) for part in parts)
+    if len(choices := branches(conclusion)) > 1 and any(implies(premises, choice) for choice in choices):
+        return True
+    return any(
+        all(implies(conjuncts(case), conclusion) for case in cases)
+        if len(cases := branches(premise)) > 1
+        else _implies(premise, conclusion)
+        for premise in premises
+    )
 
 
 def is_told_by_equality(type_: Type) -> bool:

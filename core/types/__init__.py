@@ -526,6 +526,11 @@ class DataType:
         """Applies the modifiers to a value: rounds it, cuts it or refuses it. Only called if the type has some."""
         return value
 
+    def narrow(self, value: Any, source: Type) -> Any:
+        """For a built-in member of a family, such as oid: makes one of its values of a text or an integer. Casts cannot
+        do that, since the whole family shares them."""
+        raise NotImplementedError
+
     # ---------------------------------------------------------------- text and binary formats
 
     def parse(self, text: str) -> Any:

@@ -33,6 +33,11 @@ MODULES = {
 WITH_MODIFIERS = dict.fromkeys("bpchar varchar time timetz timestamp timestamptz bit varbit".split(), 1)
 WITH_MODIFIERS |= {"interval": 2, "numeric": 2}
 
+# The types of columns that are declared as regclass and its like, and what they are declared as.
+STORED_NAMES = {f"stored {name}": name for name in MODULES["object_names"].split()}
+# The members of a family that take fewer values than the others: see DataType.narrow().
+NARROW = ("name", "char", "oid")
+
 # The data types that pg_type has no row of its own for, and that SQL cannot name: their modules and classes.
 UNLISTED = {
     "array": ("containers", "Array"),
@@ -43,6 +48,7 @@ UNLISTED = {
     "multirange": ("ranges.user_types", "UserMultirangeType"),
     "json as jsonb": ("json", "JsonAsJsonb"),
     "typeof": ("object_names", "TypeName"),
+    **dict.fromkeys(STORED_NAMES, ("object_names", "StoredName")),
 }
 
 # The data types that have the values and operations of a primitive one, and differ in what clients are told, in their
@@ -54,6 +60,7 @@ FAMILIES = {
     "char": "text",
     "typeof": "text",
     "oid": "int8",
+    **dict.fromkeys(STORED_NAMES, "int8"),
     "json as jsonb": "jsonb",
     "int2vector": "array",
     "oidvector": "array",

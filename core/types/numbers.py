@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from decimal import Decimal
 from typing import Any, ClassVar
 
-from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue
+from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue, NumericValueOutOfRange
 from phantomdb.core.types import TYPMOD_HEADER, Primitive, Type
 from phantomdb.core.types.registry import register
 from phantomdb.core.values import (
@@ -75,6 +75,13 @@ class Oid(_Integer):
     plain, size, binary = OID, 4, struct.Struct(">I")
     is_preferred = True
     graphql_scalar = "BigInt"
+
+    def narrow(self, value: int | str, source: Type) -> int:
+        """A negative integer stands for its 32 bits; a negative bigint does not."""
+        number = self.parse(value) if isinstance(value, str) else value
+        if not (0 if source.bits == 64 else -1 << 31) <= number < 1 << 32:
+            raise NumericValueOutOfRange(f"{number} is out of range for type oid; use bigint")
+        return number & 0xFFFFFFFF
 
     def send(self, value: Any, encoding: str) -> bytes:
         return self.binary.pack(value & 0xFFFFFFFF)

@@ -11,6 +11,8 @@ from typing import Any
 
 from phantomdb.core.functions.registry import resolve
 from phantomdb.core.types import Cast, Context, DataType, Kind, Type, unchanged
+from phantomdb.core.types.index import STORED_NAMES
+from phantomdb.core.types.numbers import Oid
 from phantomdb.core.types.registry import register
 from phantomdb.core.values import BIGINT, TEXT
 
@@ -91,6 +93,23 @@ class TypeName(Regtype):
 
     def _function(self, argument: Type) -> Callable[[object], Any]:
         return resolve(Regtype.name, [argument]).overload.python
+
+
+class StoredName(Oid):
+    """The type of a column that is declared as regclass or its like: see core/plans/members.py."""
+
+    @property
+    def _declared(self) -> _ObjectName:
+        declared = Type(Kind.TEXT, name=STORED_NAMES[self.type.name]).data_type
+        assert isinstance(declared, _ObjectName)
+        return declared
+
+    @property
+    def oids(self) -> tuple[int, int]:
+        return self._declared.oid, Oid.array_oid
+
+    def narrow(self, value: int | str, source: Type) -> int:
+        return self._declared.oid_of(value) if isinstance(value, str) else super().narrow(value, source)
 
 
 @register

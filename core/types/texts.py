@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import cached_property
 
-from phantomdb.core.errors.statements import InvalidParameterValue, StringTooLong
+from phantomdb.core.errors.statements import InvalidParameterValue, NumericValueOutOfRange, StringTooLong
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.types import TYPMOD_HEADER, Kind, Primitive, Type
 from phantomdb.core.types.registry import register
@@ -122,6 +122,10 @@ class Name(_Cut):
     def parse(self, text: str) -> str:
         return text[: self.plain.length]  # also a literal that is compared with a name, whose type has no length
 
+    def narrow(self, value: str, source: Type) -> str:
+        """The limit is one of bytes."""
+        return self.parse(value).encode(errors="surrogatepass")[: self.plain.length].decode(errors="ignore")
+
 
 @register
 class OneByte(_Cut):
@@ -135,6 +139,15 @@ class OneByte(_Cut):
             return text[:1]
         byte = int(text[1:], 8)
         return text if byte > 127 else chr(byte).strip("\0")
+
+    def narrow(self, value: int | str, source: Type) -> str:
+        if isinstance(value, str):
+            if value[:1].isascii():
+                return self.parse(value)
+            value = value[0].encode(errors="surrogatepass")[0]
+        elif not -128 <= value <= 127:
+            raise NumericValueOutOfRange('"char" out of range')
+        return self.parse(f"\\{value & 0xFF:03o}")
 
     def send(self, value: str, encoding: str) -> bytes:
         return bytes([int(value[1:], 8)]) if _OCTAL.fullmatch(value) else value.encode()[:1] or b"\0"

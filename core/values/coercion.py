@@ -274,6 +274,11 @@ def _meet(a: Type, b: Type, is_compared: bool) -> Type | None:
     return undeclared(b) if can_cast(a, b, I) else None
 
 
+def are_other_enumerations(*types: Type) -> bool:
+    """Whether the types have labels of several enumerations, which have no common order."""
+    return len({inner.id for type_ in types if (inner := type_.innermost.enumeration) is not None}) > 1
+
+
 def _is_taken_for_text(type_: Type) -> bool:
     return type_.is_text or type_.enumeration is not None
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.arrow.writer import value_bytes
 from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.files.values import SAMPLE_ROWS, Batch, fits, plain_array, typed_by_arrow
+from phantomdb.core.files.values import SAMPLE_ROWS, Batch, fits, has_own_input, plain_array, typed_by_arrow
 from phantomdb.core.query.vector.values import arrow_type
 from phantomdb.core.values import Kind, Type
 
@@ -40,7 +40,7 @@ def by_arrow(column: ColumnData, target: Type) -> pa.Array | None:
     it."""
     import pyarrow as pa
 
-    if isinstance(column, list):
+    if isinstance(column, list) or has_own_input(target):
         return None
     try:
         return _uuids(column) if target.kind is Kind.UUID else _of_type(plain_array(column), target)

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors.statements import (
     DatatypeMismatch,
     FeatureNotSupported,
@@ -23,14 +24,20 @@ from phantomdb.core.functions.registry import FunctionKind
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import is_untyped
 from phantomdb.core.plans.facts import VOLATILE, facts
-from phantomdb.core.values import INT, TEXT, TIMESTAMPTZ, Kind, array
+from phantomdb.core.values import INT, OID, REGTYPE, TEXT, TIMESTAMPTZ, Kind, array
 from phantomdb.frontends.sql.binding import catalog_types
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.arguments import in_order
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.built_ins import require_function, require_type
 from phantomdb.frontends.sql.binding.call_options import OF_AGGREGATES, require_plain
-from phantomdb.frontends.sql.binding.datatypes import type_named
+from phantomdb.frontends.sql.binding.datatypes import (
+    STANDARD_DOMAINS,
+    domain_of,
+    element_domain_of,
+    name_of_type,
+    type_named,
+)
 from phantomdb.frontends.sql.binding.hypothetical import HYPOTHETICAL, bind_hypothetical, over_collected_rows
 from phantomdb.frontends.sql.binding.json import calls as json_calls
 from phantomdb.frontends.sql.binding.json import record_sets
@@ -142,6 +149,8 @@ def bind_call(binder: BaseExpressionBinder, body: pg.FuncCall) -> plan.Expressio
     if name == "pg_typeof" and len(arguments) == 1 and "sval" in arguments[0].get("A_Const", ()):
         return plan.Literal(TEXT, "unknown")
     values = in_order(binder, name, arguments)
+    if name == "pg_typeof" and len(values) == 1 and (domain := _domain_oid(binder, arguments[0], values[0])):
+        return binder.builder.cast(plan.Literal(OID, domain), REGTYPE)
     try:
         call = json_calls.call(binder.builder, name, values, position)
     except UndefinedFunction:
@@ -149,6 +158,22 @@ def bind_call(binder: BaseExpressionBinder, body: pg.FuncCall) -> plan.Expressio
             raise
         return binder.builder.cast(values[0], type_, position=position)  # a function has the type's name, too
     return catalog_types.of_call(binder.builder, name, values, call)
+
+
+def _domain_oid(binder: BaseExpressionBinder, node: pg.Node, value: plan.Expression) -> int | None:
+    """Returns the oid of the domain, or of its arrays, that a cast or a stored column has. Plans know only its base."""
+    from phantomdb.core.catalog.system import oids
+
+    names, own, of_elements = binder.queries.names, None, None
+    if (cast := node.get("TypeCast")) is not None and name_of_type(cast["typeName"]) not in STANDARD_DOMAINS:
+        found = domain_of(cast["typeName"], names), element_domain_of(cast["typeName"], names)
+        own, of_elements = [domain.id if domain else None for domain in found]
+    elif "ColumnRef" in node and isinstance(value, plan.Column):
+        for relation in binder.scope.relations:
+            if isinstance(table := names.catalog.get(relation.table or 0), Table) and value.id in relation.sources:
+                column = table.column_by_id(relation.sources[value.id])
+                own, of_elements = column.domain, column.element_domain
+    return oids.oid(own, oids.TYPE) if own else oids.oid(of_elements, oids.ARRAY) if of_elements else None
 
 
 def _distinct_as_json(binder: BaseExpressionBinder, name: str, items: plan.Expression) -> plan.Expression:
@@ -310,6 +335,8 @@ def _over(
     position = body.get("location")
     if not binder.clause.windows:
         raise WindowingError(f"window functions are not allowed in {binder.clause.name}", position=position)
+    if "agg_filter" in body and binder.builder.kind_of(name, len(arguments)) is FunctionKind.WINDOW:
+        raise FeatureNotSupported("FILTER is not implemented for non-aggregate window functions", position=position)
     call = _aggregate(binder, name, arguments, body, c.WINDOW_ARGUMENT)
     value = bind_over(binder, call, body["over"])
     return rectangular(binder.builder, value) if name == "array_agg" else value

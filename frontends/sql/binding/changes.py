@@ -22,13 +22,14 @@ from phantomdb.core.errors.statements import (
     UndefinedObject,
     WrongObjectType,
 )
+from phantomdb.core.functions.properties import RANGE_COMPARISONS
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.conditions import conjuncts
-from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, facts
+from phantomdb.core.plans.conditions import branches, conjuncts
+from phantomdb.core.plans.facts import PARAMETER, ROUTINE, SUBQUERY, facts, traits_of
 from phantomdb.core.plans.rewrite import transform
 from phantomdb.core.query.planning.known_fields import DOCUMENT_COLUMN
 from phantomdb.core.roles import AnyRole
-from phantomdb.core.values import BIGINT, BYTES, JSON, Type
+from phantomdb.core.values import BIGINT, BYTES, INT, JSON, TEXT, Type
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, ValuesColumn
 from phantomdb.frontends.sql.binding.collections import FieldTargets, path_of
@@ -419,12 +420,11 @@ class ChangeBinder:
             binder.scope.relations[0].alias = self._alias
             with suppress(QueryError):  # with the names of a view, or with what no index may have, it is not compared
                 stated = conjuncts(inlined(self.queries, binder.condition(body["whereClause"])))
-        for index in candidates:
-            is_of_partition = self._view is not None and index.partition == self._view.view.id
-            if index.predicate is None or is_of_partition or set(conjuncts(index.predicate.bound)) <= set(stated):
-                return index.id
-        if candidates and "whereClause" in body:  # the condition may imply the predicate in other words
-            return candidates[0].id
+        partition = None if self._view is None else self._view.view.id
+        if (arbiter := _widest(candidates, stated, partition)) is not None:
+            return arbiter.id
+        if candidates and "whereClause" in body and not _can_refute(stated, candidates):
+            return candidates[0].id  # the condition may imply the predicate in other words
         raise InvalidColumnReference(
             "there is no unique or exclusion constraint matching the ON CONFLICT specification", position=position
         )
@@ -612,6 +612,43 @@ class ChangeBinder:
         if any("indirection" in target["ResTarget"] for target in body.get("targetList", ())):
             return tuple(self._with_parts(table, body["targetList"], assignments, binder))
         return tuple(assignments)
+
+
+def _widest(candidates: Sequence[Index], stated: Sequence[plan.Expression], partition: int | None) -> Index | None:
+    """Returns the index with the most rows among those whose predicates follow from the WHERE of ON CONFLICT."""
+    widest, its_parts = None, stated
+    for index in candidates:
+        if index.predicate is None or (partition is not None and index.partition == partition):
+            return index
+        from phantomdb.core.indexes.implication import implies  # only partial indexes need it
+
+        if implies(its_parts, index.predicate.bound):
+            widest, its_parts = index, conjuncts(index.predicate.bound)
+    return widest
+
+
+def _can_refute(stated: Sequence[plan.Expression], candidates: Sequence[Index]) -> bool:
+    """Returns whether conditions that were not found to imply a predicate certainly do not: both are plain tests, they
+    are about other columns, or only some alternatives imply it. Else they may say the same in other words."""
+    from phantomdb.core.indexes.implication import implies
+
+    if not stated or traits_of(tuple(stated)) & PARAMETER:
+        return False
+    columns = {number for condition in stated for number in facts(condition).columns}
+    cases = [conjuncts(case) for condition in stated for case in branches(condition)]
+    return all(
+        all(map(_is_plain_test, [*stated, *conjuncts(predicate)]))
+        or columns.isdisjoint(facts(predicate).columns)
+        or any(implies(case, predicate) for case in cases)
+        for predicate in [index.predicate.bound for index in candidates if index.predicate is not None]
+    )
+
+
+def _is_plain_test(condition: plan.Expression) -> bool:
+    match condition:
+        case plan.Call(arguments=(plan.Column(), plan.Literal(type=type_))) if type_ in (INT, TEXT):
+            return condition.operation in RANGE_COMPARISONS
+    return False
 
 
 def _uncollated_parts(index: Index) -> set[int | plan.Expression | None]:

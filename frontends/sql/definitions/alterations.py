@@ -40,7 +40,14 @@ from phantomdb.core.catalog.policies import with_conditions
 from phantomdb.core.catalog.sharding import set_shard_columns
 from phantomdb.core.catalog.triggers import enable_all_triggers, enable_triggers, rename_trigger
 from phantomdb.core.catalog.work import Change, ValidateCheck, ValidateForeignKey
-from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedObject, UndefinedTable, WrongObjectType
+from phantomdb.core.errors.statements import (
+    FeatureNotSupported,
+    InvalidDefinition,
+    UndefinedObject,
+    UndefinedTable,
+    WrongObjectType,
+)
+from phantomdb.core.query.notices import warning
 from phantomdb.frontends.sql.binding.names import Relation
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions import filled
@@ -103,10 +110,31 @@ def bind_alter_table(ddl: DdlContext, node: pg.AlterTableStmt) -> None:
         else:
             commands.append(command)
     _bind_commands(ddl, node, name, commands)
+    _check_ignored(ddl, node, name)
     if owners and (relation := _if_there(ddl, name)) is not None:
         from phantomdb.frontends.sql.access.owners import bind_owner_to
 
         bind_owner_to(ddl, relation, owners[-1])
+
+
+def _check_ignored(ddl: DdlContext, node: pg.AlterTableStmt, name: QualifiedName) -> None:
+    """Checks what has no effect here: ONLY, and the columns that actions about storage name."""
+    if not isinstance(table := _if_there(ddl, name), Table):
+        return
+    commands = [item["AlterTableCmd"] for item in node["cmds"]]
+    added = {one["def"]["ColumnDef"]["colname"] for one in commands if one["subtype"] == "AT_AddColumn"}
+    has_partitions = table.partitioning is not None and any(
+        isinstance(item, View) and item.partition for item in ddl.names.catalog.dependents(table.id)
+    )
+    for command in commands:
+        action = command["subtype"]
+        if action in _OF_A_COLUMN and "name" in command and command["name"] not in added and not table.is_flexible:
+            column_of(table, command["name"])
+        if has_partitions and not node["relation"].get("inh"):
+            if action == "AT_DropColumn" and table.column(command["name"]) is not None:
+                raise InvalidDefinition("cannot drop a column from only the partitioned table; leave out ONLY")
+            if action in ("AT_AddColumn", "AT_ColumnDefault"):
+                ddl.notice(warning(f'ONLY has no effect here: the partitions of "{table.name}" are changed, too'))
 
 
 def _if_there(ddl: DdlContext, name: QualifiedName) -> Relation | None:
@@ -379,17 +407,14 @@ def _row_security(_ddl: DdlContext, table: int, command: pg.AlterTableCmd) -> li
 
 
 # How PostgreSQL stores a table, and who owns it: the admin owns all.
+_OF_A_COLUMN = {"AT_ResetOptions", "AT_SetCompression", "AT_SetOptions", "AT_SetStatistics", "AT_SetStorage"}
 _WITHOUT_EFFECT = {
+    *_OF_A_COLUMN,
     "AT_ClusterOn",
     "AT_DropCluster",
     "AT_ReplicaIdentity",
-    "AT_ResetOptions",
     "AT_SetAccessMethod",
-    "AT_SetCompression",
     "AT_SetLogged",
-    "AT_SetOptions",
-    "AT_SetStatistics",
-    "AT_SetStorage",
     "AT_SetTableSpace",
     "AT_SetUnLogged",
 }

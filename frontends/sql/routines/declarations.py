@@ -13,6 +13,7 @@ from phantomdb.core.errors.statements import (
     UndefinedColumn,
     UndefinedTable,
 )
+from phantomdb.core.plans.collations import declared_with, is_collatable
 from phantomdb.core.values import RECORD, Type, array, composed
 from phantomdb.frontends.sql._ext.steps import Declare
 from phantomdb.frontends.sql.binding.datatypes import column_type, name_of_type, variable_type
@@ -49,7 +50,17 @@ def declaring(
         raise NullValueNotAllowed(f'variable "{variable.name}" is declared NOT NULL, so it needs a default value')
     default = EmbeddedExpression(declaration.default, namespace) if declaration.default else None
     note = partial(checked.__setitem__, variable.slot)
-    return Declare(Target(variable), *_type(declaration, namespace, note), default)
+    find, is_in_catalog = _type(declaration, namespace, note)
+    if declaration.collation:
+        find = partial(_collated, find, _value(f"NULL {declaration.collation}", "CollateClause")["CollateClause"])
+    return Declare(Target(variable), find, is_in_catalog, default)
+
+
+def _collated(find: _Find, clause: pg.CollateClause, frame: Frame) -> Declared:
+    type_, domain = find(frame)
+    if type_ is not None and is_collatable(type_):
+        type_ = declared_with(type_, frame.sql.names().collation(clause["collname"]), None)
+    return type_, domain
 
 
 def _type(declaration: Declaration, namespace: Namespace, note: _Note) -> tuple[_Find, bool]:

@@ -318,6 +318,9 @@ def create_function(catalog: Catalog, ddl: DdlContext, function: Function, may_r
             function = _with_documents_for_json(function)
             signature = signature_of(function, catalog)
         _require_same_use(old, function, catalog)
+        if old.language and _unheeded(old) != _unheeded(function):
+            hint = "a domain counts as its base type here, and oid as bigint; use two names if both are needed"
+            ddl.notice(warning(f'function "{old.name}" with other types of parameters is replaced: {hint}'))
         function = replace(function, comment=old.comment, id=old.id, grants=old.grants, owned_by=old.owned_by)
         change = with_replaced(ddl, catalog, function)
     else:
@@ -368,6 +371,11 @@ def _with_documents_for_json(function: Function) -> Function:
         result=with_documents(function.result),
         columns=tuple([(name, with_documents(type_)) for name, type_ in function.columns]),
     )
+
+
+def _unheeded(function: Function) -> list[tuple[int | None, bool]]:
+    """Returns what tells functions apart in PostgreSQL, but not here."""
+    return [(one.domain, one.type.innermost.name == "oid") for one in function.parameters]
 
 
 def _kind(function: Function) -> str:

@@ -50,6 +50,7 @@ class Declaration(NamedTuple):
     query: str = ""
     arguments: tuple[Declaration, ...] = ()
     is_scrollable: bool = True
+    collation: str = ""  # the clause COLLATE name
 
 
 class Body(NamedTuple):
@@ -280,12 +281,14 @@ class _Editor:
         index = type_stop = self._until(start, _AFTER_TYPE)
         if words[index] == "collate":
             index = self._until(index + 1, _AFTER_TYPE)
+        collation = self._text(type_stop, index) if index > type_stop else ""
         is_required = words[index : index + 2] == ["not", "null"]
         index += 2 * is_required
         value = index + (2 if words[index : index + 2] == [":", "="] else words[index] in ("=", "default"))
         if start == type_stop or (value == index) is not (value == stop):
             raise SyntaxFailure(f'syntax error in the declaration of "{name}"')
-        return Declaration(name, self._text(start, type_stop), self._text(value, stop), is_constant, is_required)
+        type_, default = self._text(start, type_stop), self._text(value, stop)
+        return Declaration(name, type_, default, is_constant, is_required, collation=collation)
 
     # ---------------------------------------------------------------- tokens
 

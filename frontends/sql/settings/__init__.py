@@ -468,8 +468,8 @@ _SHOWN = {"timezone": "TimeZone", "datestyle": "DateStyle", "intervalstyle": "In
 class PreparedStatement:
     """A statement of PREPARE, or of a protocol. `types`: as declared, maybe none."""
 
-    def __init__(self, statement: Statement, types: tuple[Type, ...]) -> None:
-        self.statement, self.types, self.created_s = statement, types, time.time()
+    def __init__(self, statement: Statement, types: tuple[Type, ...], domains: tuple[int | None, ...] = ()) -> None:
+        self.statement, self.types, self.domains, self.created_s = statement, types, domains, time.time()
 
 
 class SessionConfiguration:

@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING
 from phantomdb.core.errors.statements import DuplicateStatement, QueryError, SyntaxFailure, UndefinedStatement
 from phantomdb.core.query.result import Result
 from phantomdb.core.values.casts import caster
+from phantomdb.core.values.coercion import undeclared
 from phantomdb.frontends.sql.base_session import BaseSqlSession
-from phantomdb.frontends.sql.binding.datatypes import type_of
+from phantomdb.frontends.sql.binding.datatypes import parameter_type
 from phantomdb.frontends.sql.parameters import Parameters, used_values
 from phantomdb.frontends.sql.settings import PreparedStatement
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, query_of
@@ -22,8 +23,10 @@ def run_prepare(sql: BaseSqlSession, statement: Statement, node: pg.PrepareStmt,
     sql.session.identity.require_unrestricted("execute PREPARE")
     if name in sql.prepared:
         raise DuplicateStatement(f'prepared statement "{name}" already exists')
-    types = tuple([type_of(item["TypeName"], sql.names()) for item in node.get("argtypes", ())])
-    sql.prepared[name] = PreparedStatement(statement.inner(node["query"]), types)
+    declared = [parameter_type(item["TypeName"], sql.names()) for item in node.get("argtypes", ())]
+    types = tuple([type_ if domain else undeclared(type_) for type_, domain in declared])  # as those of a function
+    domains = tuple([domain for _, domain in declared])
+    sql.prepared[name] = PreparedStatement(statement.inner(node["query"]), types, domains)
     return Result(tag="PREPARE")
 
 
@@ -48,6 +51,11 @@ def prepared_call(
         None if value is None else caster(source, type_, False)(value)
         for value, source, type_ in zip(values, given.types, prepared.types, strict=True)
     ]
+    if any(prepared.domains):
+        from phantomdb.core.catalog.domain_values import require_domains  # few statements need it
+
+        for value, type_, domain in zip(values, prepared.types, prepared.domains, strict=True):
+            require_domains(sql.names().catalog, value, type_, domain)
     return prepared.statement, _as_declared(sql, prepared, values)
 
 

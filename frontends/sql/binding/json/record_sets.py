@@ -17,7 +17,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, SyntaxFailure, UndefinedFunction
 from phantomdb.core.plans import plan
 from phantomdb.core.values import BOOL, JSON, JSON_TEXT, TEXT, Composite, Type, array
-from phantomdb.frontends.sql.binding.datatypes import name_of_type, type_of
+from phantomdb.frontends.sql.binding.datatypes import domain_of, name_of_type, type_of
 from phantomdb.frontends.sql.binding.json import calls as json_calls
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.binding.set_returning import bind_set_call
@@ -50,7 +50,17 @@ def bind(
     if function not in TYPING or len(arguments) != 1:
         raise FeatureNotSupported(f"a list of column definitions behind {function}", position=position)
     document = _document(builder, function, arguments[0], position)
-    return _members(builder, document, _defined(names, definitions), function in TYPING_SEVERAL)
+    rows, columns = _members(builder, document, _defined(names, definitions), function in TYPING_SEVERAL)
+    domains = [domain_of(definition["ColumnDef"]["typeName"], names) for definition in definitions]
+    if any(domains):
+        from phantomdb.core.catalog.domain_values import within_domains  # a first statement does not load it
+
+        items = [
+            plan.Item(item.column, within_domains(names.catalog, item.expression, domain.id)) if domain else item
+            for item, domain in zip(rows.items, domains, strict=True)
+        ]
+        rows = plan.Project(rows.input, tuple(items))
+    return rows, columns
 
 
 def _defined(names: Names, definitions: list[pg.Node]) -> list[tuple[str, Type]]:

@@ -1,0 +1,63 @@
+"""Conversions that a Cast cannot express, because the members of a family of types are equal in a plan.
+
+name, "char", oid    take fewer values than text and bigint
+stored regclass      the type of a column: it holds the oid, which outlasts a RENAME, and is shown as the name
+"""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from phantomdb.core import context
+from phantomdb.core.plans import plan
+from phantomdb.core.types.index import NARROW, STORED_NAMES
+from phantomdb.core.values import OID, Kind, Type
+
+
+def narrowed(value: plan.Expression, target: Type) -> plan.Expression | None:
+    """Returns `value` as a name, a "char" or an oid. Returns None if an ordinary cast does all that is needed."""
+    source = value.type
+    if target.name not in NARROW or source.name == target.name or source.name in STORED_NAMES:
+        return None
+    is_number = source.kind is Kind.INT and source.is_primitive and target.name != "name"
+    if not (is_number or (source.family == "text" and source.name != "typeof")):
+        return None
+    if isinstance(value, plan.Literal):
+        return plan.Literal(target, None if value.value is None else target.data_type.narrow(value.value, source))
+    if context.current().has_older_nodes:  # they lack the function
+        return None
+    return plan.Call(target, f"as {target.name}", (value,))
+
+
+def column_type(type_: Type) -> Type:
+    """Returns the type of a column that is declared as regclass or its like."""
+    return OID if context.current().has_older_nodes else replace(OID, name=f"stored {type_.name}")
+
+
+def shown_type(stored: Type) -> Type:
+    """The inverse of column_type(). Any other type stays."""
+    return Type(Kind.TEXT, name=STORED_NAMES[stored.name]) if stored.name in STORED_NAMES else stored
+
+
+def shown(value: plan.Expression) -> plan.Expression:
+    """Returns the name of the object for a stored regclass or its like, and any other value as it is."""
+    type_ = shown_type(value.type)
+    return value if type_ is value.type else plan.Call(type_, type_.name, (value,))
+
+
+def with_names_shown(statement: plan.Query | plan.Change) -> plan.Query | plan.Change:
+    """Returns the statement with shown() applied to the columns of its result."""
+    if isinstance(statement, plan.Query):
+        if not any(column.type.name in STORED_NAMES for column in statement.columns):
+            return statement
+        items = {column: _shown_item(plan.Item(column, column)) for column in statement.columns}
+        columns = tuple([items[column].column for column in statement.columns])
+        return replace(statement, plan=plan.Project(statement.plan, tuple(items.values())), columns=columns)
+    if isinstance(statement, plan.Merge) or (returning := statement.returning) is None:
+        return statement
+    return replace(statement, returning=replace(returning, items=tuple(map(_shown_item, returning.items))))
+
+
+def _shown_item(item: plan.Item) -> plan.Item:
+    value = shown(item.expression)
+    return item if value is item.expression else plan.Item(plan.extra_column(value.type, item.column.name), value)
