@@ -13,6 +13,7 @@ from phantomdb.core.catalog.objects import Function
 from phantomdb.core.errors.statements import DatatypeMismatch, UndefinedObject
 from phantomdb.core.plans import plan
 from phantomdb.core.values import BIGINT, BOOL, RECORD, VOID, Kind, Type, array, composed, record
+from phantomdb.core.values.bounds import FROM_ZERO, with_bounds_of
 from phantomdb.core.values.coercion import without_parameters
 
 
@@ -42,11 +43,16 @@ class Signature(NamedTuple):
         return [(next((item.name for item in self.parameters if item.is_output and item.name), name), self.result)]
 
 
+def needs_instance(function: Function, types: Sequence[Type]) -> bool:
+    """Whether the body depends on the types of a call: see instance_of()."""
+    return function.is_generic or any(type_.name == FROM_ZERO for type_ in types)
+
+
 def current_type(type_: Type, catalog: Catalog) -> Type:
     """The type of a parameter or result: without a declared length, as in PostgreSQL, and with the columns that a table
     has by now. Raises UndefinedObject if the table is gone, and no other has its name."""
     if type_.element is not None:
-        return array(current_type(type_.element, catalog))
+        return with_bounds_of(type_, array(current_type(type_.element, catalog)))
     if type_.composite is None or not type_.composite.id:
         return without_parameters(type_)
     stored = type_.composite
@@ -136,11 +142,15 @@ def _instance(function: Function, types: tuple[Type, ...], _names: tuple[str, ..
         )
         aggregate = replace(aggregate, plain=plain, moving=moving)
     parameters = [
-        replace(parameter, type=given) if is_polymorphic(parameter.type) or parameter.type == RECORD else parameter
+        replace(parameter, type=given)
+        if is_polymorphic(parameter.type) or parameter.type == RECORD
+        else replace(parameter, type=with_bounds_of(given, parameter.type))
         for parameter, given in zip(function.parameters, arguments, strict=True)
     ]
     columns = tuple([(name, actual(type_)) for name, type_ in function.columns])
-    return replace(function, parameters=tuple(parameters), result=result, columns=columns, aggregate=aggregate)
+    return replace(
+        function, parameters=tuple(parameters), result=result, columns=columns, aggregate=aggregate, is_generic=True
+    )
 
 
 def leading_arguments(function: Function, result: Type) -> tuple[plan.Expression, ...]:

@@ -270,6 +270,7 @@ for _name in ("array_cat", "||"):
         _concatenate,
         _flat_sql("CASE WHEN {0} IS NOT NULL OR {1} IS NOT NULL THEN list_concat({0}, {1}) END"),
         "the two arrays joined",
+        keeps_bounds=True,
         operation=Operation.APPEND,
         is_strict=False,
         takes_types=True,
@@ -282,6 +283,7 @@ for _name in ("array_append", "||"):
         _append,
         _flat_sql("list_append(coalesce({0}, []), {1})"),
         "the array with an element added at the end",
+        keeps_bounds=True,
         operation=Operation.APPEND,
         is_strict=False,
         takes_types=True,
@@ -294,6 +296,7 @@ for _name in ("array_prepend", "||"):
         _prepend,
         _flat_sql("list_prepend({0}, coalesce({1}, []))"),
         "the array with an element added at the start",
+        keeps_bounds=True,
         is_strict=False,
         takes_types=True,
     )
@@ -514,6 +517,7 @@ scalar(
     _remove,
     _plain_sql("list_filter({0}, lambda kept: kept IS DISTINCT FROM {1})"),
     "the array without elements equal to one",
+    keeps_bounds=True,
     is_strict=False,
     takes_types=True,
 )
@@ -524,6 +528,7 @@ scalar(
     _replace,
     None,
     "the array with all elements equal to one replaced",
+    keeps_bounds=True,
     is_strict=False,
     takes_types=True,
 )

@@ -31,6 +31,7 @@ from phantomdb.core.functions.properties import Digits, Operation, Source
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.values import BOOL, Kind, Type, coercion
+from phantomdb.core.values.bounds import with_bounds_of
 
 
 class FunctionKind(StrEnum):
@@ -137,6 +138,7 @@ class Overload(PublicStruct, frozen=True):
     # Of a strict function of jsonb: from its further arguments to the names of all members that it may read if the
     # first is an object. None: any member.
     members: Callable[..., Iterable[str] | None] | None = None
+    keeps_bounds: bool = False  # its result has the first subscript of its first array
 
     @property
     def is_bound(self) -> bool:
@@ -481,6 +483,8 @@ def _fit(overload: Overload, types: Sequence[Type], free: Sequence[bool]) -> tup
         result = overload.result(wanted)
     if result is None:
         return None
+    if overload.keeps_bounds or overload.operation is Operation.COALESCE:
+        result = with_bounds_of(next((type_ for type_ in types if type_.element is not None), result), result)
     declared = overload
     if overload.columns_of is not None:
         if (columns := overload.columns_of(wanted)) is None:

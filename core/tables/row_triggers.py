@@ -14,9 +14,10 @@ from copy import copy
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Literal, Protocol
 
-from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core._ext.rows.row_expressions import Constant, EvaluationContext
 from phantomdb.core.catalog.objects import OLD, OPERATION, StoredExpression, Table, Trigger
 from phantomdb.core.plans.evaluate import Evaluator, compile_expression
+from phantomdb.core.plans.facts import CONTEXT, facts
 from phantomdb.core.values.casts import output_text
 
 if TYPE_CHECKING:
@@ -58,6 +59,11 @@ class BlockTrigger:
         self.is_before = not trigger.is_after
         self.keeps_rows = bool(trigger.old_table or trigger.new_table)
         self._condition = None if trigger.condition is None else _compiled(_when(trigger, trigger.condition), inputs)
+        self.original = self  # of the variants that of_action() and decided() make
+        self.has_changing_when = not trigger.for_statement and _may_change(trigger.condition)
+        self._decided: dict[bool, BlockTrigger] = {}
+        # PostgreSQL runs triggers by name, among them those that it makes for foreign keys
+        self.precedes_foreign_keys = trigger.name < "RI_ConstraintTrigger" and not self.keeps_rows
         self._columns = frozenset([inputs[column] for column in trigger.columns])
         # these are computed after the triggers that may change the row, which see NULL
         self._generated = [at for at, column in enumerate(table.columns) if column.generated and not trigger.is_after]
@@ -70,6 +76,17 @@ class BlockTrigger:
             self._of_action = copy(self)
             self._of_action.is_of_action = True
         return self._of_action
+
+    def decided(self, routines: Routines | None, new: Row | None, old: Row | None) -> BlockTrigger:
+        """Returns the trigger with the verdict that WHEN gives now, for a row that has just been written. By the end of
+        the statement a function might see further rows, or another pg_trigger_depth()."""
+        if not self.has_changing_when or routines is None:
+            return self
+        if (is_due := self._is_due(routines, new, old)) not in self._decided:
+            variant = copy(self)
+            variant._condition, variant._of_action = Constant(is_due), None
+            self._decided[is_due] = variant
+        return self._decided[is_due]
 
     def _fired(self, routines: Routines, operation: str, new: Row | None, old: Row | None) -> Row | None:
         if not self.is_of_action:
@@ -112,7 +129,7 @@ class BlockTrigger:
         if routines is None or self.trigger.for_statement or not self._is_due(routines, new, old):
             return
         if self.keeps_rows:
-            with routines.with_transition(transitions[self]):
+            with routines.with_transition(transitions[self.original]):
                 self.call(routines, new, old)
         elif not (self.trigger.is_deferrable and routines.defer(self, new, old)):
             self.call(routines, new, old)
@@ -243,6 +260,10 @@ def fire_for_truncate(table: Table, routines: Routines | None, *, is_after: bool
 def _side_by_side(new: Sequence[Value] | None, old: Sequence[Value] | None) -> list[Value]:
     nulls = [None] * len(new or old or ())
     return [*(new or nulls), *(old or nulls), "DELETE" if new is None else "INSERT" if old is None else "UPDATE"]
+
+
+def _may_change(condition: StoredExpression | None) -> bool:
+    return condition is not None and bool(facts(condition.bound).traits & CONTEXT)
 
 
 def _when(trigger: Trigger, condition: StoredExpression) -> StoredExpression:

@@ -117,6 +117,14 @@ cdef int write_entries(TransactionCore core, dict old, dict new) except -1:
     return 0
 
 
+cdef tuple decided(tuple triggers, object routines, object new, object old):
+    """The triggers AFTER the change of a row, with each WHEN tested that cannot wait for the end of the statement."""
+    for trigger in triggers:
+        if trigger.has_changing_when:
+            return tuple([one.decided(routines, new, old) for one in triggers])
+    return triggers
+
+
 cdef object noted(RowWriter writer, object sequence, object value):
     """Records a value that a row has got from a sequence, and returns it."""
     writer.numbers.note(sequence, value)
@@ -713,9 +721,9 @@ cdef class RowWriter:
         """Ends the change of one row."""
         work.mark = write_set_mark(self.core.writes)
         if operation.after_row:
-            self.later().changes.append((operation.after_row,
-                                         None if now == NULL else tuple(self.format.decode(now, None)),
-                                         None if before == NULL else tuple(self.format.decode(before, None))))
+            new = None if now == NULL else tuple(self.format.decode(now, None))
+            old = None if before == NULL else tuple(self.format.decode(before, None))
+            self.later().changes.append((decided(operation.after_row, self.routines, new, old), new, old))
         return 0
 
     # ---------------------------------------------------------------- stored rows

@@ -6,8 +6,8 @@
 
 All children of a round are found before the first is changed, because an update may exchange the keys of two parents.
 Then foreign keys and exclusion constraints are checked, since all rows of the statement exist by now; deferred ones
-wait for the commit. Last, the triggers AFTER the changes run. Under session_replication_role = replica, foreign keys
-neither act nor are checked.
+wait for the commit. Last, the triggers AFTER the changes run, except those whose names put them before step 2. Under
+session_replication_role = replica, foreign keys neither act nor are checked.
 
 The children in another table that a role owns are changed with the rights of that role, and so their triggers run.
 """
@@ -49,9 +49,14 @@ cpdef int finish(RowWriter writer) except -1:
         for reference, row_key in unfinished.orphans:
             reference.note_unchecked(writer.core, row_key)
         del unfinished.cascades[:], unfinished.departures[:], unfinished.orphans[:]
+    cdef Py_ssize_t seen = 0         # changes whose triggers before foreign keys have run
+    if unfinished.orphans and not unfinished.waiting:
+        seen = fire_before_foreign_keys(writer.routines, unfinished.changes, seen, owned)
     while unfinished.waiting or unfinished.cascades or unfinished.departures:
         for item in taken(unfinished.waiting):
             beside(writer, item[0]).write_waiting(*item[1:])
+        if unfinished.cascades or unfinished.departures or unfinished.orphans:
+            seen = fire_before_foreign_keys(writer.routines, unfinished.changes, seen, owned)
         changes = {}
         for item in taken(unfinished.cascades):
             if plan_cascade(writer, item[0], item[1], item[2], changes) and item[3] is not None:
@@ -88,6 +93,19 @@ cpdef int finish(RowWriter writer) except -1:
     return 0
 
 
+cdef Py_ssize_t fire_before_foreign_keys(object routines, list changes, Py_ssize_t first, set owned) except -1:
+    """Runs the triggers that precede foreign keys for the changes from `first` on, and takes them out of these. Returns
+    the number of changes."""
+    cdef Py_ssize_t at
+    for at in range(first, len(changes)):
+        triggers, new, old = changes[at]
+        while triggers and triggers[0].precedes_foreign_keys:
+            (acting(triggers[0], owned) if owned else triggers[0]).fire_after(routines, new, old, {})
+            triggers = triggers[1:]
+            changes[at] = triggers, new, old
+    return len(changes)
+
+
 cdef int fire_triggers(object routines, Unfinished unfinished, set owned) except -1:
     """Runs the triggers AFTER each row, and then those AFTER the statement."""
     cdef list changes = taken(unfinished.changes), announced = list(unfinished.announced)
@@ -99,13 +117,13 @@ cdef int fire_triggers(object routines, Unfinished unfinished, set owned) except
     for triggers, new, old in changes:
         for trigger in triggers:
             if trigger.keeps_rows:
-                transitions.setdefault(trigger, []).append((new, old))
+                transitions.setdefault(trigger.original, []).append((new, old))
     for triggers, new, old in changes:
         for trigger in triggers:
             trigger.fire_after(routines, new, old, transitions)
     for trigger, event in announced:
         if not trigger.is_before:
-            trigger.fire_once(routines, event, transitions.get(trigger, ()))
+            trigger.fire_once(routines, event, transitions.get(trigger.original, ()))
     return 0
 
 

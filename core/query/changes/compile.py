@@ -38,16 +38,16 @@ _NO_RECORD = plan.Literal(BYTES, None)
 
 
 def compile_change(
-    statement: plan.Change, engine: QueryEngine, catalog: Catalog, *, reads_records: bool
+    statement: plan.Change, engine: QueryEngine, catalog: Catalog, *, reads_records: bool, of_with: int = 0
 ) -> ChangeProgram:
     """Compiles a change to a program. `reads_records`: its query may return stored records, which only the row executor
-    can. Raises WrongObjectType and FeatureNotSupported."""
+    can. `of_with`: the traits of the WITH queries around it. Raises WrongObjectType and FeatureNotSupported."""
     if isinstance(view := catalog.get(statement.table), View) and not isinstance(statement, plan.Merge):
-        return _Compiler(statement, engine, catalog).of_view(statement, view)
+        return _Compiler(statement, engine, catalog, of_with).of_view(statement, view)
     statement = with_early_calls(statement, catalog)
     if traits_of(statement) & EFFECTS:
         statement = effects.in_order_of_calls(statement, catalog.table(statement.table))
-    compiler = _Compiler(statement, engine, catalog)
+    compiler = _Compiler(statement, engine, catalog, of_with)
     match statement:
         case plan.Insert():
             return compiler.insert(statement)
@@ -59,7 +59,7 @@ def compile_change(
 class _Compiler:
     """Compiles one statement."""
 
-    def __init__(self, statement: plan.Change, engine: QueryEngine, catalog: Catalog) -> None:
+    def __init__(self, statement: plan.Change, engine: QueryEngine, catalog: Catalog, of_with: int) -> None:
         self.statement, self.numbers = statement, engine.tables.sequences
         self.catalog = catalog
         if isinstance(view := catalog.get(statement.table), View):
@@ -75,7 +75,7 @@ class _Compiler:
         self.operations: list[tuple[Operation, list[int]]] = []  # with the columns that may get defaults
         self.subqueries: list[RowSubquery] = []
         self.expressions: list[plan.Expression] = []
-        self.is_interleaved = effects.is_interleaved(statement, catalog)
+        self.is_interleaved = effects.is_interleaved(statement, catalog, of_with)
         self.has_late_calls = self.is_interleaved and not effects.has_effects_in_query(statement)
         self.has_stable_calls = False  # in RETURNING or ON CONFLICT
 
@@ -87,13 +87,7 @@ class _Compiler:
             assignments = [item for item in assignments if not isinstance(item.expression, plan.Default)]
             assignments.sort(key=lambda item: self.positions[item.target])
         expressions = [item.expression for item in assignments]
-        values: list[tuple[plan.Expression, ...]] = []
-        if isinstance(self.source, plan.Values):
-            numbers = [column.id for column in self.source.columns]
-            for row in self.source.rows:
-                cells = dict(zip(numbers, row, strict=True))
-                values.append(tuple([_with_cells(expression, cells) for expression in expressions]))
-        if not values:
+        if not (values := self.rows_of_values(expressions)):
             expressions = self.without_late_calls(expressions) or [_NO_RECORD]  # a query needs a column
             self.compute(expressions, assignments)
         positions = tuple([self.positions[item.target] for item in assignments])
@@ -107,6 +101,14 @@ class _Compiler:
         returned = self.returned(statement.returning, {}, len(expressions))
         change = RowInsert(operation, self.numbers, *returned, self.on_conflict(statement.on_conflict))
         return self.program(change, values=tuple(values), assignments=assignments)
+
+    def rows_of_values(self, expressions: Sequence[plan.Expression]) -> list[tuple[plan.Expression, ...]]:
+        """The expressions for each row, if the source is VALUES."""
+        if not isinstance(self.source, plan.Values):
+            return []
+        numbers = [column.id for column in self.source.columns]
+        rows = (dict(zip(numbers, row, strict=True)) for row in self.source.rows)
+        return [tuple([_with_cells(expression, cells) for expression in expressions]) for cells in rows]
 
     def without_late_calls(self, expressions: list[plan.Expression]) -> list[plan.Expression]:
         """Moves the calls that wait for their row from the SELECT list of an INSERT into its expressions."""
@@ -175,15 +177,19 @@ class _Compiler:
             *(() if isinstance(statement, plan.Insert) else statement.old),
         ]
         others = self.returned_of_source(statement.returning)
-        if isinstance(statement, plan.Insert):
+        cells: list[tuple[plan.Expression, ...]] = []
+        if isinstance(statement, plan.Insert) and self.has_late_calls:
+            cells = self.rows_of_values(values)
             values = self.without_late_calls(values)
         values = values or [_NO_RECORD]  # a query needs a column
-        self.compute([*values, *others], ())
+        if not cells:
+            self.compute([*values, *others], ())
         places = {column.id: at for at, column in enumerate(others, len(values))}
         returning, _ = self.returned(statement.returning, places, len(values) + len(others))
         event = cast("Event", type(statement).__name__.upper())
         program = self.program(
-            ViewChange(view, event, [self.positions[item.target] for item in assignments], returning)
+            ViewChange(view, event, [self.positions[item.target] for item in assignments], returning),
+            values=tuple(cells),
         )
         return replace(program, reach=Reach(frozenset({view.id}), True, False, ()))
 

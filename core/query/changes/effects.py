@@ -24,13 +24,13 @@ if TYPE_CHECKING:
 _Assignments = tuple[plan.Assignment, ...]
 
 
-def is_interleaved(change: plan.Change, catalog: Catalog) -> bool:
+def is_interleaved(change: plan.Change, catalog: Catalog, of_with: int) -> bool:
     """Whether each row must be written before the next is computed: a user's VOLATILE function may read the table, and
-    any other call with effects may meet those of the row writer."""
-    if not traits_of(change) & EFFECTS:
+    any other call with effects may meet those of the row writer. `of_with`: see compile_change()."""
+    if not (traits_of(change) | of_with) & EFFECTS:
         return False
     computed, table = (change.source, *assigned(change)), catalog.get(change.table)
-    if not (traits := traits_of(computed)) & EFFECTS:
+    if not (traits := traits_of(computed) | of_with) & EFFECTS:
         return False
     if traits & WRITES or not isinstance(table, Table) or table.triggers:
         return True
@@ -97,7 +97,10 @@ def in_order_of_calls(change: plan.Change, table: Table) -> plan.Change:
             if conflict := change.on_conflict:
                 conflict = replace(conflict, assignments=_by_column(conflict.assignments, table, inserts=False))
                 change = replace(change, on_conflict=conflict)
-            if isinstance(change.source, plan.Values) and len(change.source.rows) == 1:
+            source = change.source
+            while isinstance(source, plan.ProjectSet):  # VALUES (generate_series(...))
+                source = source.input
+            if isinstance(source, plan.Values) and len(source.rows) == 1:
                 return replace(change, assignments=_by_column(change.assignments, table, inserts=True))
         case plan.Update():
             return replace(change, assignments=_by_column(change.assignments, table, inserts=False))

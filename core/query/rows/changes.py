@@ -18,7 +18,7 @@ from phantomdb.core._ext.rows.statement_reads import EarlierRows
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.functions.properties import RANGE_COMPARISONS, Operation
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.facts import COMMON, LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import outputs
 from phantomdb.core.query.changes.compile import compile_change
 from phantomdb.core.query.changes.together import Changes, Frame, Row
@@ -49,7 +49,8 @@ def root(physical: PhysicalNode, columns: Sequence[plan.Column]) -> PhysicalNode
 
 def modify(preparer: Preparer, node: plan.Modify) -> PhysicalNode:
     change, columns = node.change, outputs(node)
-    program = compile_change(change, preparer.engine, preparer.catalog, reads_records=True)
+    of_with = preparer.effects_of_with if facts(node).traits & COMMON else 0
+    program = compile_change(change, preparer.engine, preparer.catalog, reads_records=True, of_with=of_with)
     source = None if program.query is None else preparer.nested(program.query, is_repeated=False)
     subplans = [preparer.nested(subquery.query, is_repeated=bool(subquery.outer)) for subquery in program.subqueries]
 
@@ -81,8 +82,7 @@ class _Subquery:
     def __init__(self, assembly: Assembly, subquery: RowSubquery, physical: PhysicalNode) -> None:
         self._slots = [assembly.new_slot() for _ in subquery.outer]
         assembly.slots.update(zip(subquery.outer, self._slots, strict=True))
-        operator = assembly.operator(physical)
-        self._rows = assembly.subquery_rows(operator, subquery.query.columns, subquery.kind, bool(subquery.outer))
+        self._rows = assembly.rows_of(physical, subquery.query.columns, subquery.kind, bool(subquery.outer))
         # a STABLE function must not see the statement's writes either
         self._is_early = (
             not subquery.outer and facts(subquery.query.plan).traits & (ROUTINE | VOLATILE | LOCKS) == ROUTINE

@@ -48,6 +48,7 @@ from phantomdb.core.plans.facts import (
     VOLATILE,
     WRITES,
     facts,
+    traits_of,
 )
 from phantomdb.core.plans.recursion import has_irregular_recursion
 from phantomdb.core.plans.rewrite import outermost, parts_among, walk
@@ -266,6 +267,12 @@ def _optimistic(first: _Preparer) -> RowPlan | None:
     return RowPlan(preparer, root, int(MOST_COST)) if root.cost + root.once <= MOST_COST else None
 
 
+def _effects_of_with(tree: plan.Node) -> int:
+    """The effects that reading a row of WITH may have. A change there runs to its end at once, and does not count."""
+    queries = [table for part in walk(tree) if isinstance(part, plan.With) for table in part.tables]
+    return traits_of(tuple([one for one in queries if not isinstance(one.plan, plan.Modify)])) & (EFFECTS | WRITES)
+
+
 def _scans_after_calls(node: plan.Node) -> bool:
     """Whether a table may be read after a user's function has written, which the scan must then not see. The input
     below the first such call is read before it: see collected()."""
@@ -297,6 +304,8 @@ class _Preparer:
         traits = facts(query.plan).traits
         self.has_changes = bool(traits & MODIFIES or (traits & WRITES and _scans_after_calls(query.plan)))
         self._is_beside_writes = bool(traits & WRITES)
+        self.effects_of_with = _effects_of_with(query.plan) if traits & COMMON and traits & EFFECTS else 0
+        self._active = WRITES | LOCKS | MODIFIES | (COMMON if self.effects_of_with else 0)  # see collected()
         self._has_effects = bool(traits & (EFFECTS | LOCKS | MODIFIES))
         self._may_delegate = self._has_effects and not self._is_beside_writes
         self._uses: dict[int, int] = {}
@@ -428,7 +437,7 @@ class _Preparer:
             return self._own_or_delegated(node, wanted)
         if self.delegates_reports and isinstance(node, plan.Aggregate | plan.Distinct | plan.Limit):
             return self._own_or_delegated(node, wanted)
-        is_passive = self._is_beside_writes and not facts(node).traits & (WRITES | LOCKS | MODIFIES)
+        is_passive = self._is_beside_writes and not facts(node).traits & self._active
         if is_passive and not isinstance(node, plan.Values):
             return self.collected(node, wanted)
         return self._own(node, wanted)

@@ -236,6 +236,7 @@ class Preparer(Protocol):
     may_give_up: bool
     is_repeated: bool
     has_changes: bool
+    effects_of_with: int  # EFFECTS and WRITES, if a query of WITH has them
     has_guessed: bool
     is_optimistic: bool
     counts_trips: bool
@@ -264,6 +265,28 @@ class Preparer(Protocol):
 _SLOW_TO_DECODE = (Kind.JSON, Kind.ARRAY)
 
 
+ReadRows = Callable[[Any], list[Any]]  # from the frame to the rows of a subquery
+
+
+class _SharedRow:
+    """The result of a subquery that several expressions read, a column each."""
+
+    def __init__(self, rows: SubqueryRows, columns: Sequence[plan.Column]) -> None:
+        self._rows, self._columns = rows, columns
+        self._last: list[tuple[object, ...]] = []
+
+    def reader(self, column: plan.Column, *, runs: bool) -> ReadRows:
+        """Unless the reader `runs` the subquery, it gets the result of the last one that has."""
+        position = self._columns.index(column)
+
+        def read(frame: Sequence[object]) -> list[tuple[object]]:
+            if runs:
+                self._last = self._rows(frame)
+            return [(row[position],) for row in self._last]
+
+        return read
+
+
 class Assembly:
     """Creates the operators of one program. `slots`: the slot in the frame of each column, by id. `traits`: those
     of the whole plan."""
@@ -278,7 +301,8 @@ class Assembly:
         self.made: dict[PhysicalNode, Operator] = {}
         self.width = 0
         self.subqueries: list[SubqueryRows] = []
-        self._volatile: dict[PhysicalNode, SubqueryRows] = {}  # a key and a test must get the same rows of these
+        self._volatile: dict[PhysicalNode, ReadRows] = {}  # a key and a test must get the same rows of these
+        self._shared: dict[frozenset[plan.Column], _SharedRow] = {}
         self.needs_rows = False  # a RowTransaction, for more than its core
         self.common: dict[int, CommonRows] = {}  # the rows of WITH tables that are computed once
         self.latest: dict[int, CommonRows] = {}  # ... the rows that the step of a recursive table reads
@@ -387,12 +411,25 @@ class Assembly:
         self.subqueries.append(SubqueryRows(operator, self.slots_of(columns), limit, is_correlated))
         return self.subqueries[-1]
 
+    def rows_of(
+        self, physical: PhysicalNode, columns: Sequence[plan.Column], kind: plan.SubqueryKind, is_correlated: bool
+    ) -> ReadRows:
+        """subquery_rows() for a subquery in an expression, which may share its row with others: facts.shares_row()."""
+        is_shared = kind is plan.SubqueryKind.SCALAR and len(columns) > 1
+        if is_shared and (shared := self._shared.get(frozenset(columns))) is not None:
+            return shared.reader(columns[0], runs=not is_correlated)
+        rows = self.subquery_rows(self.lazy_operator(physical), columns, kind, is_correlated)
+        if not is_shared:
+            return rows
+        shared = self._shared[frozenset(columns)] = _SharedRow(rows, columns)
+        return shared.reader(columns[0], runs=True)
+
     def _subquery(self, subquery: plan.Subquery, columns: Mapping[int, int]) -> Callable[[Any], list[Any]]:
         """Creates the rows of a subquery in an expression; all `columns` are in the frame."""
         physical, is_correlated = self._subplan(subquery)
         if physical in self._volatile:
             return self._volatile[physical]
-        rows = self.subquery_rows(self.lazy_operator(physical), subquery.outputs, subquery.kind, is_correlated)
+        rows = self.rows_of(physical, subquery.outputs, subquery.kind, is_correlated)
         if not is_correlated and facts(subquery.plan).traits & VOLATILE:
             self._volatile[physical] = rows
         if is_correlated and self._only_reads and physical.cost >= REMEMBERED_COST:

@@ -19,9 +19,10 @@ from msgspec import Struct
 
 from phantomdb.core import context
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, Function, Table
-from phantomdb.core.catalog.signatures import instance_of
+from phantomdb.core.catalog.signatures import instance_of, needs_instance
 from phantomdb.core.errors.statements import FeatureNotSupported, ObjectInUse, ReadOnlyTransaction, UndefinedFunction
 from phantomdb.core.query.sessions.earlier_view import EarlierView
+from phantomdb.core.values.bounds import FROM_ZERO
 
 if TYPE_CHECKING:
     from random import Random
@@ -149,6 +150,11 @@ class SessionRoutines(Struct, eq=False):
         types: Sequence[Type] = (),
     ) -> object:
         """See context.Routines. From the third call of a function on, it first tries without the session."""
+        for type_ in types:
+            if type_.name == FROM_ZERO:  # it needs another instance than the function's other calls
+                return self.run(
+                    function_called(self._running()[1].catalog, function, types), arguments, may_write, columns
+                )
         repeated = self._repeated.get(function)
         if repeated is not None and (value := repeated.call(arguments, may_write, columns)) is not repeated:
             return value
@@ -268,7 +274,7 @@ class SettingsOnDemand:
 def function_called(catalog: Catalog, number: int, types: Sequence[Type]) -> Function:
     """The function with the types of a call. Raises UndefinedFunction if it has been dropped."""
     function = _function(catalog, number)
-    return instance_of(function, types) if function.is_generic else function
+    return instance_of(function, types) if needs_instance(function, types) else function
 
 
 def _function(catalog: Catalog, number: int) -> Function:

@@ -15,7 +15,7 @@ cdef class PlanFields:
         if self.scope is not (scope := frame.scope()) and self.scope != scope:
             return False
         for slot, type_ in self.types:
-            if (own := frame.types[slot]) is not type_ and own != type_:
+            if (own := frame.types[slot]) is not type_ and (own != type_ or own.name != type_.name):
                 return False
         return True
 

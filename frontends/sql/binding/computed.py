@@ -2,9 +2,25 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
-from phantomdb.core.plans.rewrite import outputs
+from phantomdb.core.plans.facts import VOLATILE, facts, traits_of
+from phantomdb.core.plans.rewrite import outputs, walk
+
+
+def repetitions(values: tuple[plan.Expression, ...]) -> dict[int, int]:
+    """Numbers the equal aggregates and window calls of a SELECT list that are volatile, since each that is written is
+    computed by itself. The keys are their id()."""
+    numbers: dict[int, int] = {}
+    seen: Counter[object] = Counter()
+    for part in walk(values) if traits_of(values) & VOLATILE else ():
+        is_call = isinstance(part, plan.AggregateCall | plan.WindowCall)
+        if is_call and id(part) not in numbers and facts(part).traits & VOLATILE:
+            numbers[id(part)] = seen[part]
+            seen[part] += 1
+    return numbers
 
 
 class ComputedColumns:

@@ -470,6 +470,10 @@ class ExpressionBinder(BaseExpressionBinder):
 
     def _as_domain(self, value: plan.Expression, domain: Domain) -> plan.Expression:
         """Returns `value`, which has the domain's base type, checked against the conditions of the domain."""
+        if (domain.checks or not domain.is_nullable) and facts(value).traits & VOLATILE:  # conditions would repeat it
+            from phantomdb.core.catalog.domain_values import within_domains
+
+            return within_domains(self.queries.names.catalog, value, domain.id)
 
         def substituted(part: object) -> object:
             return value if isinstance(part, plan.Column) and part.id == VALUE_ID else part
@@ -598,6 +602,8 @@ class ExpressionBinder(BaseExpressionBinder):
                 if name in body
             ]
             name = "slice" if len(bounds) == 2 else "slice from" if "lidx" in body else "slice to"
+            if not bounds and value.type.element is not None and catalog_types.counts_from_zero(value.type):
+                name, bounds = "slice from", [self.builder.literal(1)]  # any slice counts from 1
             return self.builder.call(name, [value, *bounds]) if bounds else value
         index = self.bind(body["uidx"])
         if value.type.kind is Kind.ARRAY and index.type.kind in (Kind.FLOAT, Kind.DECIMAL):

@@ -26,7 +26,7 @@ from phantomdb.core.plans.rewrite import references, substitute, transform, walk
 from phantomdb.core.values import INT
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
-from phantomdb.frontends.sql.binding.computed import ComputedColumns
+from phantomdb.frontends.sql.binding.computed import ComputedColumns, repetitions
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.from_clause import FromItem
 from phantomdb.frontends.sql.binding.scope import NamedColumns, Scope
@@ -57,7 +57,8 @@ class Grouping:
         self.queries, self.builder, self.source, self.having = queries, queries.builder, source, having
         self.clause, self.is_distinct, self.items = clause, is_distinct, items
         self.keys: list[plan.Item] = []
-        self.aggregates: dict[plan.AggregateCall, plan.Column] = {}
+        self.aggregates: dict[tuple[plan.AggregateCall, int], plan.Column] = {}
+        self._repetitions: dict[int, int] = {}
         self.grouping_calls: dict[tuple[int, ...], plan.Column] = {}
         self.sets: list[tuple[int, ...]] | None = None
 
@@ -85,11 +86,12 @@ class Grouping:
         if self.sets is not None:
             values, on = (tuple(map(self._constant_key, listed)) for listed in (parts.values, parts.distinct_on))
             parts = Outputs(values, parts.order, on)
+        self._repetitions = repetitions(parts.values)
         parts = parts.substituted(self._replace)
         having = substitute(self.having, self._replace) if self.having is not None else None
         self._require_grouped((*parts, having))
         computed = ComputedColumns(self.builder)
-        calls = [plan.Item(column, _with_one_value(call, computed)) for call, column in self.aggregates.items()]
+        calls = [plan.Item(column, _with_one_value(call, computed)) for (call, _), column in self.aggregates.items()]
         keys = tuple(self.keys)
         if traits_of(keys) & SET_CALL:
             set_calls = SetCalls(self.builder)
@@ -195,9 +197,9 @@ class Grouping:
                 return self._grouping_call(part)
             if self._has_aggregate((part.arguments, part.order_by, part.condition)):
                 raise GroupingError("aggregate function calls cannot be nested")
-            if part not in self.aggregates:
-                self.aggregates[part] = self.builder.column(part.type, part.name)
-            return self.aggregates[part]
+            if (written := (part, self._repetitions.get(id(part), 0))) not in self.aggregates:
+                self.aggregates[written] = self.builder.column(part.type, part.name)
+            return self.aggregates[written]
         if isinstance(part, plan.WindowCall):
             # sum(x) OVER (...) is not an aggregate of this level, but its arguments may contain some
             def replaced(tree: T) -> T:

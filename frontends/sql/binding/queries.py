@@ -24,7 +24,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import is_untyped, type_of_all
-from phantomdb.core.plans.facts import SET_CALL, facts, traits_of
+from phantomdb.core.plans.facts import SET_CALL, VOLATILE, facts, traits_of
 from phantomdb.core.plans.locks import locked
 from phantomdb.core.plans.rewrite import outputs, walk
 from phantomdb.core.values import BIGINT, INT, Kind, Type
@@ -397,6 +397,10 @@ class QueryBinder(BaseQueryBinder):
         def column_of(expression: plan.Expression, clause: str) -> plan.Expression:
             if isinstance(expression, plan.Literal):
                 return expression
+            if facts(expression).traits & VOLATILE:  # of two equal items, a name or a number means one
+                for value, column in zip(values, columns, strict=True):
+                    if value is expression:
+                        return column
             if expression not in by_expression:
                 if is_distinct and not distinct_on:
                     raise InvalidColumnReference(

@@ -10,6 +10,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
 from phantomdb.core.values import INT, JSON, TEXT, Type
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.catalog_types import position_in
 from phantomdb.frontends.sql.syntax.parse import text_of
 
 if TYPE_CHECKING:
@@ -68,13 +69,16 @@ def with_subscripts(
         raise FeatureNotSupported(f'column "{name}" takes a subscript for each of its dimensions, or one slice')
     (subscript,) = subscripts
     high = (
-        builder.cast(binder.bind(subscript["uidx"]), INT)
+        position_in(builder, before.type, builder.cast(binder.bind(subscript["uidx"]), INT))
         if "uidx" in subscript
         else builder.call("cardinality", [before])
     )
     if not subscript.get("is_slice"):
         return builder.call("with element", [before, high, builder.assign(value, before.type.element, name)])
-    low = builder.cast(binder.bind(subscript["lidx"]) if "lidx" in subscript else builder.literal(1), INT)
+    low = (
+        position_in(builder, before.type, binder.bind(subscript["lidx"])) if "lidx" in subscript else builder.literal(1)
+    )
+    low = builder.cast(low, INT)
     return builder.call("with slice", [before, low, high, builder.assign(value, before.type, name)])
 
 

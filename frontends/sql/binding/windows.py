@@ -21,7 +21,7 @@ from phantomdb.core.values import BIGINT, DOUBLE, INTERVAL, Kind
 from phantomdb.core.values.coercion import without_parameters
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
-from phantomdb.frontends.sql.binding.computed import ComputedColumns
+from phantomdb.frontends.sql.binding.computed import ComputedColumns, repetitions
 from phantomdb.frontends.sql.binding.select_list import Outputs
 from phantomdb.frontends.sql.binding.set_returning import SetCalls
 
@@ -148,13 +148,14 @@ def extract_windows(builder: Builder, tree: plan.Node, parts: Outputs) -> tuple[
     """Replaces the window calls by columns of one Window node."""
     if not traits_of(tuple(parts)) & WINDOW:
         return tree, parts
-    calls: dict[plan.WindowCall, plan.Column] = {}
+    calls: dict[tuple[plan.WindowCall, int], plan.Column] = {}
+    numbers = repetitions(parts.values)
 
     def extract(part: plan.Expression, inside: bool) -> plan.Column | None:
         if isinstance(part, plan.WindowCall) and not inside:
-            if part not in calls:
-                calls[part] = builder.column(part.type, part.call.name)
-            return calls[part]
+            if (written := (part, numbers.get(id(part), 0))) not in calls:
+                calls[written] = builder.column(part.type, part.call.name)
+            return calls[written]
         return None
 
     parts = parts.substituted(extract)
@@ -172,7 +173,7 @@ def extract_windows(builder: Builder, tree: plan.Node, parts: Outputs) -> tuple[
                     order_by=tuple([replace(key, expression=computed.column(key.expression)) for key in call.order_by]),
                 ),
             )
-            for call, column in zip(set_calls.replaced(tuple(calls)), calls.values(), strict=True)
+            for call, column in zip(set_calls.replaced(tuple([call for call, _ in calls])), calls.values(), strict=True)
         ]
     )
     tree = plan.Window(computed.below(set_calls.above(tree)), items)

@@ -162,7 +162,7 @@ def _stored(queries: BaseQueryBinder, bound: plan.Expression, written: Written, 
         raise FeatureNotSupported(f"cannot use subquery in {clause.name}", position=written.position)
     stored = StoredExpression(written.text, bound)
     if facts(bound).traits & ROUTINE:
-        running = inlined(queries, bound)
+        running = inlined(queries, bound, is_default=clause is DEFAULT)
         stored = StoredExpression(written.text, versioned(running) if clause in (INDEX, PREDICATE) else running, bound)
     if clause in _IMMUTABLE and not _is_immutable(queries, bound, clause):
         raise InvalidObjectDefinition(_IMMUTABLE[clause], position=written.position)

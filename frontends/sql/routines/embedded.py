@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from copy import deepcopy
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -57,13 +56,12 @@ from phantomdb.frontends.sql.routines.frame import FOUND, Frame, Namespace, Targ
 from phantomdb.frontends.sql.routines.inlining import inlined
 from phantomdb.frontends.sql.routines.overloads import Invocation
 from phantomdb.frontends.sql.routines.parse import CONFLICTS
-from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, names_of, nodes_in
+from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, change_at_cursor, names_of
 
 if TYPE_CHECKING:
     from phantomdb.core.query.fast.dependencies import Dependencies
     from phantomdb.core.query.rows.paused import LazyRows
     from phantomdb.frontends.sql.plan_cache import BoundStatement
-    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 KEPT_PLANS = 32  # of one statement: for other search paths, records of other types, and sessions with temporary tables
 NEWEST_PLANS = 4  # of those, which stay when the stored catalog changes, and may serve the new one
@@ -145,7 +143,8 @@ class Plan(PlanFields):
         self.calls_routines = False
 
     def replaces(self, other: Plan) -> bool:
-        return (self.version, self.scope, self.types) == (other.version, other.scope, other.types)
+        own, others = ([type_ and type_.name for _, type_ in one.types] for one in (self, other))  # see FROM_ZERO
+        return (self.version, self.scope, self.types, own) == (other.version, other.scope, other.types, others)
 
     def moved(self, frame: Frame) -> Plan | None:
         """Returns the same binding for the frame's catalog, or None if the statement might mean something else now."""
@@ -176,9 +175,6 @@ class EmbeddedStatement(StatementRuns):
             raise FeatureNotSupported(
                 f"{self.statement.word} is not supported here: a body has only PL/pgSQL's own COMMIT and ROLLBACK"
             )
-        if "tg_argv" in self.statement.text.lower() and namespace.find(["tg_argv"]) is not None:
-            written, self.statement = self.statement, self.statement.inner(_counted_from_zero(node))
-            self.statement.asks_system_columns = written.asks_system_columns
         self._is_planned = (kind == "SelectStmt" and not self.statement.is_select_into) or (
             kind in CHANGES and change_at_cursor(node) is None
         )
@@ -531,37 +527,3 @@ def selected(statement: Statement, namespace: Namespace, most_rows: _MostRows | 
 def unplaced(error: QueryError) -> None:
     """Removes the position of an error in a body: it is none in the statement that the user has sent."""
     error.position, error.is_placed = None, True
-
-
-def _counted_from_zero(statement: pg.Node) -> pg.Node:
-    """Returns a copy of the tree that shifts the subscripts and bounds of TG_ARGV, the one array that begins at 0."""
-    statement = deepcopy(statement)
-    for node in list(nodes_in(statement)):
-        if (access := node.get("A_Indirection")) is not None and _is_argv(access["arg"]):
-            bounds = access["indirection"][0].get("A_Indices", {})
-            for name in ("lidx", "uidx"):
-                if name in bounds:
-                    bounds[name] = _plus(bounds[name], 1)
-        elif "FuncCall" in node and _asks_bound_of_argv(node["FuncCall"]):
-            node.update(_plus({"FuncCall": node.pop("FuncCall")}, -1))
-    return statement
-
-
-def _asks_bound_of_argv(call: pg.FuncCall) -> bool:
-    is_bound = names_of(call["funcname"])[-1] in ("array_lower", "array_upper")
-    return is_bound and "args" in call and _is_argv(call["args"][0])
-
-
-def _is_argv(node: pg.Node) -> bool:
-    return names_of(node.get("ColumnRef", {}).get("fields", [])) == ["tg_argv"]
-
-
-def _plus(node: pg.Node, number: int) -> pg.Node:
-    return {
-        "A_Expr": {
-            "kind": "AEXPR_OP",
-            "name": [{"String": {"sval": "+"}}],
-            "lexpr": node,
-            "rexpr": {"A_Const": {"ival": {"ival": number}}},
-        }
-    }

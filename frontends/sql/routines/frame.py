@@ -22,6 +22,7 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.query.fast.attempts import NeedsSession
 from phantomdb.core.query.result import Result, Row
 from phantomdb.core.values import RECORD, TEXT, Composite, Type, array, composed
+from phantomdb.core.values.bounds import with_bounds_of
 from phantomdb.core.values.casts import caster, fields_of, keeps_values, output_text, record_of
 from phantomdb.core.values.coercion import Context as CastContext
 from phantomdb.core.values.coercion import can_cast
@@ -115,6 +116,7 @@ class Frame(FrameFields):
             if source is not type_:
                 if source.element is not None and type_.element is not None and dimensions(source) != dimensions(type_):
                     type_ = self.types[slot] = _as_deep(type_, source)
+                type_ = self.types[slot] = with_bounds_of(source, type_)
                 if value is not None and (widths := _other_widths(source, type_)):
                     self.check_widths(*widths)
                 value = converted(value, source, type_)

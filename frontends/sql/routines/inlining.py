@@ -14,14 +14,16 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import lru_cache, partial
-from typing import TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.kinds import TYPE_CLASSES
 from phantomdb.core.catalog.objects import Function
 from phantomdb.core.catalog.signatures import Signature, instance_of, leading_arguments, row_type_names, signature_of
 from phantomdb.core.errors.statements import InvalidFunctionDefinition, QueryError, UndefinedParameter
 from phantomdb.core.functions.properties import Operation
+from phantomdb.core.functions.registry import overloads
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import CONTEXT, ELSEWHERE, ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import transform, walk
@@ -35,6 +37,9 @@ from phantomdb.frontends.sql.binding.scope import Scope, Variables
 from phantomdb.frontends.sql.routines.bodies import body_of
 from phantomdb.frontends.sql.routines.overloads import functions_named, own_names
 from phantomdb.frontends.sql.syntax.parse import Statement, names_of, nodes_in, split
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 T = TypeVar("T")
 MAX_NESTING = 16  # of inlined functions in each other
@@ -132,9 +137,17 @@ def result_types(function: Function, signature: Signature, types: Sequence[Type 
     return wanted
 
 
-def inlined(queries: BaseQueryBinder, tree: T, around: tuple[int, ...] = (), *, only_values: bool = False) -> T:
+def inlined(
+    queries: BaseQueryBinder,
+    tree: T,
+    around: tuple[int, ...] = (),
+    *,
+    only_values: bool = False,
+    is_default: bool = False,
+) -> T:
     """Returns `tree` with the bodies of the functions that can be inlined. `around`: those that it is the body of.
-    `only_values`: functions that give rows stay calls, as those of a ProjectSet always do."""
+    `only_values`: functions that give rows stay calls, as those of a ProjectSet always do. `is_default`: it is stored
+    as a default, so a body stays a call if the search path of a later caller could give it another meaning."""
 
     in_expressions = {
         function.columns for part in walk(tree) if isinstance(part, plan.ProjectSet) for function in part.functions
@@ -155,6 +168,7 @@ def inlined(queries: BaseQueryBinder, tree: T, around: tuple[int, ...] = (), *, 
                 and function.id not in around
                 and len(around) < MAX_NESTING
                 and not (function.is_set and (only_values or is_in_expression))
+                and not (is_default and _depends_on_path(queries, function, set()))
                 and (body := _body(queries, function, part, (*around, function.id))) is not None
             ):
                 return body
@@ -211,6 +225,34 @@ def _body(
         if function.is_set and not function.is_strict and function.volatility != "volatile" and not call.ordinality:
             return _rows(queries, function, signature, body, call, around)
     return None
+
+
+def _depends_on_path(queries: BaseQueryBinder, function: Function, seen: set[int]) -> bool:
+    """Returns whether a body in SQL, or one that it calls, names a user's function, type or sequence without its
+    schema."""
+    language, text = body_of(function)
+    if language != "sql" or function.id in seen:
+        return False
+    seen.add(function.id)
+    for node in (node for statement in statements_of(text) for node in nodes_in(statement.node)):
+        if "FuncCall" in node:
+            called = functions_named(queries.names, path := names_of(node["FuncCall"]["funcname"]))
+            if any(len(path) == 1 or _depends_on_path(queries, other, seen) for other in called):
+                return True
+            if any(overload.names_relation for overload in overloads(path[-1])) and _has_bare_name(node):
+                return True
+        elif "TypeCast" in node:
+            path = names_of(node["TypeCast"]["typeName"]["names"])
+            if path[-1] == "regclass" and _has_bare_name(node):
+                return True
+            if len(path) == 1 and queries.names.catalog.find_object(TYPE_CLASSES, queries.names.path(), path[0]):
+                return True
+    return False
+
+
+def _has_bare_name(call: pg.Node) -> bool:
+    texts = [node["A_Const"]["sval"] for node in nodes_in(call) if "sval" in node.get("A_Const", ())]
+    return any("." not in text.get("sval", "") for text in texts)
 
 
 def _may_choose_by_type(queries: BaseQueryBinder, body: Statement) -> bool:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.catalog.extensions import ALWAYS_THERE
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function
-from phantomdb.core.catalog.signatures import Signature, instance_of, row_type_names, signature_of
+from phantomdb.core.catalog.signatures import Signature, instance_of, needs_instance, row_type_names, signature_of
 from phantomdb.core.errors.statements import (
     AmbiguousFunction,
     DatatypeMismatch,
@@ -321,6 +321,8 @@ def with_arguments(
         else binder.builder.cast(parameter.default.bound, signature.arguments[index], is_explicit=False)
         for index, parameter in enumerate(function.parameters)
     ]
+    if needs_instance(function, passed := [argument.type for argument in arguments]) and function.is_procedure:
+        function = instance_of(function, [RECORD, *passed])  # the call of a function has its types in the plan
     return Invocation(function, signature, arguments, places)
 
 

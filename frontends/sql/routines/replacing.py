@@ -60,7 +60,7 @@ def with_replaced(ddl: DdlContext, catalog: Catalog, function: Function) -> Chan
         if old.owned_by and not _calls(item, function):  # a role's function is inlined into no other
             continue
         queries = _binder(ddl, catalog, item.schema)
-        after = _with_expressions(item, partial(_inlined_anew, queries))
+        after = _with_expressions(item, partial(_inlined_anew, queries, defaults=_defaults_of(item)))
         if isinstance(item, Table):
             indexes = _with_expressions(item.indexes, partial(_inlined_anew, queries, is_indexed=True))
             after = replace(after, indexes=indexes)
@@ -113,11 +113,19 @@ def _binder(ddl: DdlContext, catalog: Catalog, schema: int) -> QueryBinder:
     )
 
 
-def _inlined_anew(queries: QueryBinder, stored: StoredExpression, *, is_indexed: bool = False) -> StoredExpression:
+def _defaults_of(item: Table | Domain | Function | View) -> list[StoredExpression | None]:
+    if isinstance(item, Table | Function):
+        return [one.default for one in (item.columns if isinstance(item, Table) else item.parameters)]
+    return [item.default] if isinstance(item, Domain) else [stored for _, stored in item.defaults]
+
+
+def _inlined_anew(
+    queries: QueryBinder, stored: StoredExpression, *, is_indexed: bool = False, defaults: Container[object] = ()
+) -> StoredExpression:
     calling = stored.with_calls
     if calling is None:
         return stored
-    bound = inlined(queries, calling, only_values=True)
+    bound = inlined(queries, calling, only_values=True, is_default=stored in defaults)
     if is_indexed and any(map(plan.calls_python, walk(bound))):
         from phantomdb.frontends.sql.routines.python_calls import with_versions_of
 

@@ -10,6 +10,8 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from msgspec.structs import replace
+
 from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.domain_values import has_domains_inside
 from phantomdb.core.catalog.objects import Function, Table, Trigger
@@ -31,6 +33,7 @@ from phantomdb.core.roles import Role
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.types.polymorphic import is_polymorphic
 from phantomdb.core.values import BOOL, INT, OID, RECORD, TEXT, VOID, Composite, Type, Value, array, composed
+from phantomdb.core.values.bounds import FROM_ZERO
 from phantomdb.frontends.sql._ext.function_runs import FunctionRuns
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding import clauses as c
@@ -67,7 +70,7 @@ _OF_TRIGGERS = {
     "tg_relname": TEXT,
     "tg_table_schema": TEXT,
     "tg_nargs": INT,
-    "tg_argv": array(TEXT),
+    "tg_argv": replace(array(TEXT), name=FROM_ZERO),
 }
 _NOTHING = Signature((), (), VOID, None)
 _NO_RESULT = Result(), TEXT  # of a body without statements
@@ -431,6 +434,7 @@ def _fired(programs: Programs, catalog: Catalog, table: Table, trigger: Trigger,
     declared = [None] * (program.width - 3 - len(_OF_TRIGGERS))
     fields, names = row.composite, ((trigger.old_table, False), (trigger.new_table, True))
     assert fields is not None
+    given = _OF_TRIGGERS if trigger.arguments else _OF_TRIGGERS | {"tg_argv": array(TEXT)}  # NULL has no bounds
     return _Fired(
         catalog.version,
         function,
@@ -448,7 +452,7 @@ def _fired(programs: Programs, catalog: Catalog, table: Table, trigger: Trigger,
             list(trigger.arguments) or None,
             *declared,
         ],
-        [BOOL, row, row, *_OF_TRIGGERS.values(), *declared],
+        [BOOL, row, row, *given.values(), *declared],
         {name: (are_new, fields) for name, are_new in names if name},
     )
 
