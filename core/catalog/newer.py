@@ -16,7 +16,7 @@ from phantomdb.core.catalog.objects import Function, Table, View
 from phantomdb.core.roles import PREDEFINED
 from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS, FORMAT_OF_ROLES, FORMAT_OF_TYPES
 from phantomdb.core.types import Kind, Type
-from phantomdb.core.types.index import RESERVED
+from phantomdb.core.types.index import NARROW, RESERVED, STORED_NAMES
 
 T = TypeVar("T")
 _CLASSES = frozenset(
@@ -184,11 +184,21 @@ def newer_part(encoded: bytes) -> tuple[int, str] | None:
             waiting += item.values()
         elif type(item) is list:
             waiting += item[1:]
+            if (part := _newer_member(item)) is not None:
+                return FORMAT_OF_DEFINITIONS, part
             if (part := _part_among(item, _CLASSES_6, _FIELDS_6)) is not None:
                 return FORMAT_OF_DEFINITIONS, part
             if (newer := _of_format_3_or_5(item)) is not None and (found is None or newer[0] > found[0]):
                 found = newer
     return found
+
+
+def _newer_member(item: list[Any]) -> str | None:
+    """What core/plans/members.py has put into a definition."""
+    if item[0] == "Type" and item[1].get("alias") in STORED_NAMES:
+        return f"a column of type {STORED_NAMES[item[1]['alias']]}"
+    is_narrowing = item[0] == "plan.Call" and item[1]["name"] in [f"as {name}" for name in NARROW]
+    return f"a cast of a value {item[1]['name']}" if is_narrowing else None
 
 
 def _of_format_3_or_5(item: list[Any]) -> tuple[int, str] | None:

@@ -29,7 +29,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions.properties import ARITHMETIC, COMPARING, Operation
 from phantomdb.core.functions.registry import FunctionKind, Like, Resolved, overloads, resolve
-from phantomdb.core.plans import plan
+from phantomdb.core.plans import members, plan
 from phantomdb.core.plans.collations import (
     BY_CODE_POINT,
     Derivation,
@@ -40,6 +40,7 @@ from phantomdb.core.plans.collations import (
     with_default,
 )
 from phantomdb.core.types import Collation
+from phantomdb.core.types.index import NARROW, STORED_NAMES
 from phantomdb.core.values import (
     ANY,
     BIGINT,
@@ -72,7 +73,8 @@ if TYPE_CHECKING:
     from phantomdb.core.values.styles import Styles
 
 COMPARISONS = {"=", "<>", "<", "<=", ">", ">="}
-_ORDERING = {"<", "<=", ">", ">="}
+_COMBINING = {"UNION", "INTERSECT", "EXCEPT"}
+_ORDERING = {"greatest", "least", "<", "<=", ">", ">="}
 # The functions whose result depends on a deterministic collation.
 _BY_COLLATION = {
     *[f"{operator}{quantifier}" for operator in _ORDERING for quantifier in ("", " any", " all")],
@@ -119,10 +121,6 @@ def _require_one_enumeration(operator: str, left: Type, right: Type, position: i
     """Raises UndefinedFunction for labels of two enumerations, which have no common order."""
     if left.enumeration is not None and right.enumeration is not None and left.enumeration.id != right.enumeration.id:
         raise UndefinedFunction(f"operator does not exist: {left} {operator} {right}", position=position)
-
-
-def _is_cut_silently(type_: Type) -> bool:
-    return type_.name != type_.family and type_.data_type.is_cut_silently
 
 
 def _as_deep(target: Type, text: str) -> Type:
@@ -237,6 +235,13 @@ class Builder:
     ) -> plan.Expression:
         """Converts `expression` to `target`. Raises CannotCoerce if there is no such conversion."""
         source = expression.type
+        if target.name in STORED_NAMES and (source.is_text or is_untyped(expression)):
+            return replace(self.cast(self.cast(expression, members.shown_type(target)), OID), type=target)
+        if source.name in STORED_NAMES and target.is_text:
+            return self.cast(members.shown(expression), target, is_explicit=is_explicit)
+        may_narrow = target.name in NARROW and (is_explicit or is_untyped(expression))
+        if may_narrow and (narrowed := self._narrowed(expression, target)) is not None:
+            return narrowed
         if (source.names_object or target.names_object) and (converted := _by_oid(expression, target)) is not None:
             return converted if converted.type == target else self.cast(converted, target, is_explicit=is_explicit)
         if target.name in VECTORS and source.is_text:
@@ -275,6 +280,12 @@ class Builder:
         converted = plan.Cast(with_collation(target, collation) if collation else target, expression, is_explicit)
         self._collations.derived(converted, [expression], position)
         return converted
+
+    def _narrowed(self, expression: plan.Expression, target: Type) -> plan.Expression | None:
+        if isinstance(expression, plan.Parameter) and is_untyped(expression):
+            self.asked_types.setdefault(expression.index, target)
+            expression = plan.Parameter(expression.type, expression.index)
+        return members.narrowed(expression, target)
 
     def _numbers_in(self, text: plan.Expression) -> plan.Expression:
         """The parts of "1 2 3", the text of a vector of the catalog. That of an array is taken, too."""
@@ -326,8 +337,6 @@ class Builder:
         if is_explicit and target.kind is Kind.ARRAY and isinstance(literal.value, str):
             target = _as_deep(target, literal.value)
         try:
-            if _is_cut_silently(target):
-                return plan.Literal(target, target.data_type.parse(str(literal.value)))
             value = casts.cast(literal.value, TEXT, target, is_explicit)
             if self.is_kept and is_relative(str(literal.value), target):
                 return plan.Cast(target, plan.Literal(TEXT, literal.value), is_explicit)
@@ -353,6 +362,7 @@ class Builder:
         if not (
             is_untyped(expression)
             or _is_list(expression, target)
+            or (target.name in STORED_NAMES and expression.type.is_text)
             or coercion.can_cast(expression.type, target, Context.ASSIGNMENT)
         ):
             raise DatatypeMismatch(
@@ -361,7 +371,7 @@ class Builder:
                 column=name,
             )
         expression = self.styled_for(expression, target)
-        return self.cast(expression, target, is_explicit=_is_cut_silently(target), position=position)
+        return self.cast(expression, target, is_explicit=target.name in NARROW, position=position)
 
     def condition(self, expression: plan.Expression, where: str, position: int | None = None) -> plan.Expression:
         """Converts `expression` to a condition of WHERE, ON, HAVING, ..."""
@@ -379,6 +389,8 @@ class Builder:
         """The expressions, converted to their common type."""
         expressions = self._with_declared_texts(self._beside_vector(expressions))
         typed = [expression.type for expression in expressions if not is_untyped(expression)]
+        if what.upper() in _COMBINING and coercion.are_other_enumerations(*typed):
+            raise CannotCoerce(f"{what} cannot combine two enumerations; cast them to text", position=position)
         meet = coercion.compared_type if what.upper() == "IN" else coercion.common_type
         target = meet(typed) if typed else TEXT
         if target is None:
@@ -412,6 +424,8 @@ class Builder:
             if JSON_TEXT in [argument.type for argument in arguments]:
                 arguments = list(map(self._constant_as_json, arguments))
         operands, resolved = self._resolved(name, arguments, position)
+        if resolved.declared.writes_arguments and any(item.type.name in STORED_NAMES for item in operands):
+            operands, resolved = self._resolved(name, list(map(members.shown, operands)), position)
         if self.styles is not None and resolved.declared.writes_arguments:
             takes_arrays = Like.ARRAY in resolved.declared.arguments
             styled = [self.styled(item, by_element=takes_arrays) for item in operands]
@@ -518,6 +532,8 @@ class Builder:
         for field in map(self.resolve_type, fields):
             if field.type.name == "inet":  # a cast would add the mask
                 field = self.call("abbrev", [field])
+            elif field.type.name in STORED_NAMES:  # the field is read back as a number
+                field = replace(field, type=OID)
             text = field if field.type.is_padded else self.cast(field, TEXT)  # a cast would remove the blanks
             texts.append(self.call("left", [text, self.literal(1)]) if field.type == BOOL else text)
         value: plan.Expression = plan.Call(type_, "record", (plan.Call(array(TEXT), "array", tuple(texts)),))

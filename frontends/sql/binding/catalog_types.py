@@ -41,10 +41,6 @@ def converted(builder: Builder, value: plan.Expression, target: Type, position: 
         target = replace(target, name="from zero")
     elif source.name == "char" and target == INT:
         return builder.call("ascii", [value], position)
-    elif source == INT and target.name == "char":
-        value = builder.call("chr", [value], position)
-    elif isinstance(value, plan.Literal) and source.is_text and target.name == "char":  # it may be an octal byte
-        value = replace(value, is_untyped=True)
     value = builder.cast(value, target, position=position)
     if isinstance(value, plan.Literal) and value.type.is_text:  # else a varchar(3) stays one where a text is asked for
         return replace(value, type=replace(target, collation=value.type.collation))

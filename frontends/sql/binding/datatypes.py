@@ -14,6 +14,7 @@ from phantomdb.core.errors.statements import (
     UndefinedObject,
     UndefinedTable,
 )
+from phantomdb.core.plans import members
 from phantomdb.core.types import DataType
 from phantomdb.core.types.index import RESERVED as RESERVED_TYPES
 from phantomdb.core.types.index import WITH_MODIFIERS
@@ -194,7 +195,7 @@ def stored_type(type_name: pg.TypeName, names: Names, *, tests_elements: bool = 
                 position=type_name.get("location"),
             )
     if inner.names_object:  # a name would be out of date after a RENAME
-        return v.OID if inner is type_ else v.array(v.OID)
+        return members.column_type(inner) if inner is type_ else v.array(v.OID)
     return type_
 
 
