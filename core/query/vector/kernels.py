@@ -232,7 +232,7 @@ def average_kernel(define: Callable[[Decimal, int], Decimal]) -> Kernel:
 def _averages(define: Callable[[Decimal, int], Decimal], columns: Sequence[pa.ChunkedArray]) -> pa.Array:
     import pyarrow as pa
 
-    totals, counts = (column.combine_chunks() for column in columns)
+    totals, counts = (column.chunk(0) if column.num_chunks == 1 else column.combine_chunks() for column in columns)
     type_ = pa.decimal128(DECIMAL_DIGITS_MAX, ROUNDED_SCALE)
     results, left = averages(
         _values(totals, _DECIMAL_BYTES), totals.type.scale, _values(counts, 8).cast("q"), ROUNDED_SCALE
@@ -240,7 +240,8 @@ def _averages(define: Callable[[Decimal, int], Decimal], columns: Sequence[pa.Ch
     for row in left:
         value = pa.array([define(totals[row].as_py(), counts[row].as_py())], type_)
         results[_DECIMAL_BYTES * row : _DECIMAL_BYTES * (row + 1)] = _values(value, _DECIMAL_BYTES)
-    return pa.Array.from_buffers(type_, len(totals), [_bits(_present(columns)), pa.py_buffer(results)])
+    present = _bits(_present(columns)) if totals.null_count or counts.null_count else None
+    return pa.Array.from_buffers(type_, len(totals), [present, pa.py_buffer(results)])
 
 
 # -------------------------------------------------------------------- Arrow's buffers
