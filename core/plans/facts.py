@@ -79,6 +79,12 @@ def is_computed_once(expression: plan.Expression) -> TypeGuard[plan.Subquery]:
     return not facts(expression.plan).columns and not facts(expression).traits & (WRITES | MODIFIES)
 
 
+def shares_row(subquery: plan.Subquery) -> bool:
+    """Whether it is one column of a volatile `(a, b) = (SELECT ...)`, which must run once for all its columns. Each of
+    these scalar subqueries has all the outputs, with its own first."""
+    return subquery.kind is plan.SubqueryKind.SCALAR and len(subquery.outputs) > 1
+
+
 def has_guarded_subquery(tree: plan.Part) -> bool:
     """Whether CASE or coalesce() decides if a subquery runs."""
     return bool(facts(tree).traits & SUBQUERY) and any(
@@ -166,6 +172,8 @@ def _of_cast(conversion: plan.Cast, found: Facts) -> None:
 def _of_subquery(subquery: plan.Subquery, found: Facts) -> None:
     if subquery.kind is not plan.SubqueryKind.SCALAR:
         found.traits |= ROWS | JOINS | (DYNAMIC if is_dynamic_comparison(subquery) else 0)
+    elif shares_row(subquery):
+        found.traits |= RECORD
 
 
 def _of_scan(scan: plan.Scan, found: Facts) -> None:

@@ -12,7 +12,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import COMMON, EFFECTS, LOCKS, MODIFIES, SUBQUERY, facts, traits_of
+from phantomdb.core.plans.facts import COMMON, EFFECTS, LOCKS, MODIFIES, SUBQUERY, facts, shares_row, traits_of
 from phantomdb.core.plans.rewrite import outputs, substitute
 from phantomdb.core.query.changes.effects import between_rows, has_effects_in_query
 
@@ -47,7 +47,9 @@ def is_plain(change: plan.Change, *, may_lock: bool = False) -> bool:
 
 def _needs_its_turn(subquery: plan.Subquery) -> bool:
     """Whether the subquery cannot be computed in advance, as a query of its own."""
-    return bool(facts(subquery.plan).columns or facts(subquery.plan).traits & (EFFECTS | COMMON))
+    return shares_row(subquery) or bool(
+        facts(subquery.plan).columns or facts(subquery.plan).traits & (EFFECTS | COMMON)
+    )
 
 
 def _subqueries(expressions: tuple[plan.Expression, ...]) -> list[plan.Subquery]:

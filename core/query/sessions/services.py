@@ -150,7 +150,7 @@ class SessionLocks(Struct, eq=False):
             else:
                 repetition.note_taken(partial(session.advisory_holder.release, target, mode))
         if not session.transaction_state.refresh(self.rows) and is_taken:
-            session.transaction_state.note_lock(self.rows, numbers)
+            session.transaction_state.note_lock(self.rows, numbers, guards_calls=waits)
         return is_taken
 
     def _lock(self, numbers: tuple[int, ...], is_shared: bool) -> tuple[Target, Mode]:

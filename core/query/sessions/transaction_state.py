@@ -254,11 +254,13 @@ class TransactionState(TransactionFields):
             if isinstance(old, Sequence) and isinstance(new, Sequence) and old.restart_counter != new.restart_counter:
                 raise RetryableConflict(f'sequence "{old.name}" was restarted; run the transaction again') from None
 
-    def note_lock(self, rows: RowTransaction, key: Hashable) -> None:
+    def note_lock(self, rows: RowTransaction, key: Hashable, *, guards_calls: bool = False) -> None:
         """Records that a statement has taken a lock, of any duration. At "read committed" an enclosed routine must
-        then see what the previous holder has committed, which its snapshot may lack."""
+        then see what the previous holder has committed, which its snapshot may lack. `guards_calls`: that also
+        holds for the VOLATILE functions of a statement that takes the lock itself."""
         call_stack, transaction = self._call_stack, rows.transaction
-        if not (call_stack.depth and call_stack.is_enclosed):
+        has_routines = call_stack.depth or (guards_calls and call_stack.statement_start is not None)
+        if not (has_routines and call_stack.is_enclosed):
             return
         if not transaction.renews:
             if not (self.is_autocommit and self._settings.default_isolation == "read committed"):

@@ -18,6 +18,7 @@ from phantomdb.core.errors.statements import (
     WrongObjectType,
 )
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import VOLATILE, facts
 from phantomdb.core.values import BOOL, TEXT, Type, composed, record
 from phantomdb.core.values.coercion import category
 from phantomdb.frontends.sql.binding.binders import BY_BYTES, BaseExpressionBinder
@@ -223,9 +224,10 @@ class RowBinder:
             [self.builder.cast(field, target, position=position) for field, target in zip(fields, types, strict=True)],
         )
 
-    def of_subquery(self, query: pg.Node, count: int) -> list[plan.Expression]:
+    def of_subquery(self, query: pg.Node, count: int, *, is_compared: bool = False) -> list[plan.Expression]:
         """Returns (SELECT a, b, ...) as one scalar subquery for each column; it is bound anew for each, so that each
-        has numbers of its own."""
+        has numbers of its own. Those of a volatile query share one run, except in a stored definition, or if they name
+        an outer row in a comparison, whose parts the planner may test in any order."""
         scalars: list[plan.Expression] = []
         for index in range(count):
             with self.binder.queries.repeating(count):
@@ -235,7 +237,14 @@ class RowBinder:
                     f"subquery has too {'many' if len(bound.columns) > count else 'few'} columns",
                     position=location_of(query),
                 )
-            column = bound.columns[index]
+            about, columns = facts(bound.plan), bound.columns
+            may_share = self.binder.queries.names.runs_as is not None and not (is_compared and about.columns)
+            if may_share and about.traits & VOLATILE:
+                return [
+                    plan.Subquery(own.type, plan.SubqueryKind.SCALAR, bound.plan, (*columns[at:], *columns[:at]))
+                    for at, own in enumerate(columns)
+                ]
+            column = columns[index]
             scalars.append(plan.Subquery(column.type, plan.SubqueryKind.SCALAR, bound.plan, (column,)))
         return scalars
 
@@ -244,7 +253,7 @@ class RowBinder:
         with self.binder.queries.repeating(1 if operator in ("=", "<>") else 2):
             lefts, rights = self.values(left), self.values(right)
         if lefts is not None and rights is None and (query := subquery_of(right)) is not None:
-            rights = self.of_subquery(query, len(lefts))
+            rights = self.of_subquery(query, len(lefts), is_compared=True)
         if lefts is None or rights is None or len(lefts) != len(rights):
             raise SyntaxFailure(_UNEQUAL)
         return self._compared(operator, list(zip(lefts, rights, strict=True)))

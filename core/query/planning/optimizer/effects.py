@@ -49,7 +49,18 @@ def _read_once(part: Any) -> object:
     return plan.With(tuple(tables), part) if tables else part
 
 
+def _after_distinct(part: plan.Distinct) -> plan.Node:
+    """DISTINCT ON, with the effects of its SELECT list only for the rows that it keeps."""
+    keys = *part.order_by, *[plan.SortKey(key, False, False) for key in part.on or ()]
+    match after_sort(plan.Sort(part.input, keys), EFFECTS):
+        case plan.Project(input=plan.Sort(input=below), items=items):
+            return plan.Project(replace(part, input=below, columns=outputs(below)), items)
+    return part
+
+
 def _postponed(part: object) -> object:
+    if isinstance(part, plan.Distinct) and part.on is not None and part.order_by:
+        return _after_distinct(part)
     if not isinstance(part, plan.Sort | plan.Limit) or not isinstance(below := part.input, plan.Project):
         return part
     if not facts(part).traits & EFFECTS:
