@@ -47,6 +47,7 @@ nav:
       - data/collations.md
       - data/documents.md
       - data/collections.md
+      - data/comparisons.md
       - data/graphql.md
       - data/key-value.md
       - data/transactions.md

@@ -194,6 +194,7 @@ NAMES: dict[str, set[str]] = {
         "exact int",
         "has all elements",
         "has any element",
+        "int of ints",
         "moment in utc",
         "must be there",
         "read document",

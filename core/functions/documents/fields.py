@@ -86,6 +86,12 @@ def _short(value: object) -> object:
     return value if number is None else number
 
 
+def _int_of_ints(value: float | None, *operands: object) -> object:
+    """The result of arithmetic on floats as an int, if its operands are stored as ints."""
+    are_ints = all(isinstance(operand, int | None) for operand in operands)
+    return int(value) if are_ints and value is not None and abs(value) <= MAX_FLOAT_INT else value
+
+
 def _must_be_there(value: T | None) -> T:
     if value is None:
         raise NullValueNotAllowed("a field is null or missing")
@@ -175,6 +181,16 @@ scalar(
     is_internal=True,
 )
 scalar("short float", (ANY,), ANY, _short, summary="a numeric as a float that shows the same digits", is_internal=True)
+scalar(
+    "int of ints",
+    (DOUBLE, ANY),
+    ANY,
+    _int_of_ints,
+    is_variadic=True,
+    is_strict=False,
+    summary="the first argument, as an int if the others are ints",
+    is_internal=True,
+)
 scalar(
     "must be there",
     (Like.ELEMENT,),

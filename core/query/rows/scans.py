@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterator, Sequence
+from datetime import UTC, date, datetime
 from functools import partial
 from itertools import takewhile
 from typing import TYPE_CHECKING, Any
@@ -23,7 +24,7 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import replace
 
 from phantomdb.core._ext.rows.row_collectors import AppendRows, DistinctRows, KeyedRows
-from phantomdb.core._ext.rows.row_expressions import ColumnValue, FunctionValue, RowExpression, RowFunction
+from phantomdb.core._ext.rows.row_expressions import ColumnValue, Constant, FunctionValue, RowExpression, RowFunction
 from phantomdb.core._ext.rows.row_operators import INNER, EachValue, FilterRows, NestedLoop, Operator
 from phantomdb.core._ext.rows.row_reader import FROM_KEY, FROM_NOTHING, RowReader
 from phantomdb.core._ext.rows.row_reads import PointRead, RangeRead, UniqueRead
@@ -695,6 +696,32 @@ class _Scan:
                 for bounds in _ranges(access, is_reverse)
             ]
             operator = reads[0] if len(reads) == 1 else AppendRows(reads, [(), ()], ())
+            # A field that is read as one type of time may have others, whose keys are elsewhere. Reading a document
+            # from there raises FieldMismatch, as a scan would.
+            strays = [
+                RangeRead(
+                    rows(),
+                    keys.prefix,
+                    keys.codec,
+                    None if index is None else keys.codec,
+                    equal[:position],
+                    Constant(first),
+                    Constant(last),
+                    (True, True),
+                    tests,
+                    base,
+                    False,
+                    0,
+                    None,
+                    None,
+                    None,
+                    None,
+                )
+                for position, first, last in (_other_times(access) if layout.table.is_flexible else ())
+                if keys.types[position].kind is Kind.ANY
+            ]
+            if strays:
+                operator = AppendRows([*strays, operator], [()] * (len(strays) + 1), ())
         for loop, slot in loops:
             values: Operator = loop
             if self._may_rehearse():
@@ -739,6 +766,20 @@ def _key_value(
     else:
         compiled = assembly.expression(value)
     return compiled if convert is None else FunctionValue(convert, [compiled], True)
+
+
+def _other_times(access: Access) -> Iterator[tuple[int, date, date]]:
+    """For each part of a key that is searched for a date or timestamp, its position and the first and last value of
+    each of the two other such types."""
+    ends = {
+        Kind.DATE: (date.min, date.max),
+        Kind.TIMESTAMP: (datetime.min, datetime.max),
+        Kind.TIMESTAMPTZ: (datetime.min.replace(tzinfo=UTC), datetime.max.replace(tzinfo=UTC)),
+    }
+    bound = access.low or access.high
+    for position, value in enumerate(access.equal if bound is None else [*access.equal, bound.expression]):
+        if value.type.kind in ends:
+            yield from ((position, *ends[kind]) for kind in ends if kind is not value.type.kind)
 
 
 def _ranges(access: Access, is_reverse: bool) -> list[tuple[bool, bool] | tuple[()] | None]:

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, FLEXIBLE_KEY, Column, Table
 from phantomdb.core.errors.statements import DuplicateColumn, FeatureNotSupported, QueryError, UndefinedColumn
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder, is_untyped
 from phantomdb.core.plans.rewrite import walk
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 Path = tuple[str, ...]
+_KEEPING_INTS = (Operation.ADD, Operation.SUBTRACT, Operation.MULTIPLY, Operation.NEGATE, Operation.COALESCE)
 _WORD = pattern(r"(?s)'[^']*'|\"[^\"]*\"|--[^\n]*|/\*.*?(?:\*/|$)|(\w+)")  # outside of quotes and comments
 _FOLDED = {letter: letter + ord("a") - ord("A") for letter in range(ord("A"), ord("Z") + 1)}
 
@@ -159,6 +161,8 @@ class FieldTargets:
             from phantomdb.core.functions.documents.fields import floats
 
             return plan.Literal(ANY, floats(value.value))
+        if value.type.kind is Kind.FLOAT and (read := _fields_beside_ints(value)):  # a field of ints and floats
+            return builder.call("int of ints", [value, *read])
         is_text = isinstance(value, plan.Literal) and is_untyped(value)
         if is_text or (value.type.kind is Kind.DECIMAL and not _has_numerics(value)):
             self._fields.are_decisive = True
@@ -203,6 +207,21 @@ class FieldTargets:
         if base is not document and not any(item.target == table.columns[1].id for item in plain):
             plain.append(plan.Assignment(table.columns[1].id, base))
         return tuple(plain)
+
+
+def _fields_beside_ints(value: plan.Expression) -> list[plan.Expression]:
+    """Returns the fields, as they are stored, of a value that is an int whenever they are; otherwise none."""
+    fields: list[plan.Expression] = []
+    waiting = [value]
+    while waiting:
+        part = waiting.pop()
+        if isinstance(part, plan.Field):
+            fields.append(plan.Field(ANY, part.document, part.path))
+        elif isinstance(part, plan.Call) and part.operation in _KEEPING_INTS:
+            waiting += part.arguments
+        elif not (isinstance(part, plan.Cast) and not part.is_explicit and part.argument.type.kind is Kind.INT):
+            return []
+    return fields
 
 
 def _has_numerics(value: plan.Expression) -> bool:
