@@ -558,7 +558,10 @@ class ExpressionBinder(BaseExpressionBinder):
             if kind == "A_Indices":
                 value = self._subscript(value, step["A_Indices"])
             elif kind == "String" and isinstance(value, plan.Field):
-                value = plan.Field(ANY, value.document, (*value.path, text_of(step)))
+                value = plan.Field(ANY, value.document, path := (*value.path, text_of(step)))
+                for relation in self.scope.relations:
+                    if relation.document == value.document and relation.field is not None:
+                        relation.field(path)  # may refuse its spelling
             elif kind == "String" and value.type.kind is Kind.ANY:
                 value = plan.Field(ANY, value, (text_of(step),))
             elif kind == "String" and value.type.composite is not None:

@@ -61,10 +61,13 @@ class Columns:
         if document is not None:
             relation.document, relation.field = document, partial(plan.Field, ANY, document)
         self.scope = Scope([relation])
+        self.table: Table | None = None  # if it exists already
 
     @classmethod
     def of(cls, table: Table) -> Columns:
-        return cls(table.name, map(plan_column, table.columns), table.is_flexible)
+        columns = cls(table.name, map(plan_column, table.columns), table.is_flexible)
+        columns.table = table
+        return columns
 
 
 def plan_column(column: Column) -> plan.Column:
@@ -154,7 +157,12 @@ def _is_stable_there(part: object) -> bool:
 
 
 def _bound(queries: BaseQueryBinder, written: Written, columns: Columns, clause: Clause) -> plan.Expression:
-    return ExpressionBinder(queries, columns.scope, clause).bind(written.node)
+    bound = ExpressionBinder(queries, columns.scope, clause).bind(written.node)
+    if columns.table is not None and columns.table.is_flexible:
+        for part in walk(bound):
+            if isinstance(part, plan.Field):
+                queries.names.fields.spelled(columns.table, part.path)  # may refuse it
+    return bound
 
 
 def _stored(queries: BaseQueryBinder, bound: plan.Expression, written: Written, clause: Clause) -> StoredExpression:

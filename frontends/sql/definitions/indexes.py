@@ -209,6 +209,8 @@ def bind_part(
     path = _path(node)
     if "name" in node or (len(path) > 1 and (table.is_flexible or table.column(path[0]) is not None)):
         column, rest = _field(table, path, location_of(expression))
+        if table.is_flexible:
+            ddl.names.fields.spelled(table, rest)  # may refuse it
         text = ".".join(map(quote_ident, path))
         if searches_parts and table.column_by_id(column).type == JSON_TEXT:
             steps = "".join(f" -> {string_text(name)}" for name in rest)
