@@ -616,6 +616,7 @@ class Insert(PublicStruct, frozen=True):
     checks: tuple[ViewCheck, ...] = ()
     view: int = 0
     policies: tuple[PolicyCheck, ...] = ()
+    is_of_partition: bool = False  # it names a partition, so the triggers FOR EACH STATEMENT of `table` do not fire
 
 
 class Update(PublicStruct, frozen=True):
@@ -633,6 +634,7 @@ class Update(PublicStruct, frozen=True):
     view: int = 0
     policies: tuple[PolicyCheck, ...] = ()
     old: tuple[Column, ...] = ()
+    is_of_partition: bool = False
 
 
 class Delete(PublicStruct, frozen=True):
@@ -642,6 +644,7 @@ class Delete(PublicStruct, frozen=True):
     returning: Returning | None = None
     view: int = 0
     old: tuple[Column, ...] = ()
+    is_of_partition: bool = False
 
 
 class MergeAction(StrEnum):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.catalog.objects import Action
 from phantomdb.core.tables.rows import DEFAULT
@@ -14,7 +14,9 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.constraints import Departure, Reference
     from phantomdb.core.tables.rows import RowTransaction
 
-Changes = dict[int, dict[bytes, dict[int, object] | None]]  # table -> row key -> new values by position; None: delete
+# table -> row key -> new values by position; None: delete. Under the key None is a list of such values, for the actions
+# that have found no row, but fire triggers FOR EACH STATEMENT.
+Changes = dict[int, dict[bytes | None, Any]]
 
 
 def plan_actions(
@@ -44,6 +46,9 @@ def plan_actions(
                     values.update(_new_values(reference, action, departure))
             if action is Action.SET_DEFAULT:  # the default may be the value that was just removed
                 gone.setdefault(reference, []).extend(departures)
+        elif reference.always_fires:
+            values = None if action is Action.CASCADE and is_delete else dict.fromkeys(reference.child_positions)
+            changes.setdefault(reference.child_table, {}).setdefault(None, []).append(values)
 
 
 def _new_values(reference: Reference, action: Action, departure: Departure) -> dict[int, object]:

@@ -62,6 +62,10 @@ class Reference(ReferenceRule):
 
     def __init__(self, child: TableLayout, key: ForeignKey, parent: TableLayout) -> None:
         self.child, self.key, self.parent = child, key, parent
+        # its actions fire triggers FOR EACH STATEMENT, even for a parent without children
+        self.always_fires = any(item.trigger.for_statement for item in child.triggers) and not (
+            {key.on_delete, key.on_update} <= {Action.NO_ACTION, Action.RESTRICT}
+        )
         children = [child.positions[number] for number in key.columns]
         parents = [parent.positions[number] for number in key.target_columns]
         self._pick_child, self._pick_parent = picker(children), picker(parents)

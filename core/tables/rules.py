@@ -86,7 +86,10 @@ class TableRules(RowRules):
     plan_actions = staticmethod(plan_actions)
     serials_ahead = SerialsAhead
 
-    def __init__(self, layouts: LayoutCache, catalog: Catalog, table: int, fires_triggers: bool) -> None:
+    def __init__(
+        self, layouts: LayoutCache, catalog: Catalog, table: int, fires_triggers: bool, *, is_of_partition: bool = False
+    ) -> None:
+        self._is_of_partition = is_of_partition
         self.layouts, self.catalog, self._fires_triggers = layouts, catalog, fires_triggers
         self.table = catalog.table(table)
         # whether changing a row may call a function on behalf of the role that owns the table
@@ -152,6 +155,11 @@ class TableRules(RowRules):
         """The exclusion constraint with this index, as this catalog or a later one defines it."""
         rules = self if catalog is self.catalog else rules_of(self.layouts, catalog, self.number)
         return next(exclusion for exclusion in rules.exclusions if exclusion.number == index)
+
+    @cached_property
+    def of_partition(self) -> TableRules:
+        """The rules for a statement that names a partition: without the table's triggers FOR EACH STATEMENT."""
+        return TableRules(self.layouts, self.catalog, self.number, self._fires_triggers, is_of_partition=True)
 
     def of_table(self, table: int) -> TableRules:
         """The rules of another table, or of this one, for the actions of foreign keys."""
@@ -264,7 +272,8 @@ class TableRules(RowRules):
         return Router(self.catalog, self.number, self.layout.positions)
 
     def _triggers(self, event: Event, assigned: set[int]) -> list[BlockTrigger]:
-        return [trigger for trigger in self.layout.triggers if self._fires_triggers and trigger.is_for(event, assigned)]
+        own = [trigger for trigger in self.layout.triggers if self._fires_triggers and trigger.is_for(event, assigned)]
+        return [trigger for trigger in own if not (self._is_of_partition and trigger.trigger.for_statement)]
 
     @cached_property
     def _move(self) -> PartitionMove | None:

@@ -697,7 +697,7 @@ cdef class RowWriter:
         """Records that a parent no longer has its values, if it may have children. `now` NULL: it was deleted."""
         if self.known_parents:
             self.known_parents.clear()
-        if reference.of_parent is not None:
+        if reference.of_parent is not None and not (<object> reference).always_fires:
             if reference.of_parent.has_null(before):
                 return 0
             start, stop = reference.range_of(before)

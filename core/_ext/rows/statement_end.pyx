@@ -161,6 +161,7 @@ cdef int change_children(RowWriter writer, dict rows) except -1:
     cdef bytes row_key
     cdef dict values
     cdef bint is_asked = writer.core.engine.has_router and is_sharded(writer)
+    cdef list announced = rows.pop(None, [])                # see actions.Changes
     cdef list keys = list(rows) if is_asked else None
     cdef Py_ssize_t done = 0
     cdef Work work
@@ -168,6 +169,8 @@ cdef int change_children(RowWriter writer, dict rows) except -1:
         writer.routines.trigger_depth += 1
     try:
         writer.begin(&work, False)
+        for values in announced:
+            writer.announce(writer.rules.deleting() if values is None else writer.rules.updating(tuple(values)))
         for row_key, values in rows.items():
             if is_asked and done % FETCHED_ROWS == 0:
                 writer.core.engine.routing.prefetch([writer.format.prefix + key for key in keys[

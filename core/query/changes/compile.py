@@ -66,6 +66,8 @@ class _Compiler:
             self.positions = {number + 1: number for number in range(len(view.column_names))}
         else:
             self.rules = rules_of(engine.tables.layouts, catalog, statement.table)
+            if not isinstance(statement, plan.Merge) and statement.is_of_partition and self.rules.table.triggers:
+                self.rules = self.rules.of_partition
             require_changeable(self.rules.table)
             self.positions = self.rules.layout.positions
         self.width = len(self.positions)

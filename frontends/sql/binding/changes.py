@@ -80,6 +80,8 @@ class ChangeBinder:
             change = transform(
                 change, lambda part: plan.Literal(part.type, None) if isinstance(part, plan.Default) else part
             )
+        if self._view is not None and self._view.view.partition and not isinstance(change, plan.Merge):
+            change = replace(change, is_of_partition=True)
         if self._view is not None and self._is_guarded and not isinstance(change, plan.Merge):
             change = replace(change, view=self._view.view.id)
         if self._user is not None and not self.queries.names.keeps_views:  # the session will not guard it
