@@ -20,7 +20,7 @@ def narrowed(value: plan.Expression, target: Type) -> plan.Expression | None:
     if target.name not in NARROW or source.name == target.name or source.name in STORED_NAMES:
         return None
     is_number = source.kind is Kind.INT and source.is_primitive and target.name != "name"
-    if not (is_number or (source.family == "text" and source.name != "typeof")):
+    if not (is_number or source.kind is Kind.NULL or (source.family == "text" and source.name != "typeof")):
         return None
     if isinstance(value, plan.Literal):
         return plan.Literal(target, None if value.value is None else target.data_type.narrow(value.value, source))
