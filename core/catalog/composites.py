@@ -5,6 +5,9 @@ A row stores such a value as its text (core/values/records.py), so a change of t
 
 from __future__ import annotations
 
+from collections.abc import Container, Mapping
+from itertools import compress
+
 from msgspec.structs import replace
 
 from phantomdb.core.catalog import alteration
@@ -12,8 +15,9 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.domains import with_domain_checks, without_domain_checks
 from phantomdb.core.catalog.kinds import describe
+from phantomdb.core.catalog.kinds.renaming import replace_object
 from phantomdb.core.catalog.objects import Column, Function, StoredExpression, Table
-from phantomdb.core.catalog.work import Change
+from phantomdb.core.catalog.work import Change, ConvertColumn, RowWork
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.plans import plan
 from phantomdb.core.values import TEXT, Composite, Kind, Type, array, composed
@@ -67,6 +71,39 @@ def columns_with(catalog: Catalog, composite: Composite) -> list[tuple[int, int]
     return columns
 
 
+def drop_fields(catalog: Catalog, fields: Mapping[int, Container[str]]) -> Change:
+    """Removes fields, given by the id of their type, also from the stored values. Each table is rewritten once, since
+    the work sees only its last definition. Raises as columns_with()."""
+    rewrites: dict[int, ConvertColumn] = {}
+    checks: list[RowWork] = []
+    for number, names in fields.items():
+        before = catalog.objects[number]
+        assert isinstance(before, Composite)
+        after = _without_fields(before, names)
+        for table, column in columns_with(catalog, before):
+            change = convert_column(catalog, table, column, after)
+            catalog = change.catalog
+            for work in change.work:
+                if not isinstance(work, ConvertColumn):
+                    checks.append(work)
+                elif (first := rewrites.setdefault(table, work)) is not work:
+                    others = *first.others, (column, work.conversion)
+                    rewrites[table] = replace(first, after=work.after, others=others)
+        catalog = replace_object(catalog, after).catalog
+    return Change(catalog, (*rewrites.values(), *checks))
+
+
+def _without_fields(composite: Composite, names: Container[str]) -> Composite:
+    stays = [name not in names for name in composite.names]
+    domains = tuple(compress(composite.domains, stays))
+    return replace(
+        composite,
+        names=tuple(compress(composite.names, stays)),
+        types=tuple(compress(composite.types, stays)),
+        domains=domains if any(domains) else (),
+    )
+
+
 def convert_column(catalog: Catalog, table: int, column: int, composite: Composite) -> Change:
     """Gives a column the type's new fields. Those that have kept their names keep their values."""
 
@@ -74,7 +111,9 @@ def convert_column(catalog: Catalog, table: int, column: int, composite: Composi
         return composed(composite) if type_.element is None else array(changed(type_.element))
 
     before = catalog.table(table).column_by_id(column)
-    of = without_domain_checks(catalog.table(table), before)
+    of = catalog.table(table)
+    for waiting in of.columns[of.columns.index(before) :]:  # the later ones still have values with the old fields
+        of = without_domain_checks(of, waiting) if _is_of(waiting, composite.id) else of
     after = replace(before, type=changed(before.type))
     conversion = StoredExpression("", plan.Cast(after.type, plan.Column(before.type, before.id, before.name)))
     change = alteration.change_type(

@@ -51,7 +51,13 @@ class Default(NamedTuple):
     column: Column | None = None
 
 
-Part = Column | Default | Check | ForeignKey | Index | Trigger | Policy
+class Field(NamedTuple):
+    """A field of a composite type."""
+
+    name: str
+
+
+Part = Column | Field | Default | Check | ForeignKey | Index | Trigger | Policy
 _WITHOUT_IDS = frozenset({Column, objects.StoredExpression, plan.Column, plan.Literal})  # the most common nodes
 SPARE_MENTIONS = 1000  # of objects that are gone, which mentions() may keep
 BY_NAME = -1  # in mentions(): some relation or extension
@@ -69,7 +75,7 @@ class Dependency(NamedTuple):
     def describe(self) -> str:
         owner = describe(self.owner)
         match self.part:
-            case Column(name=name):
+            case Column(name=name) | Field(name=name):
                 return f"column {name} of {owner}"
             case Default(column=column):
                 return "default value for " + (f"column {column.name} of {owner}" if column else owner)
@@ -159,8 +165,11 @@ def _parts(item: CatalogObject) -> Iterator[tuple[Part | None, object, Sequence[
         yield None, item.type, ()
         yield Default(), item.default, ()
         yield from ((check, check, ()) for check in item.checks)
+    elif isinstance(item, Composite):
+        for position, name in enumerate(item.names):
+            yield Field(name), item.types[position], item.domains[position : position + 1]
     else:
-        yield None, item, item.domains if isinstance(item, Function | Composite) else ()
+        yield None, item, item.domains if isinstance(item, Function) else ()
 
 
 def used_by(catalog: Catalog, database: int, definition: object, search_path: Sequence[str]) -> set[int]:

@@ -24,7 +24,7 @@ from phantomdb.core.catalog.dependencies import (
     without_keys_to,
 )
 from phantomdb.core.catalog.kinds import describe
-from phantomdb.core.catalog.kinds.dependencies import BY_NAME, Default, Dependency, dependencies, mentions
+from phantomdb.core.catalog.kinds.dependencies import BY_NAME, Default, Dependency, Field, dependencies, mentions
 from phantomdb.core.catalog.objects import (
     CatalogObject,
     Check,
@@ -47,8 +47,7 @@ from phantomdb.core.catalog.triggers import drop_trigger
 from phantomdb.core.catalog.triggers import uses_column as trigger_uses
 from phantomdb.core.catalog.views import with_default
 from phantomdb.core.catalog.work import Change, DropRange, RowWork
-from phantomdb.core.errors.statements import DependentObjects, FeatureNotSupported
-from phantomdb.core.types import Composite
+from phantomdb.core.errors.statements import DependentObjects
 
 _RELATIONS = frozenset(get_args(Relation))
 
@@ -68,8 +67,6 @@ def drop_objects(
     others = [item for number, item in doomed.items() if number not in named and number not in automatic]
     dependents = [*map(describe, others), *map(Dependency.describe, lost_parts)]
     require_cascade(cascade, ", ".join(map(describe, named.values())), list(dict.fromkeys(dependents)))
-    for item in others:
-        _require_no_lost_field(item, doomed)
 
     work: list[RowWork] = []
     for reason in lost_parts:
@@ -81,7 +78,8 @@ def drop_objects(
         if isinstance(item, Table):
             work += map(DropRange, item.stored_ids)
             work += [] if item.cap is None else [DropRange(item.cap.log)]
-    return Change(catalog, tuple(work))
+    change = _drop_fields(catalog, lost_parts)
+    return Change(change.catalog, (*work, *change.work))
 
 
 class _Users:
@@ -153,14 +151,17 @@ def _with_dependents(
     return doomed, reasons
 
 
-def _require_no_lost_field(item: CatalogObject, doomed: Container[int]) -> None:
-    """CASCADE would take the whole type and its columns, where PostgreSQL takes the one field of the domain."""
-    if isinstance(item, Composite) and item.schema not in doomed:
-        for name, domain in zip(item.names, item.domains, strict=False):
-            if domain in doomed:
-                raise FeatureNotSupported(
-                    f"CASCADE does not drop a field; first: ALTER TYPE {item.name} DROP ATTRIBUTE {name}"
-                )
+def _drop_fields(catalog: Catalog, lost_parts: Sequence[Dependency]) -> Change:
+    """Drops the parts that are fields. This comes last, so that only the tables that stay are rewritten."""
+    lost: dict[int, set[str]] = defaultdict(set)
+    for reason in lost_parts:
+        if isinstance(reason.part, Field):
+            lost[reason.owner.id].add(reason.part.name)
+    if not lost:
+        return Change(catalog)
+    from phantomdb.core.catalog.composites import drop_fields
+
+    return drop_fields(catalog, lost)
 
 
 def _require_no_identity(catalog: Catalog, reason: Dependency) -> None:

@@ -63,7 +63,6 @@ def test_a_new_condition_tests_the_stored_parts(db: phantomdb.Database) -> None:
 @pytest.mark.parametrize(
     "statement",
     [
-        "DROP DOMAIN positive CASCADE",
         "CREATE DOMAIN several AS positive[]",
         "CREATE FUNCTION f(positive[]) RETURNS int LANGUAGE sql AS 'SELECT 1'",
     ],
