@@ -1,17 +1,18 @@
 """What the stored definitions of a role may call.
 
 A call that the admin has stored in a view, default, check, index or policy needs no grant. One that a role has stored
-needs that role's EXECUTE, when it is defined and whenever it is used.
+needs that role's EXECUTE, when it is defined and whenever it is used. Once EXECUTE has been revoked from PUBLIC,
+whoever uses the definition needs it as well, as in PostgreSQL.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 
 from msgspec import Struct
 from msgspec.structs import astuple
 
-from phantomdb.core.access.rights import Rights, rights_of
+from phantomdb.core.access.rights import Rights, denied, rights_of
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.domain_values import domains_inside
 from phantomdb.core.catalog.objects import Function, Owned, StoredExpression, Support, Table
@@ -65,6 +66,34 @@ def require_calls_of_domains(catalog: Catalog, type_: Type, domain: int | None =
     for item in map(catalog.get, domains_inside(catalog, type_, domain)):
         if isinstance(item, Owned):
             require_calls(catalog, item)
+
+
+def revoked_calls(catalog: Catalog, rights: Rights, definition: object) -> list[Function]:
+    """Returns the functions in a definition that were revoked from PUBLIC, and that the role may not execute."""
+    if not catalog.has_functions:
+        return []
+    called = filter(None, (function_of(catalog, call) for call in calls_in(definition)))
+    return [function for function in called if function.is_revoked and not rights.may("execute", function)]
+
+
+def require_unrevoked(catalog: Catalog, rights: Rights, definition: object) -> None:
+    """Raises InsufficientPrivilege if there are revoked_calls()."""
+    for function in revoked_calls(catalog, rights, definition):
+        raise denied(function)
+
+
+def require_unrevoked_in_row(catalog: Catalog, rights: Rights, table: Table, given: Container[int] | None) -> None:
+    """Does require_unrevoked() for what is computed for a written row. `given` has the columns of a new row that do not
+    take their defaults; it is None for a changed row."""
+    key = "revoked calls", table.id
+    if key not in rights.cache:
+        rights.cache[key] = bool(revoked_calls(catalog, rights, table))
+    if not rights.cache[key]:
+        return
+    require_unrevoked(catalog, rights, table.checks)
+    if given is not None:
+        computed = [column.generated or column.default for column in table.columns if column.id not in given]
+        require_unrevoked(catalog, rights, (*computed, table.indexes))
 
 
 def _require(catalog: Catalog, rights: Rights, definition: object, seen: set[int]) -> None:

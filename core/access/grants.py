@@ -16,6 +16,7 @@ from phantomdb.core.catalog.objects import (
     TEMPORARY_SCHEMA,
     Database,
     DefaultGrant,
+    Function,
     Grant,
     Grantable,
     Schema,
@@ -24,6 +25,8 @@ from phantomdb.core.catalog.objects import (
 )
 from phantomdb.core.errors.statements import DependentObjects
 from phantomdb.core.roles import PUBLIC
+
+_OF_ALL = Grant(PUBLIC, "execute")
 
 
 def with_grants(
@@ -54,6 +57,9 @@ def with_grants_on(
             raise DependentObjects("dependent privileges exist", detail="Use CASCADE to revoke them too.")
     if isinstance(item, Usage):
         return with_usage(catalog, replace(item, grants=after))
+    if isinstance(item, Function) and item.is_revoked is are_granted and _OF_ALL in grants:
+        item = replace(item, is_revoked=not are_granted)
+        catalog = catalog.with_object(item)
     return catalog if after == before else catalog.with_object(replace(item, grants=after))
 
 
@@ -93,7 +99,8 @@ def with_default_grants(
     implied = [
         replace(one, grant=without_option(one.grant), is_revoked=True)
         for one in defaults
-        if _is_implied(one) and (are_granted or not one.grant.is_grantable)
+        if (_is_implied(one) or (one.grant == _OF_ALL and not one.schema))
+        and (are_granted or not one.grant.is_grantable)
     ]
     after += [one for one in item.default_grants if one.is_revoked and one not in implied]
     after += [] if are_granted else dict.fromkeys(implied)

@@ -18,10 +18,15 @@ from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core.access.calls import require_calls, require_calls_of_writes
+from phantomdb.core.access.calls import (
+    require_calls,
+    require_calls_of_writes,
+    require_unrevoked,
+    require_unrevoked_in_row,
+)
 from phantomdb.core.access.rights import owner_rights, rights_of
 from phantomdb.core.access.values import Lifter, Row, SessionValues, run_values
-from phantomdb.core.catalog.dependencies import index_columns_of
+from phantomdb.core.catalog.dependencies import index_columns_of, parts
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function, Policy, StoredExpression, Table, View
 from phantomdb.core.catalog.views import shown_rows, view_below
 from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidObjectDefinition
@@ -103,7 +108,7 @@ class Guard:
         was nothing to add."""
         for part in walk(statement):
             function = self.catalog.get(plan.called_routine(part) or 0)
-            if isinstance(function, Function) and function.is_definer:
+            if isinstance(function, Function) and (function.is_definer or function.is_revoked):
                 self.rights.require("execute", function)
             if isinstance(part, plan.Lock):
                 self._locks.update({lock.key.id: lock for lock in part.rows})
@@ -301,6 +306,7 @@ class Guard:
         self._used.add(view.id)
         self.rights.require_current(view)
         require_calls(self.catalog, view, view.query)
+        require_unrevoked(self.catalog, self._of_session, view.query)
         if (reader := self._reader_in(view)) is not None:
             with self._with_rights(reader):
                 for number, positions in view.reads:
@@ -345,7 +351,10 @@ class Guard:
                 writer.require(privilege, table, columns)
         for given in _inserted(change):
             self.rights.require_sequences(table, given)
+            require_unrevoked_in_row(self.catalog, self.rights, table, given)
         if not isinstance(change, plan.Delete):
+            require_unrevoked_in_row(self.catalog, self.rights, table, None)
+            require_unrevoked(self.catalog, self.rights, _assigned_defaults(table, change))
             require_calls_of_writes(self.catalog, table)
         else:
             require_calls(self.catalog, table, table.triggers)
@@ -388,6 +397,7 @@ class Guard:
         while current is not None:
             self._used.add(current.id)
             require_calls(self.catalog, current, current.query)
+            require_unrevoked(self.catalog, self._of_session, tuple(shown_rows(current).conditions))
             positions = shown_rows(current).positions()
             if writer is not None:
                 with self._with_rights(writer):
@@ -502,6 +512,7 @@ class Guard:
 
     def _condition(self, stored: StoredExpression, column: Callable[[int], plan.Column]) -> plan.Expression:
         """The condition of a policy over the given columns. Its subqueries are read with the role's rights."""
+        require_unrevoked(self.catalog, self._of_session, stored)
         condition, own = stored.bound, facts(stored.bound).columns
         if facts(condition).traits & SUBQUERY:
             outer = {part.id: part for part in walk(condition) if isinstance(part, plan.Column) and part.id in own}
@@ -615,6 +626,13 @@ def _needs(table: Table, change: plan.Change, named: set[int]) -> list[tuple[str
             )
     read += _named(table, seen, named)
     return [*needs, ("select", read)] if read else needs
+
+
+def _assigned_defaults(table: Table, change: plan.Change) -> tuple[StoredExpression | None, ...]:
+    """The defaults that a change names, as in SET token = DEFAULT."""
+    assignments = [part for part in parts(change) if isinstance(part, plan.Assignment)]
+    targets = {item.target for item in assignments if isinstance(item.expression, plan.Default)}
+    return tuple([column.default for column in table.columns if column.id in targets])
 
 
 def _inserted(change: plan.Change) -> list[set[int]]:

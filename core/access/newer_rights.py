@@ -18,7 +18,16 @@ from phantomdb.core.catalog.kinds.dependencies import used_by
 from phantomdb.core.catalog.objects import CatalogObject, RoleDefinition, Table, View
 from phantomdb.core.errors import RetryableConflict
 
-_FIELDS = ("grants", "usages", "owned_by", "has_row_security", "forces_row_security", "policies", "is_definer")
+_FIELDS = (
+    "grants",
+    "usages",
+    "owned_by",
+    "has_row_security",
+    "forces_row_security",
+    "policies",
+    "is_definer",
+    "is_revoked",
+)
 
 
 def with_newer_rights(catalog: Catalog, start: Catalog, newest: Catalog) -> Catalog:

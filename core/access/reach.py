@@ -110,7 +110,7 @@ def _nameable(catalog: Catalog, rights: Rights, database: Database) -> Iterator[
         yield schema
         for items in (catalog.relations(schema.id), catalog.functions(schema.id)):
             for item in sorted(items, key=lambda item: item.name):
-                # A sequence takes no USAGE on its schema.
+                # A default reaches its sequence without USAGE on the schema.
                 if isinstance(item, Sequence) or rights.may_use(item):
                     yield item
 

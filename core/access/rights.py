@@ -237,7 +237,7 @@ class Rights:
         `columns` is empty, the privilege on any one column is enough."""
         if self.may(privilege, item):
             return
-        if isinstance(item, Function):
+        if isinstance(item, Function) and not item.is_revoked:
             raise denied(item, "PUBLIC may not execute a new function here; its owner can GRANT EXECUTE on it.")
         if columns is not None and isinstance(item, Table | View):
             named = list(columns)

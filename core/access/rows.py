@@ -12,7 +12,7 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Any, NoReturn, cast
 
 from phantomdb.core._ext.rows.row_changes import set_checks
-from phantomdb.core.access.calls import require_calls_of_writes
+from phantomdb.core.access.calls import require_calls_of_writes, require_unrevoked_in_row
 from phantomdb.core.access.guard import Guard, Guarded
 from phantomdb.core.access.rights import Rights, rights_of
 from phantomdb.core.catalog.dependencies import index_columns_of
@@ -293,6 +293,7 @@ class GuardedWriter(TableWriter):
         given = [column.id for column, value in zip(table.columns, values, strict=True) if value is not DEFAULT]
         self._rights.require("insert", table, given)
         self._rights.require_sequences(table, given)
+        require_unrevoked_in_row(self._shared.catalog, self._rights, table, given)
         return self._checked(super().insert, values)
 
     def update(self, row_key: bytes, old: Row, values: Sequence[object]) -> Row | None:
@@ -301,6 +302,7 @@ class GuardedWriter(TableWriter):
         self._rights.require(
             "update", self._table, [columns[position].id for position in changed if columns[position].generated is None]
         )
+        require_unrevoked_in_row(self._shared.catalog, self._rights, self._table, None)
         if self._stored(row_key, "update") is None:
             return None
         return self._checked(super().update, row_key, old, values)

@@ -8,6 +8,7 @@ ids.
     p | id         the counter that the last RESTART of this sequence has made             (sequences.py)
     f | id         field types that GraphQL shows of a collection
     g | id         a database's grants on types and languages                               (storage.py)
+    x | id         EXECUTE on this function was revoked from PUBLIC                         (storage.py)
     d | token      the version that an open transaction has made; deleted before its commit    (storage.py)
 
 Rows of tables and entries of indexes have another prefix, followed by the id (core/tables/layout.py).
@@ -29,6 +30,7 @@ RESTART_COUNTERS: Final = b"p"
 UPKEEP: Final = b"u"
 SHOWN_FIELDS: Final = b"f"
 USAGES: Final = b"g"
+REVOKED: Final = b"x"
 DRAFTS: Final = b"d"
 
 ID_BYTES: Final = 4
@@ -60,6 +62,10 @@ def restart_counter_key(sequence: int) -> bytes:
 
 def usages_key(database: int) -> bytes:
     return USAGES + database.to_bytes(ID_BYTES, "big")
+
+
+def revoked_key(function: int) -> bytes:
+    return REVOKED + function.to_bytes(ID_BYTES, "big")
 
 
 def upkeep_key(table: int) -> bytes:

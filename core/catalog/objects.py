@@ -726,6 +726,8 @@ class Function(PublicStruct, frozen=True):
     rows: float | None = None
     # The positions of a procedure's OUT parameters, from 0. CALL has an argument for each, so `modes` says INOUT.
     out_positions: tuple[int, ...] = ()
+    # EXECUTE was revoked from PUBLIC in so many words, so calls in definitions need it, too: core/access/calls.py
+    is_revoked: bool = False
 
     @property
     def signature(self) -> str:

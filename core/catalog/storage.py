@@ -36,6 +36,7 @@ from phantomdb.core.catalog.keys import (
     CATALOG_PREFIX,
     OBJECTS,
     RESTART_COUNTERS,
+    REVOKED,
     STATISTICS,
     USAGES,
     VERSION_KEY,
@@ -46,6 +47,7 @@ from phantomdb.core.catalog.keys import (
     object_key,
     restart_counter_key,
     restart_key,
+    revoked_key,
     shown_fields_key,
     statistics_key,
     upkeep_key,
@@ -104,6 +106,9 @@ def load(reader: Reader, new_id: Callable[[], int], decoded: dict[bytes, object]
     for key, data in reader.scan(RESTART_COUNTERS, after(RESTART_COUNTERS)):
         if isinstance(sequence := objects.get(int.from_bytes(key[1:], "big")), Sequence):
             objects[sequence.id] = replace(sequence, restart_counter=int.from_bytes(data, "big"))
+    for key, _ in reader.scan(REVOKED, after(REVOKED)):
+        if isinstance(function := objects.get(int.from_bytes(key[1:], "big")), Function):
+            objects[function.id] = replace(function, is_revoked=True)
     for key, data in reader.scan(USAGES, after(USAGES)):
         if isinstance(database := objects.get(int.from_bytes(key[1:], "big")), Database):
             apart = decode(data, Database)
@@ -143,7 +148,7 @@ def _save_objects(
         old, item = before.objects.get(number), catalog.objects.get(number)
         touched |= {key.target for key in set.union(*changed_keys(old, item))}
         _mark_upkeep(keys, number, old, item)
-        item = _save_usages(keys, old, _save_restart_counter(keys, old, item))
+        item = _save_usages(keys, old, _save_restart_counter(keys, old, _save_revoked(keys, old, item)))
         if item is not None:
             keys.put(object_key(number), encode(item))
             continue
@@ -178,6 +183,18 @@ def _save_restart_counter(
         return replace(item, restart_counter=0)
     if isinstance(old, Sequence) and old.restart_counter:
         keys.delete(restart_counter_key(old.id))
+    return item
+
+
+def _save_revoked(
+    keys: TransactionKeySpace, old: CatalogObject | None, item: CatalogObject | None
+) -> CatalogObject | None:
+    """Stores a function's `is_revoked` in a row of its own, which earlier releases pass over. Returns the rest."""
+    if isinstance(item, Function) and item.is_revoked:
+        keys.put(revoked_key(item.id), b"")
+        return replace(item, is_revoked=False)
+    if isinstance(old, Function) and old.is_revoked:
+        keys.delete(revoked_key(old.id))
     return item
 
 

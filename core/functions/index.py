@@ -765,6 +765,7 @@ NAMES: dict[str, set[str]] = {
         "pg_get_userbyid",
         "pg_has_role",
         "row_security_active",
+        "usable name",
     },
     "query.functions.scores": {
         "<@>",

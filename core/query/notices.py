@@ -6,6 +6,7 @@ from typing import Self
 
 # PostgreSQL's levels, from the least to the most urgent. INFO is always sent.
 SEVERITIES = ("DEBUG", "LOG", "NOTICE", "WARNING", "ERROR", "INFO")
+RECENT_COUNT = 16  # notices among which a repeated one is looked for
 
 
 class Notice(str):
@@ -32,6 +33,12 @@ class Notice(str):
 
 def warning(text: str, sqlstate: str = "01000") -> Notice:
     return Notice(text, "WARNING", sqlstate)
+
+
+def warn_once(notices: list[str], text: str) -> None:
+    """Adds a warning to those of a statement, unless it has just been given, as for the row before."""
+    if text not in notices[-RECENT_COUNT:]:
+        notices.append(warning(text))
 
 
 class Muted(Notice):

@@ -81,6 +81,14 @@ def _replace(text: str, old: str, new: str) -> str:
     return re.sub(re.escape(old), lambda _: new, text, flags=re.IGNORECASE) if old else text
 
 
+def _replace_by_template(text: str, old: str, new: str) -> str:
+    """The extension calls regexp_replace(), so a backslash in `new` has its meaning there, and '' is everywhere."""
+    if old and "\\" not in new:
+        return _replace(text, old, new)
+    replaced: str = _of_text("regexp_replace", TEXT, TEXT, TEXT, TEXT).python(text, re.escape(old), new, "gi")
+    return replaced
+
+
 def _split_part(text: str, separator: str, number: int) -> str:
     part: str = _of_text("split_part", TEXT, TEXT, INT).python(_replace(text, separator, separator), separator, number)
     return part
@@ -126,6 +134,6 @@ for _name, _place in {
     _define(_name, _like, _with_flag(_like.python, _place))
 
 _define("strpos", _of_text("strpos", TEXT, TEXT), _strpos)
-_define("replace", _of_text("replace", TEXT, TEXT, TEXT), _replace)
+_define("replace", _of_text("replace", TEXT, TEXT, TEXT), _replace_by_template)
 _define("split_part", _of_text("split_part", TEXT, TEXT, INT), _split_part)
 _define("translate", _of_text("translate", TEXT, TEXT, TEXT), _translate)

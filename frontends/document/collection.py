@@ -201,7 +201,8 @@ class Collection:
                 return several[0] if several else None
         with self.find(wanted, *arguments, **named).limit(-1) as cursor:
             core = self._runner.session(named.get("session"))
-            return core.backend.run(core, "documents", f"{self.name}.find", next, cursor, None)
+            found: list[Document] = core.backend.run(core, "documents", f"{self.name}.find", list, cursor)
+            return found[0] if found else None
 
     @_statement
     def count_documents(

@@ -231,8 +231,16 @@ class SqlSession(KnownTexts, BaseSqlSession):
                 self._plans.require_syntax(statements)
         except QueryError as error:
             self.session.backend.note_failure(self.session, "sql", text, error.code)
+            self._warn_if_transaction_goes_on()
             raise
         return statements
+
+    def _warn_if_transaction_goes_on(self) -> None:
+        """Some errors come before their statement runs. They fail a transaction of BEGIN only over PostgreSQL's
+        protocol, since programs of released versions may catch them and commit."""
+        state = self.session.transaction_state
+        if state.has_begun and not state.is_failed and not self.configuration.converts_text:
+            self.session.warn("the transaction goes on after this error, and COMMIT stores its other changes")
 
     def _listed(self, text: str) -> LongLists | None:
         """Returns the text with parameters for its long lists, or None if it has no such lists or is of a kind that
@@ -438,7 +446,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
             if kind in CHANGES and parse.change_at_cursor(statement.node) is not None:
                 from phantomdb.frontends.sql.utility import cursors
 
-                return self.run(*cursors.at_current(self, statement, parameters))
+                return cursors.note_missed_row(self, self.run(*cursors.at_current(self, statement, parameters)))
             if kind == "SelectStmt" or kind in CHANGES:
 
                 def work(bound: BoundStatement) -> Result:
@@ -455,6 +463,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
             return utility.run(self, statement, parameters)
         except QueryError as error:
             statement.placed(error)
+            self._warn_if_transaction_goes_on()
             raise
         except RecursionError:
             raise StatementTooComplex from None

@@ -6,6 +6,9 @@ def records_end(data: Buffer, delimiter: int, quote: int, only_first: bool = Fal
     """(the end of the last whole record of `data`, or of the first; the offset of a quote that is still open, or -1;
     whether that quote is certainly never closed)."""
 
+def inner_quote(records: bytes, delimiter: int, quote: int) -> int:
+    """The offset of the first quote that stands inside a cell and outside of quotes, or -1."""
+
 class PlainCells:
     def __init__(self, delimiter: int, quote: int, has_escapes: bool, is_padded: bool, escape: int = ...) -> None: ...
     def read(self, data: bytes) -> bytes: ...

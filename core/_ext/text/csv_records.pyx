@@ -53,6 +53,21 @@ def records_end(const unsigned char[::1] data not None, unsigned char delimiter,
     return end, opened if state == IN_QUOTES else -1, is_certain
 
 
+def inner_quote(bytes records not None, unsigned char delimiter, unsigned char quote):
+    """The offset of the first quote that stands inside a cell and outside of quotes, or -1."""
+    cdef const unsigned char *text = records
+    cdef Py_ssize_t size = len(records), at = 0
+    cdef const void *found = memchr(text, quote, size)
+    cdef bint is_quoted = False
+    while found != NULL:
+        at = <const unsigned char *> found - text
+        if at and not is_quoted and text[at - 1] not in (delimiter, quote, 10, 13):
+            return at
+        is_quoted = not is_quoted
+        found = memchr(text + at + 1, quote, size - at - 1)
+    return -1
+
+
 cdef class PlainCells:
     """Rewrites other programs' CSV to RFC 4180 as a stream, keeping cells and line numbers.
 

@@ -264,7 +264,7 @@ def _default_grants(context: VirtualContext) -> Iterator[Row]:
         of_all = [Grant(PUBLIC, "usage")] if default.kind == "type" and not default.schema else []
         grants = found.setdefault((default.schema, default.kind, creator), of_all + of_owner)
         if default.is_revoked:
-            grants.remove(default.grant)
+            grants[:] = [grant for grant in grants if grant != default.grant]
         else:
             grants.append(default.grant)
     for (schema, kind, creator), grants in found.items():

@@ -10,6 +10,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import (
     DEFAULT_SCHEMA,
     CatalogObject,
+    Function,
     Grant,
     Owned,
     RoleDefinition,
@@ -79,9 +80,9 @@ def role_with_oid(catalog: Catalog, number: int) -> str | None:
 def acl_of(catalog: Catalog, item: CatalogObject, column: int = 0) -> list[str] | None:
     """The rights on an object or its column; None: those of acldefault()."""
     stored = catalog.get(item.id)  # a partition is shown as a table
-    if not isinstance(stored, Securable) or (
-        stored.grants is None and not (isinstance(stored, Schema) and stored.name == DEFAULT_SCHEMA)
-    ):
+    is_public = isinstance(stored, Schema) and stored.name == DEFAULT_SCHEMA
+    is_revoked = isinstance(stored, Function) and stored.is_revoked
+    if not isinstance(stored, Securable) or (stored.grants is None and not is_public and not is_revoked):
         return None
     grants = [grant for grant in grants_of(stored) if grant.column == column]
     if column:

@@ -9,7 +9,7 @@ not counted in messages).
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from phantomdb.core.errors.statements import CharacterNotInRepertoire
 from phantomdb.core.files.detection.encodings import wide_encoding
@@ -18,7 +18,12 @@ from phantomdb.core.files.values import Batch
 
 
 def batches_of(
-    path: str, form: FileFormat, names: Sequence[str], is_named: bool, report: Report | None = None
+    path: str,
+    form: FileFormat,
+    names: Sequence[str],
+    is_named: bool,
+    report: Report | None = None,
+    warn: Callable[[str], None] | None = None,
 ) -> tuple[Sequence[str], Iterator[Batch]]:
     """(columns, rows) of a file. Text and CSV are matched by position, other formats by name: these return only the
     columns that the file has, unless `is_named`. `report` is called with the bytes read so far. May raise
@@ -32,7 +37,7 @@ def batches_of(
     if form.kind == "csv":
         from phantomdb.core.files.formats.csv import batches
 
-        return names, batches(path, form, names, report)
+        return names, batches(path, form, names, report, warn=warn)
     if form.kind == "jsonl":
         from phantomdb.core.files.formats import json
 

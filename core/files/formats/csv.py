@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial, reduce
 from typing import IO, TYPE_CHECKING, NoReturn
 
-from phantomdb.core._ext.text.csv_records import PlainCells, records_end
+from phantomdb.core._ext.text.csv_records import PlainCells, inner_quote, records_end
 from phantomdb.core.errors.statements import BadFileFormat, CharacterNotInRepertoire
 from phantomdb.core.files.files import BLOCK_BYTES, FileFormat, Report, match_header, opened, right_width
 from phantomdb.core.files.values import Batch
@@ -226,9 +226,10 @@ def batches(
     names: Sequence[str],
     report: Report | None = None,
     dropped: Callable[[int], None] | None = None,
+    warn: Callable[[str], None] | None = None,
 ) -> Iterator[Batch]:
-    """Reads a CSV file in batches. `dropped` is called with the number of empty rows skipped. May raise BadFileFormat
-    or CharacterNotInRepertoire."""
+    """Reads a CSV file in batches. `dropped` is called with the number of empty rows skipped, and `warn` for the first
+    cell that PostgreSQL reads otherwise. May raise BadFileFormat or CharacterNotInRepertoire."""
     first = first_record(path, file_format)
     if not first or not names:
         return
@@ -249,6 +250,12 @@ def batches(
                 end = records_end(block, ord(file_format.delimiter), ord(file_format.quote), True)[0] or len(block)
                 line += count_lines(block[:end])
                 block, is_header_pending = block[end:], False
+            if warn and (at := inner_quote(block, ord(file_format.delimiter), ord(file_format.quote))) >= 0:
+                warn(
+                    f"line {line + count_lines(block[:at])}: a quote inside a cell is stored, where PostgreSQL begins "
+                    "a quoted part; quote the whole cell, with no blank before it"
+                )
+                warn = None
             if block and (len(cells) == 1 or block.strip(b"\r\n")):
                 yield from _batch(block, line, file_format, names, cells, dropped)
 

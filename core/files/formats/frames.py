@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.errors.statements import DatatypeMismatch
+from phantomdb.core.errors.statements import CharacterNotInRepertoire, DatatypeMismatch
 from phantomdb.core.files.column_names import unique_names
 from phantomdb.core.files.values import json_text
 from phantomdb.core.values import Interval
@@ -39,6 +39,7 @@ def reader_of(data: Any) -> pa.RecordBatchReader:
             data = _table_of_dicts(data)
         if _is_pandas(data):
             data = pa.Table.from_pandas(_exact_frame(data))
+        _require_whole_names(data)
         reader = pa.RecordBatchReader.from_stream(data)
     except (pa.ArrowInvalid, pa.ArrowTypeError, pa.ArrowNotImplementedError, OverflowError) as error:
         raise DatatypeMismatch(f"Arrow cannot take the data: {', '.join(map(str, error.args))}") from None
@@ -47,6 +48,19 @@ def reader_of(data: Any) -> pa.RecordBatchReader:
         return reader
     schema = pa.schema(field.with_name(name) for field, name in zip(reader.schema, names, strict=True))
     return pa.RecordBatchReader.from_batches(schema, (batch.rename_columns(names) for batch in reader))
+
+
+def _require_whole_names(data: object) -> None:
+    """Arrow's C interface ends a name at U+0000, so the values would go to another column or field."""
+    import pyarrow as pa
+
+    schema = getattr(data, "schema", None)
+    fields = list(schema) if isinstance(schema, pa.Schema) else []
+    for field in fields:  # which grows
+        fields += [field.type.field(position) for position in range(field.type.num_fields)]
+    for name in schema if isinstance(schema, Mapping) else [field.name for field in fields]:  # polars has a mapping
+        if "\0" in name:
+            raise CharacterNotInRepertoire(f"the name {name!r} has the character U+0000; rename that column or field")
 
 
 def _table_of_dicts(rows: Sequence[Mapping[Any, object]]) -> pa.Table:

@@ -243,9 +243,12 @@ def _require_loading(session: Session, table: Table) -> bool:
         raise FeatureNotSupported(
             "COPY FROM and loads are not supported with row-level security; use INSERT", table=table.name
         )
-    if rights is not None:
-        rights.require("insert", table, ())
-    return rights is None or rights.is_free_in(table)
+    if rights is None:
+        return True
+    from phantomdb.core.access.calls import revoked_calls
+
+    rights.require("insert", table, ())
+    return rights.is_free_in(table) and not revoked_calls(session.catalog, rights, table)
 
 
 def _stoppable(batches: Iterable[Batch]) -> Iterator[Batch]:

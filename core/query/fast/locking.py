@@ -191,6 +191,7 @@ def _may_lock(session: SessionState) -> bool:
     return (
         (transaction is None or (transaction.renews and not transaction.is_programs))
         and session.identity.may_write
+        and not session.transaction_state.is_declared_read_only
         and (transaction or store).term.leads
         and not (session.call_stack.depth or store.is_attached or store.engine.has_rules)
         and ((routing := store.engine.routing) is None or not routing.router.has_older_nodes())

@@ -13,15 +13,16 @@ from typing import Any
 
 from phantomdb.core import context
 from phantomdb.core.access.privileges import PRIVILEGES
-from phantomdb.core.access.rights import Rights, column_ids, memberships, rights_of
+from phantomdb.core.access.rights import Rights, column_ids, memberships, rights_of, usable_schemas
 from phantomdb.core.access.roles import require_grantable, require_role
 from phantomdb.core.access.usages import language_usage, type_usage
-from phantomdb.core.catalog.objects import Securable, Table, Usage, View
+from phantomdb.core.catalog.catalog import relation_named
+from phantomdb.core.catalog.objects import Securable, Sequence, Table, Usage, View
 from phantomdb.core.catalog.system import lookup, oids
 from phantomdb.core.catalog.system.ownership import current_rights, is_role, quoted, role_oids, role_with_oid
 from phantomdb.core.catalog.system.types import LISTED_TYPES
 from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedColumn, UndefinedObject
-from phantomdb.core.functions.registry import FunctionKind, Overload, Volatility, register
+from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Volatility, register, scalar
 from phantomdb.core.functions.text.quoting import parse_ident
 from phantomdb.core.query.functions.object_names import define, function_oid
 from phantomdb.core.roles import PREDEFINED, PUBLIC, Role, role_named
@@ -224,6 +225,31 @@ _define("has_tablespace_privilege", lambda rights, _space, _text: rights.role is
 _define("has_language_privilege", _has_language)
 _define("has_parameter_privilege", _has_parameter)
 _define("pg_has_role", _has_role)
+
+
+def _usable_name(name: object) -> object:
+    """Raises InsufficientPrivilege if a text or an oid names a sequence only in a schema that is closed to the role."""
+    catalog, running = lookup.catalog(), context.current()
+    if isinstance(name, str) and isinstance(running.role, str) and (database := catalog.database(running.database)):
+        path = *usable_schemas(catalog, running.role, running.database, running.search_path), *running.search_path
+        if (relation := relation_named(catalog, database.id, path, name)) is not None:
+            current_rights(catalog).require_use(relation)
+    elif isinstance(name, int) and isinstance(sequence := lookup.relation(name), Sequence):
+        current_rights(catalog).require_use(sequence)
+    return name
+
+
+scalar(
+    "usable name",
+    (Like.ELEMENT,),
+    Like.ELEMENT,
+    _usable_name,
+    None,
+    "the name of a relation, or an error if the role may not use its schema",
+    volatility=Volatility.STABLE,
+    is_internal=True,
+    shown_as="{0}",
+)
 
 
 def _has_policies(named: int | str) -> bool:

@@ -450,6 +450,24 @@ class Session(DefiningSession):
         if error.detail and (rights := self.identity.limited_rights(rows.catalog)) is not None:
             _access("rows").hide_values(error, rights, rows.catalog)
 
+    def end_probe(self, rows: RowTransaction) -> None:
+        """Ends a probe() whose rows were read. What the functions of policies have written is committed, as after a
+        query. May raise RetryableConflict."""
+        transaction = rows.transaction
+        try:
+            if transaction.is_open and transaction.core.write_count:
+                with self.context(rows.unguarded):
+                    self._run_deferred(rows.unguarded)
+                transaction.commit()
+        finally:
+            transaction.rollback()
+
+    def warn(self, text: str) -> None:
+        """Adds a warning to the notices of the running statement, once."""
+        from phantomdb.core.query.notices import warn_once
+
+        warn_once(self.notices, text)
+
     def _run_deferred(self, rows: RowTransaction) -> None:
         try:
             rows.check_deferred()

@@ -62,25 +62,34 @@ def all_tables(session: Session) -> Iterator[RowTransaction]:
         return
     snapshot = session.probe()
     try:
-        yield session.rows_of(snapshot)
+        rows = session.rows_of(snapshot)
+        yield rows
+        session.end_probe(rows)
     finally:
         snapshot.rollback()
 
 
 class Reading:
     """The documents at one snapshot, for a `with` block; None if the collection does not exist. `release`
-    gives the snapshot up."""
+    gives the snapshot up; `finish` does that instead if the block has come to its end."""
 
-    __slots__ = ("_documents", "_release")
+    __slots__ = ("_documents", "_finish", "_release")
 
-    def __init__(self, documents: Documents | None, release: Callable[[], object] | None) -> None:
-        self._documents, self._release = documents, release
+    def __init__(
+        self,
+        documents: Documents | None,
+        release: Callable[[], object] | None,
+        finish: Callable[[], object] | None = None,
+    ) -> None:
+        self._documents, self._release, self._finish = documents, release, finish
 
     def __enter__(self) -> Documents | None:
         return self._documents
 
-    def __exit__(self, *_: object) -> None:
-        if self._release is not None:
+    def __exit__(self, error: type[BaseException] | None, *_: object) -> None:
+        if error is None and self._finish is not None:
+            self._finish()
+        elif self._release is not None:
             self._release()
 
 
@@ -127,7 +136,7 @@ class CollectionRunner:
             documents = documents_of(core, rows, table)
         documents.check = check_of(core, max_time_ms)
         if snapshot is not None:
-            return Reading(documents, snapshot.rollback)
+            return Reading(documents, snapshot.rollback, None if rows is None else partial(core.end_probe, rows))
         assert rows is not None
         core.transaction_state.open_reads.append(rows)
         return Reading(documents, partial(core.transaction_state.open_reads.remove, rows))

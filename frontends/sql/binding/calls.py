@@ -157,6 +157,14 @@ def bind_call(binder: BaseExpressionBinder, body: pg.FuncCall) -> plan.Expressio
         if type_ is None or not values[0].type.is_text:
             raise
         return binder.builder.cast(values[0], type_, position=position)  # a function has the type's name, too
+    if names.rights is not None and isinstance(call, plan.Call) and call.overload.names_relation:
+        from phantomdb.frontends.sql.binding.sequence_names import with_checked_name
+
+        call = with_checked_name(names, call)
+    if name == "populate_record":
+        from phantomdb.core.catalog.domain_values import within_domains
+
+        call = within_domains(names.catalog, call)
     return catalog_types.of_call(binder.builder, name, values, call)
 
 
@@ -219,7 +227,10 @@ def _spelled(
         if is_untyped(value):  # PostgreSQL prefers this type
             value = builder.cast(value, TIMESTAMPTZ)
         return builder.call("at time zone", [value, zone], position)
-    return builder.call("strpos" if name == "position" else name, binder.bind_all(arguments), position)
+    values = binder.bind_all(arguments)
+    if name == "position":  # unlike strpos(), it heeds the case of a citext
+        name, values = "strpos", [builder.cast(one, TEXT) if one.type.name == "citext" else one for one in values]
+    return builder.call(name, values, position)
 
 
 def _written_items(node: pg.Node) -> list[pg.Node]:

@@ -353,6 +353,8 @@ class FromBinder:
 
     def _sequence(self, sequence: SequenceObject, alias: str) -> FromItem:
         """Returns the state of a sequence, as one row."""
+        if (rights := self.queries.names.rights) is not None:
+            rights.require_use(sequence)
         tree, named = table_function(self.builder, "sequence state", [plan.Literal(BIGINT, sequence.id)], alias, None)
         return FromItem(tree, Scope([Relation(alias, named)], self.outer))
 

@@ -167,6 +167,13 @@ class QueryBinder(BaseQueryBinder):
         item: pg.CommonTableExpr,
     ) -> tuple[plan.CommonTable, tuple[str, ...]]:
         position = item.get("location")
+        if "withClause" in body:
+            raise FeatureNotSupported(
+                f'WITH before the UNION of recursive query "{name}"; list its queries before "{name}"',
+                position=position,
+            )
+        if "lockingClause" in body:
+            raise FeatureNotSupported("FOR UPDATE and FOR SHARE in a recursive query", position=position)
         if any(name in body for name in _MODIFIERS):
             raise FeatureNotSupported("ORDER BY, LIMIT and OFFSET in a recursive query", position=position)
         first = self.resolve_types(self._query(body["larg"], outer))

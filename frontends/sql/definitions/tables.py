@@ -427,24 +427,11 @@ def bind_create_as(ddl: DdlContext, node: pg.CreateTableAsStmt) -> None:
     else:
         ddl.definition.tag = "SELECT"
         ddl.definition.steps.append(Fill(insert))
-    if models := _columns_of_domains(
-        ddl.names.catalog, plan.Query(query.plan, tuple(query.names), tuple(query.columns))
-    ):
+    from phantomdb.frontends.sql.definitions.result_domains import columns_of_domains
+
+    shown = plan.Query(query.plan, tuple(query.names), tuple(query.columns))
+    if models := columns_of_domains(ddl.names, query_node, shown):
         ddl.add(lambda catalog: _with_domains(catalog, schema, name, models))
-
-
-def _columns_of_domains(catalog: Catalog, query: plan.Query) -> dict[int, Column]:
-    """Returns the stored columns with domains that a query shows, by their numbers in it."""
-    from phantomdb.core.catalog.system.oids import id_of
-    from phantomdb.core.catalog.system.origins import origins
-
-    return {
-        number: column
-        for number, (table, stored) in enumerate(origins(query), 1)
-        if table and isinstance(source := catalog.get(id_of(table)), Table)
-        for column in source.columns
-        if column.id == stored and (column.domain or column.element_domain)
-    }
 
 
 def _with_domains(catalog: Catalog, schema: int, name: str, models: dict[int, Column]) -> Change:

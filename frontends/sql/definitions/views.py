@@ -80,6 +80,10 @@ def bind_create_view(ddl: DdlContext, node: pg.ViewStmt) -> None:
     )
     definition = replace(definition, check_option=chosen.check_option, is_barrier=chosen.is_barrier)
     _require_updatable(definition, location_of(node["query"]))
+    if ddl.rights is not None and ddl.names.database.usages:
+        from phantomdb.frontends.sql.definitions.result_domains import require_usage
+
+        require_usage(ddl.names, ddl.rights, node["query"], definition.query)
     temporary = ddl.names.catalog.schema(ddl.names.database.id, TEMPORARY_SCHEMA)
     is_temporary = temporary is not None and any(
         getattr(ddl.names.catalog.get(number), "schema", None) == temporary.id for number in ddl.names.used

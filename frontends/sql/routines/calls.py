@@ -144,7 +144,8 @@ def _require_aggregate_call(function: Function, call: pg.FuncCall) -> None:
 
 def require_execute(binder: BaseExpressionBinder, function: Function) -> None:
     """Raises InsufficientPrivilege unless the function may be called. A function of the admin may call another without
-    a grant, and one of a role with that role's. The caller needs one itself if the called function has more rights."""
+    a grant, and one of a role with that role's. The caller needs one itself if the called function has more rights,
+    or was revoked from PUBLIC."""
     names = binder.queries.names
     needed = [names.rights] if names.routine is None or function.is_definer else []
     if names.routine is not None and names.routine.owned_by:
@@ -154,6 +155,8 @@ def require_execute(binder: BaseExpressionBinder, function: Function) -> None:
     for rights in filter(None, needed):
         rights.require_use(function)
         rights.require("execute", function)
+    if function.is_revoked and names.rights is not None:
+        names.rights.require("execute", function)
     if function.owned_by and names.checks_calls:
         from phantomdb.core.access.calls import require_calls
 

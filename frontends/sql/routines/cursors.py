@@ -147,4 +147,5 @@ class ChangeAtCursor(EmbeddedStatement):
         name = self._name if self._cursor is None else _name_in(frame, self._cursor.variable)
         frame.values[self._key.slot] = cursors.current_key(frame.sql, name, self._table)
         frame.types[self._key.slot] = BYTES
-        return super().run(frame)
+        result, row_type = super().run(frame)
+        return cursors.note_missed_row(frame.sql, result), row_type

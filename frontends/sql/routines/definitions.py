@@ -321,7 +321,14 @@ def create_function(catalog: Catalog, ddl: DdlContext, function: Function, may_r
         if old.language and _unheeded(old) != _unheeded(function):
             hint = "a domain counts as its base type here, and oid as bigint; use two names if both are needed"
             ddl.notice(warning(f'function "{old.name}" with other types of parameters is replaced: {hint}'))
-        function = replace(function, comment=old.comment, id=old.id, grants=old.grants, owned_by=old.owned_by)
+        function = replace(
+            function,
+            comment=old.comment,
+            id=old.id,
+            grants=old.grants,
+            is_revoked=old.is_revoked,
+            owned_by=old.owned_by,
+        )
         change = with_replaced(ddl, catalog, function)
     else:
         raise DuplicateFunction(f'function "{function.name}" already exists with same argument types')

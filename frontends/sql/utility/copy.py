@@ -309,7 +309,7 @@ def _load(
             names: Sequence[str] = wanted
             batches = binary_batches(path, names, _types(table, names), file_format.encoding)
         else:
-            names, batches = batches_of(path, file_format, wanted, bool(columns))
+            names, batches = batches_of(path, file_format, wanted, bool(columns), warn=sql.session.warn)
         batches = _filtered(sql, statement, table, names, batches)
         if isinstance(named, View) and named.partition is not None:
             from phantomdb.frontends.sql.partitions.rows import checked

@@ -320,6 +320,13 @@ def at_current(sql: BaseSqlSession, statement: Statement, parameters: Parameters
     return keyed, [*parameters, key]
 
 
+def note_missed_row(sql: BaseSqlSession, result: Result) -> Result:
+    """Warns if a change WHERE CURRENT OF has found no row. PostgreSQL would follow it to another primary key."""
+    if not result.row_count:
+        sql.session.warn("WHERE CURRENT OF changed no row; a cursor does not follow a row to a new primary key")
+    return result
+
+
 def _fetch(sql: BaseSqlSession, node: pg.FetchStmt) -> Result:
     """Runs FETCH and MOVE. Raises UndefinedCursor or CursorNotScrollable."""
     cursor = find(sql, node["portalname"])

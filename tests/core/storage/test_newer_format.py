@@ -47,6 +47,7 @@ def test_every_class_and_field_is_released_or_known_to_be_newer() -> None:
     released = {tag: set(names) for tag, *names in map(str.split, lines)}
     released["Sequence"].add("restart_counter")  # it is stored in a row of its own, never in the object
     released["Database"].add("usages")  # likewise
+    released["Function"].add("is_revoked")  # likewise
     assert (
         set(codec._tags().values()) - released.keys() - {"Usage"}
         == newer._CLASSES | newer._CLASSES_5 | newer._CLASSES_6

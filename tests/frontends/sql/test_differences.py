@@ -1,0 +1,94 @@
+"""A statement stores what PostgreSQL 15 stores, or warns that it does not."""
+
+import io
+
+import pyarrow as pa
+import pytest
+
+import phantomdb
+from phantomdb.errors import CharacterNotInRepertoire, FeatureNotSupported
+from tests.support.tables.notes import state_of
+
+
+@pytest.fixture
+def session():
+    with phantomdb.open(":memory:") as db, db.session() as session:
+        session.sql("""CREATE TABLE t (id int PRIMARY KEY, name text, marks int[]); INSERT INTO t VALUES (1);
+            CREATE DOMAIN positive AS int CHECK (VALUE > 0)""")
+        yield session
+
+
+def has_warned(session, words):
+    return [notice.severity for notice in session.notices if words in notice] == ["WARNING"]
+
+
+def test_cascade_drops_a_field_and_keeps_the_other_values(session):
+    session.sql("""CREATE TYPE mood AS ENUM ('up'); CREATE TYPE entry AS (m mood, note text, n positive, ms mood[]);
+        CREATE TABLE diary (m mood, one entry, many entry[]);
+        INSERT INTO diary VALUES ('up', '(up,kept,1,)', ARRAY['(up,too,2,{up})'::entry])""")
+    assert state_of(session, "DROP TYPE mood") == "2BP01"
+    session.sql("DROP TYPE mood CASCADE")
+    assert session.sql("TABLE diary").fetchall() == [("(kept,1)", ["(too,2)"])]
+    assert state_of(session, "UPDATE diary SET one.n = 0") == "23514"
+    session.sql("DROP DOMAIN positive CASCADE")
+    assert session.sql("TABLE diary").fetchall() == [("(kept)", ["(too)"])]
+
+
+def test_a_table_from_a_query_has_the_domain_of_a_cast(session):
+    session.sql("CREATE TABLE made AS SELECT 1::positive AS a, *, 2::positive AS z FROM t; UPDATE made SET id = 0")
+    assert state_of(session, "UPDATE made SET a = 0") == state_of(session, "UPDATE made SET z = 0") == "23514"
+
+
+def test_extensions_compute_what_they_do_in_postgresql(session):
+    session.sql("CREATE EXTENSION citext; CREATE EXTENSION hstore; CREATE TYPE lot AS (n positive)")
+    query = r"SELECT position('A'::citext IN 'ba'::citext), replace('a.bc'::citext, '.B'::citext, '<\&>'::citext)"
+    assert session.sql(query).fetchall() == [(0, "a<.b>c")]
+    assert state_of(session, "SELECT populate_record(NULL::lot, 'n=>0')") == "23514"
+
+
+def test_an_array_that_would_not_begin_at_one_gives_a_warning(session):
+    for subscript in (1, 1, 3, 3, 1):
+        session.sql("UPDATE t SET marks = NULL")
+        session.sql("UPDATE t SET marks[?] = 7 WHERE id = 1", [subscript])
+        assert has_warned(session, "begins at 1") is (subscript == 3)
+    session.sql("DO 'DECLARE a int[]; BEGIN a[2] := 1; END'")
+    assert has_warned(session, "begins at 1")
+
+
+@pytest.mark.parametrize(("cell", "is_odd"), [(b' "cup"', True), (b'5" disk', True), (b'"5"" disk,"', False)])
+def test_copy_warns_of_a_quote_inside_a_cell(session, cell, is_odd):
+    session.sql("COPY t (id, name) FROM ? (FORMAT csv)", [io.BytesIO(b'"2",""\n3,' + cell + b"\n")])
+    assert has_warned(session, "line 2: a quote") is is_odd
+
+
+@pytest.mark.parametrize("mode", ["BEGIN READ ONLY", "SET default_transaction_read_only = on"])
+def test_a_lock_in_a_read_only_transaction_gives_a_warning(session, mode):
+    session.sql(mode)
+    for _ in range(3):
+        session.sql("SELECT name FROM t WHERE id = 1 FOR UPDATE")
+        assert has_warned(session, "read-only")
+
+
+@pytest.mark.parametrize("text", ["SELEC", "SET nothing = 1", "FETCH nothing", "SELECT 1 / 0"])
+def test_an_error_fails_the_transaction_or_says_that_it_goes_on(session, text):
+    session.sql("BEGIN")
+    state_of(session, text)
+    assert has_warned(session, "goes on") is not session.transaction_state.is_failed
+
+
+def test_a_cursor_that_has_lost_its_row_gives_a_warning(session):
+    session.sql("BEGIN; DECLARE c CURSOR FOR SELECT * FROM t FOR UPDATE; FETCH c")
+    for is_lost in (False, True):
+        session.sql("UPDATE t SET id = id + 1 WHERE CURRENT OF c")
+        assert has_warned(session, "changed no row") is is_lost
+
+
+def test_with_before_a_recursive_union_is_refused_by_its_name(session):
+    with pytest.raises(FeatureNotSupported, match="WITH before the UNION"):
+        session.sql("WITH RECURSIVE r AS (WITH a AS (SELECT 1) TABLE a UNION TABLE r) TABLE r")
+
+
+@pytest.mark.parametrize("data", [pa.table({"a\0b": [1]}), pa.table({"a": [{"b\0c": 1}]}), [{"a\0b": 1}]])
+def test_a_load_does_not_cut_a_name_at_nul(data):
+    with phantomdb.open(":memory:") as db, pytest.raises(CharacterNotInRepertoire):
+        db.load("made", data, create=True)
