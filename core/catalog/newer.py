@@ -107,6 +107,7 @@ _FIELDS_5 = {
 }
 _CLASSES_6: frozenset[str] = frozenset()
 _FIELDS_6 = {
+    **dict.fromkeys(("plan.Insert", "plan.Update", "plan.Delete"), frozenset({"is_of_partition"})),
     "Database": frozenset({"collation", "lc_collate", "lc_ctype"}),
     "Collation": frozenset({"overrides_default"}),
     "Table": frozenset({"stemmer"}),

@@ -13,8 +13,7 @@ from phantomdb.core.catalog.objects import Function
 from phantomdb.core.errors.statements import DatatypeMismatch, UndefinedObject
 from phantomdb.core.plans import plan
 from phantomdb.core.values import BIGINT, BOOL, RECORD, VOID, Kind, Type, array, composed, record
-from phantomdb.core.values.bounds import FROM_ZERO, with_bounds_of
-from phantomdb.core.values.coercion import without_parameters
+from phantomdb.core.values.coercion import FROM_ZERO, with_bounds_of, without_parameters
 
 
 class Parameter(NamedTuple):

@@ -31,7 +31,6 @@ from phantomdb.core.functions.properties import Digits, Operation, Source
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.values import BOOL, Kind, Type, coercion
-from phantomdb.core.values.bounds import with_bounds_of
 
 
 class FunctionKind(StrEnum):
@@ -484,7 +483,7 @@ def _fit(overload: Overload, types: Sequence[Type], free: Sequence[bool]) -> tup
     if result is None:
         return None
     if overload.keeps_bounds or overload.operation is Operation.COALESCE:
-        result = with_bounds_of(next((type_ for type_ in types if type_.element is not None), result), result)
+        result = coercion.with_bounds_of(next((one for one in types if one.element is not None), result), result)
     declared = overload
     if overload.columns_of is not None:
         if (columns := overload.columns_of(wanted)) is None:

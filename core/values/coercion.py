@@ -307,3 +307,14 @@ def product_of_digits(a: Type, b: Type) -> Type:
 
 def _decimal(precision: int, scale: int) -> Type:
     return decimal(precision, scale) if precision <= MAX_DECIMAL_PRECISION else NUMERIC
+
+
+# The name of an array type that counts from 0, as TG_ARGV does. Values are plain lists, so the type carries the bound.
+FROM_ZERO = "from zero"
+
+
+def with_bounds_of(given: Type, declared: Type) -> Type:
+    """The type of a variable, parameter or result whose value comes from one of type `given`."""
+    if declared.element is None or (given.name == FROM_ZERO) is (declared.name == FROM_ZERO):
+        return declared
+    return replace(declared, name=FROM_ZERO) if given.name == FROM_ZERO else array(declared.element)

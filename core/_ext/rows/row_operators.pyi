@@ -149,5 +149,5 @@ class SubqueryRows:
 
     def __init__(self, root: Operator, outputs: Iterable[int], limit: int, is_correlated: bool) -> None: ...
     def __call__(self, row: Sequence[object]) -> list[tuple[Any, ...]]: ...
-    def __iter__(self) -> Iterator[tuple[Any, ...]]:
+    def __iter__(self) -> Iterator[tuple[object, ...]]:
         """All rows, each computed when it is asked for."""

@@ -70,7 +70,8 @@ def has_effects_in_query(change: plan.Change) -> bool:
         if isinstance(source, plan.Values):
             return False
         if isinstance(source, plan.Project):
-            source, values = source.input, [*values, *[item.expression for item in source.items]]
+            values += [item.expression for item in source.items]
+            source = source.input
     return bool(facts(source).traits & EFFECTS) or any(map(_needs_query, walk(tuple(values))))
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -21,7 +21,8 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import COMMON, LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import outputs
 from phantomdb.core.query.changes.compile import compile_change
-from phantomdb.core.query.changes.together import Changes, Frame, Row
+from phantomdb.core.query.changes.together import Changes, Frame
+from phantomdb.core.query.result import Row
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, Detail, PhysicalNode, Preparer
 
 if TYPE_CHECKING:
@@ -113,7 +114,7 @@ def _run(
     assert caller is not None
     session, rows = caller
     session.identity.require_writing("change rows")
-    source: Iterable[tuple[Any, ...]] | None = read_source
+    source: Iterable[Row] | None = read_source
     if read_source is not None and not program.is_interleaved:
         source = read_source(frame)
     readers = [subquery.reader(frame) for subquery in subqueries]

@@ -424,7 +424,7 @@ class Assembly:
         shared = self._shared[frozenset(columns)] = _SharedRow(rows, columns)
         return shared.reader(columns[0], runs=True)
 
-    def _subquery(self, subquery: plan.Subquery, columns: Mapping[int, int]) -> Callable[[Any], list[Any]]:
+    def _subquery(self, subquery: plan.Subquery, columns: Mapping[int, int]) -> ReadRows:
         """Creates the rows of a subquery in an expression; all `columns` are in the frame."""
         physical, is_correlated = self._subplan(subquery)
         if physical in self._volatile:

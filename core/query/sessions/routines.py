@@ -22,7 +22,7 @@ from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, Function, Table
 from phantomdb.core.catalog.signatures import instance_of, needs_instance
 from phantomdb.core.errors.statements import FeatureNotSupported, ObjectInUse, ReadOnlyTransaction, UndefinedFunction
 from phantomdb.core.query.sessions.earlier_view import EarlierView
-from phantomdb.core.values.bounds import FROM_ZERO
+from phantomdb.core.values.coercion import FROM_ZERO
 
 if TYPE_CHECKING:
     from random import Random

@@ -22,10 +22,9 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.query.fast.attempts import NeedsSession
 from phantomdb.core.query.result import Result, Row
 from phantomdb.core.values import RECORD, TEXT, Composite, Type, array, composed
-from phantomdb.core.values.bounds import with_bounds_of
 from phantomdb.core.values.casts import caster, fields_of, keeps_values, output_text, record_of
 from phantomdb.core.values.coercion import Context as CastContext
-from phantomdb.core.values.coercion import can_cast
+from phantomdb.core.values.coercion import can_cast, with_bounds_of
 from phantomdb.frontends.sql._ext.frames import FrameFields
 from phantomdb.frontends.sql.routines.checks import check_widths
 

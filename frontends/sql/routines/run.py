@@ -33,7 +33,7 @@ from phantomdb.core.roles import Role
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.types.polymorphic import is_polymorphic
 from phantomdb.core.values import BOOL, INT, OID, RECORD, TEXT, VOID, Composite, Type, Value, array, composed
-from phantomdb.core.values.bounds import FROM_ZERO
+from phantomdb.core.values.coercion import FROM_ZERO
 from phantomdb.frontends.sql._ext.function_runs import FunctionRuns
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding import clauses as c
