@@ -42,6 +42,7 @@ nav:
       - changelog.md
   - Data and queries:
       - data/sql.md
+      - data/routines.md
       - data/indexes.md
       - data/ranges.md
       - data/collations.md
@@ -96,6 +97,7 @@ nav:
       - reference/api.md
       - reference/plugin.md
       - reference/statements.md
+      - reference/postgresql-differences.md
       - reference/functions.md
       - reference/extensions.md
       - reference/errors.md
