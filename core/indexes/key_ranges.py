@@ -158,10 +158,13 @@ def _is_one_value(term: KeyTerm) -> bool:
 
 
 def _answered(terms: list[KeyTerm], type_: Type, recorded: str) -> list[KeyTerm]:
-    """The terms that a part answers rightly. That is all of them, unless its keys have an outdated format."""
+    """The terms that a part answers rightly. That is all of them, unless its keys have an outdated format, or go by
+    code point for patterns."""
     if recorded == key_format(type_):
         return terms
-    return [term for term in terms if term.operator == "="] if finds_equal(type_, recorded) else []
+    if not finds_equal(type_, recorded):
+        return []
+    return [term for term in terms if term.operator == "=" or (type_.is_text and not term.side.type.has_key)]
 
 
 def _is_in_order(type_: Type, recorded: str) -> bool:

@@ -20,6 +20,7 @@ from phantomdb.core.indexes.key_ranges import key_type, range_access
 from phantomdb.core.indexes.keys import OrderedKeys, picker
 from phantomdb.core.indexes.layout import IndexLayout, compiled
 from phantomdb.core.indexes.method import IndexMethod
+from phantomdb.core.indexes.terms import is_for_patterns
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import columns_of
 from phantomdb.core.types.keys import key_format
@@ -35,7 +36,12 @@ class Ordered(IndexMethod):
     name = "ordered"
 
     def key_formats(self, index: Index, table: Table) -> tuple[str, ...] | None:
-        formats = tuple([key_format(key_type(part, table, index.is_multi_key)) for part in index.columns])
+        formats = tuple(
+            [
+                "" if is_for_patterns(part, table) else key_format(key_type(part, table, index.is_multi_key))
+                for part in index.columns
+            ]
+        )
         return formats if any(formats) else ()
 
     def layout(self, index: Index, table: Table, positions: dict[int, int]) -> IndexLayout:

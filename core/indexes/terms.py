@@ -32,11 +32,13 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.functions.properties import RANGE_COMPARISONS, Operation
 from phantomdb.core.functions.registry import resolve
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.collations import BY_CODE_POINT, under
 from phantomdb.core.plans.conditions import branches, conjunction, conjuncts
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import NULL, SUBQUERY, VOLATILE, facts, is_computed_once
 from phantomdb.core.plans.rewrite import substitute
 from phantomdb.core.support.pattern import pattern
+from phantomdb.core.types import Context, unchanged
 from phantomdb.core.values import (
     ANY,
     BIGINT,
@@ -92,6 +94,8 @@ class KeyTerm(Struct, frozen=True):
 
     def is_about(self, part: IndexColumn, is_multi_key: bool, table: Table) -> bool:
         """Whether an index that has this part can answer the term."""
+        if part.operator_class and is_for_patterns(part, table) and (text := _by_code_point(self.side)) is not None:
+            return replace(self, side=text).is_about(part, is_multi_key, table)
         if part.path:
             return (
                 self.path == part.path
@@ -210,6 +214,8 @@ def _like(
     escapes = [item.value for item in escape if isinstance(item, plan.Literal) and isinstance(item.value, str)]
     if len(escapes) < len(escape) or any(len(letter) > 1 or letter in ("%", "_") for letter in escapes):
         return
+    if side.type.collation is not None and side.type.collation.is_default:
+        side = under(column_of(side) or side, BY_CODE_POINT)
     if not is_fixed(pattern, sources) or side.type.has_key or side.type.is_padded:
         return
     for operator, name in ((">=", "like start"), ("<", "like end")):
@@ -540,12 +546,45 @@ def elements_of(array: plan.Expression) -> Sequence[plan.Expression]:
     return [plan.Literal(element, value) for value in values] if len(values) <= MOST_ELEMENTS else ()
 
 
+def is_for_patterns(part: IndexColumn, table: Table) -> bool:
+    """Whether text_pattern_ops puts a part's keys in the order of code points, in place of the database's locale."""
+    if part.operator_class not in ("text_pattern_ops", "varchar_pattern_ops"):
+        return False
+    type_ = part.type_in(table)
+    return type_.collation is not None and type_.collation.is_default and type_.is_canonical
+
+
+def _by_code_point(side: plan.Expression) -> plan.Expression | None:
+    """The text that `side` puts under COLLATE "C", without another change."""
+    if isinstance(side, plan.Cast) and side.type.collation == BY_CODE_POINT:
+        inner = side.argument
+        return inner if inner.type.is_text and _has_room(side.type, inner.type) else None
+    return None
+
+
 def column_of(side: plan.Expression) -> plan.Column | None:
     """The column that `side` is, or converts to a wider type of the same kind."""
     inner = side.argument if isinstance(side, plan.Cast) else side
-    if isinstance(inner, plan.Column) and inner.type.kind is side.type.kind and _has_room(side.type, inner.type):
+    if isinstance(inner, plan.Column) and (inner is side or _keeps_values(inner.type, side.type)):
         return inner
     return None
+
+
+def _keeps_values(source: Type, target: Type) -> bool:
+    """Whether a cast leaves every value what it is. That the types are stored alike does not tell: a cast from inet to
+    cidr drops the host, and one from text to macaddr changes the spelling."""
+    if source == target:
+        return True
+    if source.kind is not target.kind or source.is_padded != target.is_padded:
+        return False
+    if source.element is not None and target.element is not None:
+        return _keeps_values(source.element, target.element)
+    if source.is_primitive and target.is_primitive:
+        return not target.has_modifiers if target.kind is Kind.INTERVAL else _has_room(target, source)
+    if target.has_modifiers or (cast := target.data_type.find_cast(source)) is None:
+        return False
+    is_subtype = cast.context is Context.IMPLICIT and source.has_key and have_same_keys(source, target)  # cidr, inet
+    return is_subtype or (cast.explicitly or cast.convert) is unchanged
 
 
 _WIDE = {TEXT: ("text",), INT: ("int2", "int4"), BIGINT: ("int2", "int4", "int8")}  # and the families within each

@@ -63,7 +63,7 @@ class BaseQueryBinder(ABC):
         self.without_returning: set[int] = set()  # the numbers of changes in WITH that cannot be read
         self.untyped: dict[int, plan.Literal | plan.Parameter] = {}  # output columns that were quoted literals
         self.asks_system_columns = False  # the text names ctid or xmax
-        self.makes_table = False  # its outputs declare the columns of a new table or view
+        self.makes_table = False  # its outputs declare the columns of a new table or view, or the fields of a record
         self.stars: Stars | None = None  # filled for a caller that sets it
         self.variables: Variables | None = None  # of the routine that the statement belongs to
         self.calls_routines = False  # it may call a user's function
@@ -192,7 +192,10 @@ class BaseExpressionBinder(ABC):
         """Returns an operand of one of BY_BYTES under COLLATE "C". Raises UndefinedFunction if it is no text."""
         if not (is_untyped(operand) or operand.type.is_text or operand.type.name == "citext"):
             raise UndefinedFunction(f"operator does not exist: {operator} for {operand.type}", position=position)
-        return self.builder.collate(operand, self.queries.names.collation([{"String": {"sval": "C"}}]), position)
+        collation = self.queries.names.collation([{"String": {"sval": "C"}}])
+        if is_untyped(operand):  # it must still take the type of the other side
+            collation = replace(collation, overrides_default=False)
+        return self.builder.collate(operand, collation, position)
 
     def sort_key(self, node: pg.Node, expression: plan.Expression | None = None) -> plan.SortKey:
         """Binds an item of ORDER BY; `expression`: its value, if that is bound already."""
