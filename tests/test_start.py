@@ -56,7 +56,7 @@ STATEMENT = {
     "core.errors": "statements",
     "core.functions": "index json properties registry",
     "core.functions.json": "twins",
-    "core.plans": "builder collations conditions evaluate facts locks plan recursion rewrite set_calls",
+    "core.plans": "builder collations conditions evaluate facts locks members plan recursion rewrite set_calls",
     "core.query": "engine execution fast functions live planning query_executor repetition result rows sessions",
     "core.query.fast": "attempts control dependencies parameters plans prepared queries statements",
     "core.query.live": "queries",

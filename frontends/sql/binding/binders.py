@@ -20,6 +20,7 @@ from phantomdb.core._ext.text.parse_trees import are_alike
 from phantomdb.core.errors.statements import FeatureNotSupported, StatementTooComplex, UndefinedFunction
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder, is_untyped
+from phantomdb.core.plans.members import with_names_shown
 from phantomdb.core.support.long_calls import check_call
 from phantomdb.core.values import BOOL, Type
 from phantomdb.frontends.sql.binding.clauses import Clause
@@ -115,7 +116,7 @@ class BaseQueryBinder(ABC):
 
     def statement(self, node: pg.Node) -> plan.Query | plan.Change:
         """Binds a whole query, or a change of rows."""
-        return self.resolve_types(self.bind(node)) if "SelectStmt" in node else self.change(node)
+        return with_names_shown(self.resolve_types(self.bind(node)) if "SelectStmt" in node else self.change(node))
 
     def subquery(self, node: pg.Node, binder: BaseExpressionBinder) -> plan.Query:
         """Binds a query inside an expression; it may name columns of the scope that the expression stands in."""
