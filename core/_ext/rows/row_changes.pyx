@@ -44,9 +44,9 @@ cdef inline tuple values_of(tuple expressions, list row):
     return tuple([expression.value(row) for expression in expressions])
 
 
-cpdef int require_unchanged(RowWriter writer, bytes row_key, uint64_t mark) except -1:
+cpdef int require_unchanged(RowWriter writer, bytes row_key, uint64_t mark, warn=None) except -1:
     """Refuses to update a row that a trigger or function has written since `mark`: the new values were computed before
-    that, and would undo its change."""
+    that, and would undo its change. With `warn` it calls that instead."""
     cdef bytes key = writer.format.prefix + row_key
     cdef const char *data = PyBytes_AS_STRING(key)
     cdef size_t size = PyBytes_GET_SIZE(key)
@@ -55,7 +55,9 @@ cpdef int require_unchanged(RowWriter writer, bytes row_key, uint64_t mark) exce
     if status < 0:
         raise_status(status)
     if status and version.ts > mark and version.kind != KIND_DELETE:
-        raise writer.rules.changed_meanwhile()
+        if warn is None:
+            raise writer.rules.changed_meanwhile()
+        warn()
     return 0
 
 
@@ -257,8 +259,10 @@ cdef class RowUpdate(RowChange):
 
     cdef bint needs_key              # false: only records change
     cdef uint32_t *fields            # see fields_to_overwrite()
+    cdef object warn                 # see require_unchanged()
 
-    def __init__(self, Operation operation not None, numbers, tuple returning=None, tuple returned=()):
+    def __init__(self, Operation operation not None, numbers, tuple returning=None, tuple returned=(), warn=None):
+        self.warn = warn
         self.prepare((operation,), numbers, returning, returned)
         self.needs_key = (operation.sets_key or operation.has_steps or returning is not None or operation.indexes
                           or operation.parents or operation.children or operation.after_row)
@@ -283,7 +287,7 @@ cdef class RowUpdate(RowChange):
             if not writer.read_row(row[width], row[width + 1], work):
                 continue
             if work.is_disturbed:
-                require_unchanged(writer, row[width], mark)
+                require_unchanged(writer, row[width], mark, self.warn)
             if writer.update_row(self.operation, row[width], row, True, work):
                 count += 1
                 if results is not None:

@@ -79,6 +79,10 @@ class _Compiler:
         self.expressions: list[plan.Expression] = []
         self.is_interleaved = effects.is_interleaved(statement, catalog, of_with)
         self.has_late_calls = self.is_interleaved and not effects.has_effects_in_query(statement)
+        has_calls_in_query = self.is_interleaved and (of_with or not self.has_late_calls)
+        self.warn = (
+            effects.warn_of_changed_row if has_calls_in_query and (traits_of(statement) | of_with) & WRITES else None
+        )
         self.has_stable_calls = False  # in RETURNING or ON CONFLICT
 
     # ---------------------------------------------------------------- the statements
@@ -155,7 +159,7 @@ class _Compiler:
         )
         change: RowChange
         if isinstance(statement, plan.Update):
-            change = RowUpdate(self.updating(assignments), self.numbers, *returned)
+            change = RowUpdate(self.updating(assignments), self.numbers, *returned, self.warn)
         else:
             self.operations.append((self.rules.deleting(), []))
             change = RowDelete(self.rules.deleting(), self.numbers, *returned)
@@ -212,7 +216,7 @@ class _Compiler:
             condition, *values = self.over_items(expressions)
             ordered = self.with_defaults(values, expressions[1:], clause.assignments)
             clauses.append(Clause(clause.is_matched, condition, self.merging(clause), ordered))
-        return self.program(RowMerge(self.rules, clauses), key=0)
+        return self.program(RowMerge(self.rules, clauses, self.warn), key=0)
 
     def merging(self, clause: plan.MergeClause) -> Operation | None:
         if clause.action is plan.MergeAction.NOTHING:

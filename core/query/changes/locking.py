@@ -150,7 +150,7 @@ def _take(lock: plan.RowLock, layout: TableLayout, key: bytes, mode: RowMode) ->
     if session.repetition is not None:
         for part, is_new in zip(parts, are_new, strict=True):
             session.repetition.note_lock(part, is_new=is_new)
-    session.transaction_state.note_lock(rows, parts[0])
+    session.transaction_state.note_lock(rows, parts[0], guards_calls=has_waited)
     _require_current(session, rows, lock, parts, has_waited=has_waited)
     if transaction.holder.is_programs and not transaction.is_pessimistic:  # it may lose the lock: LockHolder.displace()
         rows.validate_row(parts)

@@ -15,11 +15,12 @@ from msgspec.structs import replace
 from phantomdb.core import context
 from phantomdb.core._ext.rows.row_operators import INNER, FunctionRows, NestedLoop, Operator, ValuesRows
 from phantomdb.core._ext.rows.statement_reads import EarlierRows
+from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.functions.properties import RANGE_COMPARISONS, Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import COMMON, LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
-from phantomdb.core.plans.rewrite import outputs
+from phantomdb.core.plans.rewrite import outputs, walk
 from phantomdb.core.query.changes.compile import compile_change
 from phantomdb.core.query.changes.together import Changes, Frame
 from phantomdb.core.query.result import Row
@@ -132,6 +133,14 @@ def _run(
 # -------------------------------------------------------------------- scans
 
 
+def _functions(among: Iterable[object]) -> set[int | str]:
+    """The ids or names of the users' functions that are called."""
+    calls = [part for part in among if isinstance(part, plan.Call)]
+    return {
+        plan.called_routine(call) or call.name for call in calls if plan.called_routine(call) or plan.calls_python(call)
+    }
+
+
 def earlier_scan(
     preparer: Preparer,
     node: plan.Scan,
@@ -142,23 +151,30 @@ def earlier_scan(
     computed before the scan if they are the same for all its rows, and else above it."""
     own, operands = facts(node).created, list[plan.Item]()
 
+    def may_write(expression: plan.Expression) -> bool:
+        """The functions of the table's indexes are IMMUTABLE, and the scan must get them to use these indexes."""
+        if (traits := facts(expression).traits & _MAY_WRITE) != ROUTINE:
+            return bool(traits)
+        called = _functions(walk(expression))
+        return not (called and called <= _functions(parts(preparer.catalog.table(node.table).indexes)))
+
     def is_operand(argument: plan.Expression) -> bool:
         return not facts(argument).traits & VOLATILE and own.isdisjoint(facts(argument).columns)
 
     def computed(argument: plan.Expression) -> plan.Expression:
-        if not facts(argument).traits & _MAY_WRITE:
+        if not may_write(argument):
             return argument
         operands.append(plan.Item(plan.extra_column(argument.type, "subquery"), argument))
         return operands[-1].column
 
     below, above = list[plan.Expression](), list[plan.Expression]()
     for condition in conditions:
-        if not facts(condition).traits & _MAY_WRITE:
+        if not may_write(condition):
             below.append(condition)
         elif (
             isinstance(condition, plan.Call)
             and condition.operation in _INDEXED
-            and all(is_operand(part) or not facts(part).traits & _MAY_WRITE for part in condition.arguments)
+            and all(is_operand(part) or not may_write(part) for part in condition.arguments)
         ):
             below.append(replace(condition, arguments=tuple(map(computed, condition.arguments))))
         else:

@@ -63,3 +63,21 @@ def test_the_function_may_lock_rows_as_in_earlier_releases(db: phantomdb.Databas
     session.sql("BEGIN READ ONLY")
     assert session.sql("SELECT locked(1), n FROM wide WHERE id = 1 FOR UPDATE").fetchall() == [(-7, -7)]
     session.close()
+
+
+def test_an_update_warns_of_a_row_that_its_condition_has_changed(db: phantomdb.Database) -> None:
+    with db.session() as session:
+        session.sql("INSERT INTO wide VALUES (1, 7)")
+        session.sql("UPDATE wide SET filler = 'done' WHERE negated(id) > 0")
+        assert ["may undo that change" in notice for notice in session.notices] == [True]
+        assert session.sql("TABLE wide").fetchall() == [(1, -7, "done")]
+
+
+def test_a_scan_between_writes_uses_an_index_over_a_function(db: phantomdb.Database) -> None:
+    db.sql("""CREATE FUNCTION share(integer) RETURNS integer LANGUAGE plpgsql IMMUTABLE
+            AS 'BEGIN RETURN 1000 / $1; EXCEPTION WHEN division_by_zero THEN RETURN 0; END';
+        INSERT INTO wide SELECT i, i FROM generate_series(0, 200) i; CREATE INDEX by_share ON wide (share(n))""")
+    text = "SELECT negated(i), (SELECT id FROM wide WHERE share(n) = 1000 / i) FROM generate_series(1, 2) i"
+    assert "by_share" in str(db.sql(f"EXPLAIN {text}").fetchall())
+    assert db.sql(text).fetchall() == [(1, 1), (2, 2)]
+    assert db.sql("SELECT negated(3), (SELECT count(*) FROM wide WHERE share(n) + 0 < 0)").fetchall() == [(3, 2)]

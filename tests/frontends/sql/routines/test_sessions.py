@@ -66,6 +66,37 @@ def test_what_follows_a_lock_sees_the_previous_holder(
     assert first.execute("SELECT count(*) FROM booking").scalar() == 1
 
 
+@pytest.mark.parametrize("in_transaction", [True, False])
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "INSERT INTO receipt VALUES (under_lock())",
+        "INSERT INTO receipt SELECT under_lock() FROM show ORDER BY id",
+        "INSERT INTO receipt SELECT following() FROM show, pg_advisory_xact_lock(id)",
+        "WITH l AS (SELECT pg_advisory_xact_lock(id) FROM show) INSERT INTO receipt SELECT following() FROM l",
+        "INSERT INTO receipt SELECT following() FROM (TABLE show FOR UPDATE) s",
+    ],
+)
+def test_a_number_drawn_after_a_wait_for_any_lock_is_new(
+    session: Callable[[], SqlSession], statement: str, in_transaction: bool
+) -> None:
+    first, second = session(), session()
+    first.execute("""CREATE TABLE show (id int PRIMARY KEY); INSERT INTO show VALUES (1); CREATE TABLE receipt (n int);
+        CREATE FUNCTION following() RETURNS int LANGUAGE sql AS 'SELECT count(*) + 1 FROM receipt';
+        CREATE FUNCTION under_lock(OUT n int) LANGUAGE plpgsql AS $$ BEGIN
+            PERFORM FROM show; PERFORM pg_advisory_lock(1); n := following(); PERFORM pg_advisory_unlock(1); END $$""")
+    for each in (first, second):
+        each.execute("SET default_transaction_isolation = 'read committed'")
+    first.execute("BEGIN; SELECT pg_advisory_xact_lock(1) FROM show FOR UPDATE; INSERT INTO receipt VALUES (1)")
+    with ThreadPoolExecutor(1) as pool:
+        later = pool.submit(second.execute, f"BEGIN; {statement}; COMMIT" if in_transaction else statement)
+        until(lambda: lock_waiters(first.session.engine.store.term.locks))
+        first.execute("COMMIT")
+        later.result()
+    assert first.execute("SELECT n FROM receipt ORDER BY n").fetchall() == [(1,), (2,)]
+    assert first.execute("SELECT pg_try_advisory_lock(1)").scalar() is True
+
+
 @pytest.mark.parametrize("statement", ["SELECT booked()", "SELECT booked() FROM show", "SELECT booked(true)"])
 @pytest.mark.parametrize("lock", ["PERFORM FROM show FOR UPDATE", "PERFORM pg_advisory_xact_lock(1)"])
 def test_a_function_that_writes_nothing_sees_the_previous_holder_too(
