@@ -28,7 +28,7 @@ Where we are not PostgreSQL:
   [leaves to the row executor](../guides/analytics.md#numerics).
 - A date or timestamp is of the years 1 to 9999, or infinite; a time is before 24:00:00.
 - Regular expressions have PostgreSQL's syntax, and take the longest match at a place, or the shortest if their first
-  quantifier is lazy. One that takes the shortest, or has a repeated group, takes the first alternative that fits. Where
+  quantifier is lazy. The latter, or a repeated group, may end elsewhere if alternatives overlap. Where
   a match can be divided among optional groups or alternatives in several ways, the groups may differ from PostgreSQL's.
 - A match may take until the statement's deadline, without one 10 seconds; then it raises `statement_too_complex`.
   Neither ^ nor $ nor another constraint may be repeated. `\\s` is what Unicode calls white space, and `\\w` also the
