@@ -20,7 +20,7 @@ from phantomdb.core.indexes.terms import Sources, column_of, elements_of, is_sto
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import branches, conjuncts, rejects_nulls
 from phantomdb.core.plans.evaluate import compile_expression
-from phantomdb.core.plans.facts import facts
+from phantomdb.core.plans.facts import DYNAMIC, facts
 from phantomdb.core.values import Kind, Type
 
 _TOLD_BY_EQUALITY = frozenset({Kind.BOOL, Kind.INT, Kind.TEXT, Kind.UUID, Kind.DATE})
@@ -63,6 +63,11 @@ class Premises:
         """The condition that is the same as the part; else whether one implies it."""
         if (columns := facts(part).columns).isdisjoint(self._columns):
             return False
+        if facts(part).traits & DYNAMIC:
+            from phantomdb.core.plans.dynamic_comparisons import rewrite_all
+
+            if rewrite_all(part) != part:  # its entries may be those of another time zone, or of an earlier release
+                return False
         if (decision := self._decided.get(part)) is None:
             related = [
                 (one, stored)

@@ -57,6 +57,7 @@ from phantomdb.core.values import (
     Kind,
     Type,
     Value,
+    array,
 )
 
 MOST_ELEMENTS = 100  # of a constant array that planning looks at one by one
@@ -289,6 +290,11 @@ def _comparison(
     condition: plan.Expression, side: plan.Expression, operator: str, value: plan.Expression, sources: Sources
 ) -> Iterator[KeyTerm]:
     type_ = side.type
+    if isinstance(side, plan.Call) and side.operation is Operation.PROMOTE:
+        if operator == "=" and isinstance(value, plan.Call) and value.operation is Operation.PROMOTE:
+            readings = plan.Call(array(ANY), "dynamic readings", value.arguments)
+            yield from _among_readings(condition, side.arguments[0], readings, sources)
+        return
     if value.type is not type_ and value.type.kind is type_.kind and not have_same_keys(type_, value.type):
         return
     source = sources.get(side.id) if side.__class__ is plan.Column else None
@@ -379,11 +385,27 @@ def _sample_value(item: plan.Expression) -> object:
     return None if item.type.kind in _UNORDERED or item.type.kind is Kind.NULL else True
 
 
+def _among_readings(
+    condition: plan.Expression, side: plan.Expression, readings: plan.Call, sources: Sources
+) -> Iterator[KeyTerm]:
+    """The term of a field that equals one of the values which quoted texts and dates may stand for."""
+    if not is_fixed(readings, sources) or (field_path := json_path(side, sources)) is None:
+        return
+    values = [item.type.element == TEXT or _sample_value(item) for item in readings.arguments]
+    if any(item is None or item is JSON_NULL for item in values):  # an index cannot find null
+        return
+    may_be_array = any(isinstance(item, list) or str(item).lstrip()[:1] == "[" for item in values)
+    choice = Choice(ANY, (readings,), is_array=True, is_document=True)
+    yield KeyTerm(condition, field_path[0], "=", choice, field_path[1], may_be_array=may_be_array, exact=False)
+
+
 def _any(
     condition: plan.Expression, side: plan.Expression, items: plan.Expression, *, sources: Sources
 ) -> Iterator[KeyTerm]:
     """x = ANY (array), where either the array or x is fixed and the other is the table's."""
-    if is_fixed(items, sources) and items.type.element is not None and items.type.element.kind is side.type.kind:
+    if isinstance(items, plan.Call) and items.operation is Operation.READINGS:
+        yield from _among_readings(condition, side, items, sources)
+    elif is_fixed(items, sources) and items.type.element is not None and items.type.element.kind is side.type.kind:
         yield from _comparison(condition, side, "=", Choice(side.type, (items,), is_array=True), sources)
     elif (
         isinstance(items, plan.Column)
@@ -661,7 +683,7 @@ def json_path(
 
 def document_values(value: Any, is_text: bool) -> list[Any]:
     """The values under which an index over a path finds `value`; with `is_text`, those for which ->> gives it."""
-    values = [value]
+    values = [value, *value[:1]] if isinstance(value, list) else [value]  # a multi-key index has only the elements
     if is_text:
         try:
             values.append(json.loads(value, parse_float=Decimal, parse_constant=_refused))

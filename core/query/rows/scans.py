@@ -748,14 +748,15 @@ def _key_value(
         slot = assembly.new_slot()
         items = assembly.expressions(value.items)
         if value.is_document:
-            is_text = value.type.kind is Kind.TEXT
+            is_text, is_array = value.type.kind is Kind.TEXT, value.is_array
             expressions = list(items)
             items = [
                 RowFunction(
                     lambda frame: [
                         element
                         for item in expressions
-                        if (one := item(frame)) is not None
+                        for one in ((item(frame) or ()) if is_array else (item(frame),))
+                        if one is not None
                         for element in document_values(one, is_text)
                     ]
                 )
