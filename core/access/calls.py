@@ -14,6 +14,7 @@ from msgspec.structs import astuple
 
 from phantomdb.core.access.rights import Rights, denied, rights_of
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.domain_values import domains_inside
 from phantomdb.core.catalog.objects import Function, Owned, StoredExpression, Support, Table
 from phantomdb.core.functions.properties import Operation
@@ -72,7 +73,7 @@ def revoked_calls(catalog: Catalog, rights: Rights, definition: object) -> list[
     """Returns the functions in a definition that were revoked from PUBLIC, and that the role may not execute."""
     if not catalog.has_functions:
         return []
-    called = filter(None, (function_of(catalog, call) for call in calls_in(definition)))
+    called = filter(None, (function_of(catalog, part) for part in parts(definition) if isinstance(part, Call)))
     return [function for function in called if function.is_revoked and not rights.may("execute", function)]
 
 

@@ -10,14 +10,13 @@ from itertools import compress
 
 from msgspec.structs import replace
 
-from phantomdb.core.catalog import alteration
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.domains import with_domain_checks, without_domain_checks
 from phantomdb.core.catalog.kinds import describe
 from phantomdb.core.catalog.kinds.renaming import replace_object
 from phantomdb.core.catalog.objects import Column, Function, StoredExpression, Table
-from phantomdb.core.catalog.work import Change, ConvertColumn, RowWork
+from phantomdb.core.catalog.work import Change, ConvertColumn, RowWork, ValidateForeignKey
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.plans import plan
 from phantomdb.core.values import TEXT, Composite, Kind, Type, array, composed
@@ -116,11 +115,9 @@ def convert_column(catalog: Catalog, table: int, column: int, composite: Composi
         of = without_domain_checks(of, waiting) if _is_of(waiting, composite.id) else of
     after = replace(before, type=changed(before.type))
     conversion = StoredExpression("", plan.Cast(after.type, plan.Column(before.type, before.id, before.name)))
-    change = alteration.change_type(
-        catalog.with_object(of),
-        replace(of, columns=tuple([after if other is before else other for other in of.columns])),
-        before,
-        conversion,
-    )
-    checked = with_domain_checks(change.catalog.with_object(composite), table, column)
-    return Change(checked.catalog, (*change.work, *checked.work))
+    stored = replace(after, missing=None)  # all rows are rewritten
+    new = replace(of, columns=tuple([stored if other is before else other for other in of.columns]))
+    checked = with_domain_checks(catalog.with_object(new).with_object(composite), table, column)
+    keys = [(user, key) for user, key in catalog.referencing(table) if column in key.target_columns]
+    validations = [ValidateForeignKey(user.id, key.name) for user, key in keys if user.id != table and key.is_valid]
+    return Change(checked.catalog, (ConvertColumn(of, new, column, conversion), *validations, *checked.work))

@@ -158,7 +158,7 @@ def bind_call(binder: BaseExpressionBinder, body: pg.FuncCall) -> plan.Expressio
             raise
         return binder.builder.cast(values[0], type_, position=position)  # a function has the type's name, too
     if names.rights is not None and isinstance(call, plan.Call) and call.overload.names_relation:
-        from phantomdb.frontends.sql.binding.sequence_names import with_checked_name
+        from phantomdb.frontends.sql.access.sequence_names import with_checked_name
 
         call = with_checked_name(names, call)
     if name == "populate_record":

@@ -61,6 +61,13 @@ def test_the_revoke_outlasts_replacing_and_reopening_and_is_shown_to_dumps(tmp_p
         assert db.sql("SELECT proacl FROM pg_proc WHERE proname = 'secret'").scalar() == ["phantomdb=X/phantomdb"]
 
 
+def test_a_revoked_function_is_refused_behind_one_that_a_policy_has_inlined(db):
+    db.sql("""CREATE FUNCTION around() RETURNS int LANGUAGE sql AS 'SELECT block()';
+        ALTER POLICY own ON ruled USING (a = around()); REVOKE ALL ON FUNCTION block FROM PUBLIC, bob""")
+    with db.session(role="bob") as bob:
+        assert state_of(bob, "TABLE ruled") == "42501"
+
+
 def test_a_sequence_needs_usage_on_its_schema_unless_a_default_names_it(db):
     db.sql("""CREATE SCHEMA s; CREATE SEQUENCE s.q; CREATE TABLE t (a bigint DEFAULT nextval('s.q') + 1);
         CREATE SEQUENCE near; GRANT ALL ON t, s.q, near TO bob; GRANT USAGE ON SCHEMA s TO bob""")
