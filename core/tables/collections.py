@@ -31,7 +31,7 @@ SHARD_KEY = "shard key"  # in errors, as the name of a constraint
 _KEYS = KeyCodec([(int(Kind.ANY), False, False)])
 
 
-def with_old_times(new: object, old: object) -> Any:
+def with_old_times(new: object, old: object) -> object:
     """The new version of a document, with the old one's dates and timestamps where it has only their BSON form: in UTC
     and whole milliseconds. So a change of one field leaves what SQL has stored in the others."""
     known: dict[object, deque[object]] = {}

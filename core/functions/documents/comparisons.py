@@ -153,14 +153,18 @@ def _with_readings(function: Callable[..., object], types: Sequence[Type]) -> Ca
     return chosen if quoted else function
 
 
-def _ordered(test: Callable[[Any, Any], bool], left: object, right: object) -> bool | None:
+def _ordered(test: Callable[..., bool], left: object, right: object) -> bool | None:
     if left is None or right is None:
         return None
+    if type(left) is type(right) and type(left) in (int, str):
+        return test(left, right)
+    if type(left) is datetime.datetime and type(right) is datetime.datetime and left.tzinfo and right.tzinfo:
+        return test(left, right)
     first, second = _key(left), _key(right)
     return test(first, second) if first[0] == second[0] else None
 
 
-def _checked(test: Callable[[Any, Any], bool], left: object, right: object) -> bool | None:
+def _checked(test: Callable[..., bool], left: object, right: object) -> bool | None:
     """_ordered() for where NULL would be taken for an answer."""
     result = _ordered(test, left, right)
     if result is None and left is not None and right is not None:
@@ -179,7 +183,7 @@ def _is_same(left: object, right: object) -> bool:
     return left is right or bool(_equal(left, right))
 
 
-def _extreme(test: Callable[[Any, Any], bool], *values: object) -> object:
+def _extreme(test: Callable[..., bool], *values: object) -> object:
     best = None
     for value in values:
         if best is None or _checked(test, value, best):
@@ -191,7 +195,9 @@ def _first_equal(value: object, *others: object) -> int:
     return next((place for place, other in enumerate(others) if _equal(value, other)), len(others))
 
 
-def _quantified(test: Callable[[Any, Any], bool | None], is_any: bool, types: Sequence[Type]) -> Callable[..., object]:
+def _quantified(
+    test: Callable[[object, object], bool | None], is_any: bool, types: Sequence[Type]
+) -> Callable[..., object]:
     """ANY or ALL. The value may be readings, and the elements of an array of texts count as quoted."""
     are_quoted = types[1].element == TEXT
     compare = _with_readings(test, (types[0], array(ANY) if are_quoted else ANY))
@@ -242,7 +248,7 @@ _define("dynamic promoted", (ANY,), ANY, _promoted, operation=Operation.PROMOTE)
 _define("dynamic category", (ANY,), DOUBLE, lambda value: float(_key(value)[0]), shown_as="category({0})")
 scalar("dynamic rank", (ANY,), BYTES, any_bytes, summary="the place of a value in ORDER BY", is_internal=True)
 
-_TESTS: dict[str, Callable[[Any, Any], bool | None]] = {
+_TESTS: dict[str, Callable[[object, object], bool | None]] = {
     "dynamic =": _equal,
     "dynamic <>": lambda left, right: None if (is_equal := _equal(left, right)) is None else not is_equal,
     **{f"dynamic {symbol}": partial(_ordered, test) for symbol, test in _ORDERS.items()},

@@ -6,6 +6,7 @@ the calls. A call that it cannot run takes the general path.
 
 from __future__ import annotations
 
+import datetime
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -14,8 +15,10 @@ from phantomdb.core._ext.rows.documents.writer import DocumentWriter
 from phantomdb.core._ext.rows.row_reader import STALE
 from phantomdb.core._ext.rows.runs.statements import RunCounter
 from phantomdb.core._ext.rows.writes import begin as begin_fenced
+from phantomdb.core.indexes.keys import OrderedKeys
 from phantomdb.core.query.fast.statements import FastChange
 from phantomdb.core.roles import Role
+from phantomdb.core.tables.collections import with_old_times
 from phantomdb.core.tables.rules import rules_of
 from phantomdb.frontends.document.calls.limits import check_of
 from phantomdb.frontends.document.filters.compiler import PLAIN
@@ -97,7 +100,7 @@ class FastCollection(FastChange):
         identity = filter_.get(ID)
         rows = session.transaction_state.rows
         if (
-            type(identity) not in PLAIN
+            (type(identity) not in PLAIN and not self._is_plain_time(session, identity))
             or len(filter_) > 1
             or session.transaction_state.is_failed
             or not self._is_open_to(session)
@@ -128,7 +131,7 @@ class FastCollection(FastChange):
         identity = filter_.get(ID)
         if (
             len(filter_) != 1
-            or type(identity) not in PLAIN
+            or (type(identity) not in PLAIN and not self._is_plain_time(session, identity))
             or self.documents.validator is not None
             or (self.documents.layout.expiry is not None)
         ):
@@ -144,7 +147,7 @@ class FastCollection(FastChange):
                 writer.delete(core, row_key, data)
                 return 1, 1
             check_size(new := change(document), document)
-            return 1, int(writer.replace(core, row_key, data, new))
+            return 1, int(writer.replace(core, row_key, data, new, with_old_times))
 
         began_s = self.start_clock()
         counts: tuple[int, int] | None = self._run(session, apply, None)
@@ -160,16 +163,40 @@ class FastCollection(FastChange):
             return STALE
         ((path, value),) = filter_.items()
         number = self._indexes.get(path)
-        if number is None or type(value) not in PLAIN or (isinstance(value, int) and not -EXACT < value < EXACT):
+        if number is None or (isinstance(value, int) and not -EXACT < value < EXACT):
+            return STALE
+        if type(value) is datetime.datetime:
+            as_of = session.engine.store.now()
+            if self._has_near_times(self.documents.layout.indexes[number].keys, value):
+                return STALE
+        elif type(value) not in PLAIN:
             return STALE
         began_s = self._finds.start_clock()
         try:
             found = self._plain.equal(number, value, most, self.version_row)
         except UnicodeEncodeError:  # the general path words the error
             return STALE
+        if type(value) is datetime.datetime and session.engine.store.now() != as_of:  # the two reads may disagree
+            return STALE
         if found is not STALE:
             self._finds.note(session, began_s, 0)
         return found
+
+    def _is_plain_time(self, session: Session, identity: object) -> bool:
+        """Whether an _id is a time that only its own key matches. Only committed keys can be asked for that."""
+        return (
+            type(identity) is datetime.datetime
+            and session.transaction_state.rows is None
+            and not self._has_near_times(self.documents.layout.keys, identity)
+        )
+
+    def _has_near_times(self, keys: OrderedKeys, value: datetime.datetime) -> bool:
+        """Whether SQL may have stored times that equal the value under other keys."""
+        documents = self.documents
+        return bool(documents.table.spread_by) or any(
+            list(documents.keys.scan(*within, False, 1))
+            for within in documents.datetime_ranges(keys, [[value]], None, None)
+        )
 
     def snapshot(self, session: Session) -> TransactionCore | None:
         """A snapshot, which the caller rolls back; None: the catalog has changed, or rules concern the session."""

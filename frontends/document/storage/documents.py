@@ -30,7 +30,7 @@ from phantomdb.core.errors.statements import IntegrityViolation, RowNotWanted, U
 from phantomdb.core.indexes.keys import Row
 from phantomdb.core.support.clock import utc_now
 from phantomdb.core.tables.capped import CappedLog
-from phantomdb.core.tables.collections import SHARD_KEY
+from phantomdb.core.tables.collections import SHARD_KEY, with_old_times
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.tables.statement import RowStatement
 from phantomdb.core.tables.writer import TableWriter
@@ -623,7 +623,7 @@ class PlainDocuments(Documents):
         if self.table.validator is not None and values.encode(document) == values.encode(match.document):
             return False
         self.validate(document, validates, match.document)
-        changed = self.writer.replace(self.core, match.row_key, match.data, document)
+        changed = self.writer.replace(self.core, match.row_key, match.data, document, with_old_times)
         self.changed_count += changed
         return changed
 

@@ -15,7 +15,7 @@ import datetime
 import itertools
 import re
 from collections.abc import Hashable, Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from bson import ObjectId, Regex
 from bson.json_util import loads
@@ -269,7 +269,7 @@ class CollectionTable(DocumentTable):
             return path == ID  # in a shard prefix, missing fields come last
         return all(part.nulls_first != part.is_descending for part in index.columns)
 
-    def _null_at(self, keys: OrderedKeys, position: int) -> object:
+    def _null_at(self, keys: OrderedKeys, position: int) -> Value:
         """What stands for null in a part of a key. As the _id of a row key or of the primary index, it is a value."""
         ends_with_id = keys is self.layout.keys or keys is (self.layout.primary_index or self.layout).keys
         return JSON_NULL if ends_with_id and position == len(keys.types) - 1 else None
@@ -476,17 +476,17 @@ def _dated(value: object) -> object:
     return value
 
 
-def _native(value: object) -> Any:
+def _native(value: object) -> Value:
     """A value in core's classes."""
-    return decode_document(values.encode(value))
+    return cast("Value", decode_document(values.encode(value)))
 
 
-def _lower(value: object, kind: Kind = Kind.TIMESTAMPTZ) -> Any:
+def _lower(value: object, kind: Kind = Kind.TIMESTAMPTZ) -> Value:
     """_native() for the start of a range of keys: a time is the first of its millisecond, as a value of `kind`."""
     return datetimes.as_kind(datetimes.first_of(value), kind) if isinstance(value, datetime.date) else _native(value)
 
 
-def _upper(value: object, kind: Kind = Kind.TIMESTAMPTZ) -> Any:
+def _upper(value: object, kind: Kind = Kind.TIMESTAMPTZ) -> Value:
     """_native() for the end of a range of keys: a time is the last of its millisecond, as a value of `kind`."""
     return datetimes.as_kind(datetimes.last_of(value), kind) if isinstance(value, datetime.date) else _native(value)
 

@@ -68,7 +68,7 @@ def _compare(symbol: str) -> Callable[[Builder, Expression, Expression], Express
     return lambda builder, value, other: builder.compare(symbol, value, operand_beside(builder, value, other))
 
 
-def has_key(builder: Builder, value: Expression, key: Any, type_: Type) -> Expression:
+def has_key(builder: Builder, value: Expression, key: object, type_: Type) -> Expression:
     """Whether `value` equals a key from a request, which is read as a scalar for `type_`."""
     return _compare("=")(builder, value, value_of(builder, key, type_))
 

@@ -32,6 +32,7 @@ def test_a_time_that_was_read_finds_its_row(db: phantomdb.Database, is_table: bo
         db.sql(f"CREATE INDEX by_time ON post ({index})")
     posts, hint = db.collection("post"), "by_time" if index else None
     for value in (EXACT, CUT):
+        assert [post["n"] for post in posts.find({"at": value})] == [posts.find_one({"at": value})["n"]] == [1]
         questions: list[tuple[dict[str, Any], list[int]]] = [
             ({"at": value}, [1]),
             ({"at": value, "n": 1}, [1]),

@@ -1,5 +1,6 @@
 """Gives documents to the row writer without making a row of Python's values."""
 
+from collections.abc import Callable
 from typing import Any, Self
 
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
@@ -12,6 +13,13 @@ class DocumentWriter:
     def __new__(cls, rules: TableRules) -> Self: ...
     def insert(self, core: TransactionCore, documents: list[dict[str, Any]]) -> None:
         """Each must have an _id."""
-    def replace(self, core: TransactionCore, row_key: bytes, old: bytes, document: dict[str, Any]) -> bool:
+    def replace(
+        self,
+        core: TransactionCore,
+        row_key: bytes,
+        old: bytes,
+        document: dict[str, Any],
+        with_old_times: Callable[[object, object], object] | None = None,
+    ) -> bool:
         """The _id stays. False: the document is the same, and nothing was written."""
     def delete(self, core: TransactionCore, row_key: bytes, old: bytes) -> None: ...

@@ -117,7 +117,7 @@ cdef class DocumentWriter:
             writer.end(&work)
 
     def replace(self, TransactionCore core not None, bytes row_key not None, bytes old not None,
-                dict document not None):
+                dict document not None, with_old_times=None):
         cdef RowWriter writer = self.writer(core)
         cdef bytes record = ONE_FIELD + old
         cdef size_t size = PyBytes_GET_SIZE(old), id_size
@@ -128,9 +128,7 @@ cdef class DocumentWriter:
             writer.begin(&work, False)
             out = &work.now.bytes
             document_append_fields(document, first_id(PyBytes_AS_STRING(old), size, &id, &id_size) == 1, out)
-            if has_sql_times(PyBytes_AS_STRING(old), size, 0):
-                from phantomdb.core.tables.collections import with_old_times
-
+            if with_old_times is not None and has_sql_times(PyBytes_AS_STRING(old), size, 0):
                 fields = with_old_times(document_to_python(out.data, out.size),
                                         document_to_python(PyBytes_AS_STRING(old), size))
                 out.size = 0
