@@ -138,6 +138,7 @@ register(
         is_strict=False,
         takes_types=True,
         summary="how many further arguments come before one that equals the first",
+        operation=Operation.FIRST_EQUAL,
         is_internal=True,
         shown_as="CASE {0} WHEN {rest}",
     )

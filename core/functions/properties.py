@@ -33,6 +33,7 @@ class Operation(StrEnum):
     IS_NULL = auto()
     IS_NOT_NULL = auto()
     NULL_IF = auto()
+    FIRST_EQUAL = auto()  # the place of the first further argument that equals the first
     IS_TRUE = auto()
     IS_FALSE = auto()
 

@@ -30,7 +30,8 @@ from phantomdb.core.values.coercion import compared_type
 
 T = TypeVar("T")
 _ORDERS = ("<", "<=", ">", ">=")
-_EQUALITIES = ("=", "<>", "in", "is distinct from", "is not distinct from")
+_MEMBERSHIPS = {Operation.EQUAL: "= any", Operation.IN: "= any", Operation.NOT_EQUAL: "<> all"}
+_EQUALITIES = (*_MEMBERSHIPS, Operation.DISTINCT, Operation.NOT_DISTINCT)
 _MAY_BE_DATETIME = (Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.ANY)
 
 
@@ -52,12 +53,12 @@ def rewrite(comparison: plan.Call | plan.Subquery, *, is_check: bool = False) ->
     if isinstance(comparison, plan.Subquery):
         return _of_subquery(comparison)
     name, operands = comparison.name, comparison.arguments
-    is_order = name.split()[0] in _ORDERS
+    is_order = (comparison.overload.any_of or comparison.overload.all_of or comparison.operation) in _ORDERS
     if is_order:
         _require_order(name, operands)
-    elif name in _EQUALITIES and (equality := _of_equality(comparison)) is not None:
+    elif comparison.operation in _EQUALITIES and (equality := _of_equality(comparison)) is not None:
         return equality
-    elif name in ("= any", "<> all") and _quoted(operands[0]) is None:
+    elif comparison.operation in (Operation.EQUAL_ANY, Operation.NOT_EQUAL_ALL) and _quoted(operands[0]) is None:
         value, items = operands
         if not _converts(items):
             return comparison
@@ -75,11 +76,11 @@ def _of_equality(call: plan.Call) -> plan.Expression | None:
     has_quoted = any(_quoted(operand) is not None for operand in call.arguments)
     if not has_quoted and not (_converts(value) and any(map(_converts, others))):
         return call
-    if call.name in ("=", "<>", "in") and _quoted(value) is None and all(map(_is_fixed, others)):
-        return plan.Call(BOOL, "<> all" if call.name == "<>" else "= any", (value, _readings(others)))
+    if call.operation in _MEMBERSHIPS and _quoted(value) is None and all(map(_is_fixed, others)):
+        return plan.Call(BOOL, _MEMBERSHIPS[call.operation], (value, _readings(others)))
     if not has_quoted:
         return plan.Call(BOOL, call.name, tuple(map(_promoted, call.arguments)))
-    if call.name == "in":
+    if call.operation is Operation.IN:
         return plan.Call(BOOL, "or", (plan.FALSE, *[_compare("=", value, other) for other in others]))
     return None
 

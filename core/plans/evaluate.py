@@ -44,7 +44,7 @@ from phantomdb.core._ext.rows.undecoded import DecodedMembers, DecodedValue, Und
 from phantomdb.core.context import running
 from phantomdb.core.errors.statements import CardinalityViolation, FeatureNotSupported, QueryError, StatementTooComplex
 from phantomdb.core.functions import registry
-from phantomdb.core.functions.properties import ARITHMETIC, COMPARISONS, Operation, Source
+from phantomdb.core.functions.properties import ARITHMETIC, COMPARISONS, EQUATING, Operation, Source
 from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans.plan import (
     TRUE,
@@ -137,10 +137,8 @@ _COMPARISONS: dict[str, Callable[[Any, Any], bool]] = {
     ">=": operator.ge,
 }
 _EQUALITIES = ("=", "<>")
-_COMPARING_NAMES = frozenset(
-    [f"{symbol}{word}" for symbol in _COMPARISONS for word in ("", " any", " all")]
-    + ["in", "is distinct from", "is not distinct from", "nullif", "first equal", "greatest", "least"]
-)
+_ORDERING = COMPARISONS - EQUATING
+_COMPARING = COMPARISONS | EQUATING | {Operation.NULL_IF, Operation.FIRST_EQUAL, Operation.EXTREME}
 
 
 def is_dynamic_comparison(part: Call | Subquery) -> bool:
@@ -148,12 +146,10 @@ def is_dynamic_comparison(part: Call | Subquery) -> bool:
     jsonb may hold any value, too."""
     if isinstance(part, Subquery):
         return part.operator in _COMPARISONS and any(value.type.kind is Kind.ANY for value in part.left)
-    if part.name not in _COMPARING_NAMES:
-        return False
-    kind = part.arguments[0].type.kind
-    if kind is Kind.JSON and part.name in _COMPARISONS and part.name not in _EQUALITIES:
+    kind = part.arguments[0].type.kind if part.arguments else None
+    if kind is Kind.JSON and part.operation in _ORDERING:
         return any(isinstance(argument, Field) for argument in part.arguments)
-    return kind is Kind.ANY
+    return kind is Kind.ANY and (part.operation in _COMPARING or bool(part.overload.any_of or part.overload.all_of))
 
 
 def comparison(name: str, left: Type, right: Type) -> Callable[[Any, Any], Any]:
