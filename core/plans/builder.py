@@ -371,7 +371,9 @@ class Builder:
                 column=name,
             )
         expression = self.styled_for(expression, target)
-        return self.cast(expression, target, is_explicit=target.name in NARROW, position=position)
+        if target.name in NARROW and (narrowed := self._narrowed(expression, target)) is not None:
+            return narrowed
+        return self.cast(expression, target, is_explicit=target.name in NARROW and target.is_text, position=position)
 
     def condition(self, expression: plan.Expression, where: str, position: int | None = None) -> plan.Expression:
         """Converts `expression` to a condition of WHERE, ON, HAVING, ..."""

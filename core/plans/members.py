@@ -13,6 +13,8 @@ from phantomdb.core.plans import plan
 from phantomdb.core.types.index import NARROW, STORED_NAMES
 from phantomdb.core.values import OID, Kind, Type
 
+_NAMES = ("current_user", "session_user", "current_schema", "current_database")  # texts here, which always fit
+
 
 def narrowed(value: plan.Expression, target: Type) -> plan.Expression | None:
     """Returns `value` as a name, a "char" or an oid. Returns None if an ordinary cast does all that is needed."""
@@ -23,7 +25,10 @@ def narrowed(value: plan.Expression, target: Type) -> plan.Expression | None:
     if not (is_number or source.kind is Kind.NULL or (source.family == "text" and source.name != "typeof")):
         return None
     if isinstance(value, plan.Literal):
-        return plan.Literal(target, None if value.value is None else target.data_type.narrow(value.value, source))
+        own = None if value.value is None else target.data_type.narrow(value.value, source)
+        return None if is_number and own == value.value else plan.Literal(target, own)
+    if isinstance(value, plan.Call) and value.name in _NAMES and target.name == "name":
+        return None
     if context.current().has_older_nodes:  # they lack the function
         return None
     return plan.Call(target, f"as {target.name}", (value,))

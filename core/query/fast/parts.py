@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import datetime
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
@@ -22,7 +22,7 @@ from phantomdb.core.query.fast.statements import Operand
 from phantomdb.core.query.planning.access import choose
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.values import BIGINT, Kind, Type, class_of
-from phantomdb.core.values.casts import caster
+from phantomdb.core.values.casts import Caster, caster
 
 if TYPE_CHECKING:
     from phantomdb.core.query.engine import QueryEngine
@@ -146,7 +146,7 @@ def operand_of(expression: plan.Expression) -> Operand:
                 isinstance(inner, plan.Parameter) and source.kind in (Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
             ):
                 raise NotFast
-            convert: Callable[[Any], Any] | None = caster(source, expression.type, expression.is_explicit)
+            convert: Caster | None = caster(source, expression.type, expression.is_explicit)
             if convert is _SAME:
                 convert = None
             if isinstance(inner, plan.Parameter):
@@ -164,20 +164,20 @@ def operand_of(expression: plan.Expression) -> Operand:
 _SAME = caster(BIGINT, BIGINT)
 
 
-def _of_class(class_: type | None, convert: Callable[[Any], Any], value: object) -> Any:
+def _of_class(class_: type | None, convert: Caster, value: object) -> object:
     """Converts a value of the class that the plan was made for. Raises GiveUp for another."""
     if value is not None and class_ is not None and value.__class__ is not class_:
         raise GiveUp
     return convert(value)
 
 
-def _of_checked(convert: Callable[[Any], Any], number: object) -> Any:
+def _of_checked(convert: Caster, number: object) -> object:
     """Converts a Decimal after checking that it is a valid numeric, which not every Decimal is."""
     type_of_value(number)
     return convert(number)
 
 
-def iso_parser(type_: Type) -> Callable[[Any], Any]:
+def iso_parser(type_: Type) -> Caster:
     """The function that reads a value of the type in ISO format, and rounds it to the type's precision."""
     if not type_.is_primitive:
         raise NotFast
@@ -215,7 +215,7 @@ _DATE = re.compile(r"\d{4}-\d\d-\d\d", re.ASCII)
 _TIMESTAMP = re.compile(
     _DATE.pattern + r"[ T]\d\d:\d\d(?::\d\d(?:\.\d{1,6})?)?(Z|[+-](?:0\d|1[0-5])(?::[0-5]\d)?)?", re.ASCII
 )
-ISO_PARSERS: dict[Kind, Callable[[Any], Any]] = {
+ISO_PARSERS: dict[Kind, Caster] = {
     Kind.DATE: _iso_date,
     Kind.TIMESTAMP: partial(_iso_timestamp, has_zone=False),
     Kind.TIMESTAMPTZ: partial(_iso_timestamp, has_zone=True),

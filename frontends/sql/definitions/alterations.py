@@ -128,7 +128,7 @@ def _check_ignored(ddl: DdlContext, node: pg.AlterTableStmt, name: QualifiedName
     )
     for command in commands:
         action = command["subtype"]
-        if action in _OF_A_COLUMN and "name" in command and command["name"] not in added and not table.is_flexible:
+        if action in _OF_A_COLUMN and command.get("name") not in (None, *added) and not table.is_flexible:
             column_of(table, command["name"])
         if has_partitions and not node["relation"].get("inh"):
             if action == "AT_DropColumn" and table.column(command["name"]) is not None:
