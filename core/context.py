@@ -119,9 +119,8 @@ class Configuration(Protocol):
     def listed(self, table: str) -> Iterable[Mapping[str, object]]:
         """The rows of pg_cursors or pg_prepared_statements."""
 
-    def resolved(self, owner: Any, expression: str | None = None) -> str:
-        """The text of a view's query, or an expression of `owner`, an object of the catalog, with names that the
-        present search path finds."""
+    def resolved(self, owner: Any, holder: Any) -> Any:
+        """Resolves a query or an expression of a catalog object that an earlier release has stored as a text."""
 
 
 class StatementContext(Struct, frozen=True):
@@ -182,6 +181,12 @@ def caller() -> tuple[Any, Any] | None:
     if not isinstance(context, StatementContext):
         raise GiveUp
     return context.caller
+
+
+def whole() -> StatementContext:
+    """Returns current() as a struct, which can be copied with changes. A fast statement has none, and gives up."""
+    caller()
+    return current()
 
 
 def styles() -> Styles | None:

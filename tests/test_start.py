@@ -52,7 +52,9 @@ STATEMENT = {
     "core._ext.text": "deep_calls parse_trees sql_text",
     "core._ext.values": "document field_path giving_up json_order key_tuple key_values objects record scalars",
     "core.activity": "backends history",
-    "core.catalog": "catalog codec extensions kinds maps newer objects sequences signatures storage",
+    "core.catalog": """catalog codec dependencies extensions kinds maps newer objects resolved sequences signatures
+        storage""",
+    "core.catalog.resolved": "holders",
     "core.errors": "statements",
     "core.functions": "index json properties registry",
     "core.functions.json": "twins",

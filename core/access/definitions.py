@@ -35,11 +35,11 @@ from phantomdb.core.catalog.objects import (
     RoleDefinition,
     Schema,
     Securable,
-    StoredExpression,
     Support,
     Table,
     View,
 )
+from phantomdb.core.catalog.resolved.holders import with_holders
 from phantomdb.core.catalog.work import Change, CopyCounter, CopyRows, DropRange, RowWork, relations_of
 from phantomdb.core.errors.statements import InsufficientPrivilege
 from phantomdb.core.functions.registry import Volatility, overloads
@@ -270,7 +270,9 @@ class DefinitionCheck:
                 del needs[number]
         for old in foreign:
             new = self._after.get(old.id)
-            is_reworded = bool(allowed) and new is not None and _without_texts(old) == _without_texts(new)
+            # A new overload gives the calls in resolved bodies their casts.
+            has_cause = bool(allowed) or (isinstance(old, Function) and old.resolved is not None and old != new)
+            is_reworded = has_cause and new is not None and _without_texts(old) == _without_texts(new)
             if is_reworded:
                 continue
             is_unrelated = old.id in needs
@@ -353,16 +355,7 @@ def _targets(table: Table) -> Iterator[tuple[int, tuple[int, ...]]]:
 
 
 def _without_texts(item: CatalogObject) -> CatalogObject:
-    """Returns the object without the texts of its view and policies, for a comparison. After RENAME these texts get
-    schemas where a name might now mean something else."""
-
-    def bound(stored: StoredExpression | None) -> StoredExpression | None:
-        return stored and replace(stored, text="")
-
-    if not isinstance(item, Table):
-        return replace(item, text="") if isinstance(item, View) else item
-    return replace(
-        item,
-        materialized=item.materialized and replace(item.materialized, text=""),
-        policies=tuple([replace(one, using=bound(one.using), check=bound(one.check)) for one in item.policies]),
+    """Returns the object without the texts that are printed anew after a RENAME, for a comparison."""
+    return with_holders(
+        item, lambda one: one if isinstance(one, Function) and not one.resolved else replace(one, text="")
     )

@@ -28,7 +28,7 @@ from msgspec.structs import FieldInfo, fields, replace
 
 from phantomdb.core import types as data_types
 from phantomdb.core import values
-from phantomdb.core.catalog import objects
+from phantomdb.core.catalog import objects, resolved
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.errors.statements import StatementTooComplex
 from phantomdb.core.functions.json.twins import twin_of
@@ -50,7 +50,8 @@ _REQUIRED = object()  # marks a field that has no default
 _PLAIN = frozenset({type(None), bool, float, str, bytes})
 _WHOLE = _PLAIN | {int}  # types whose values need no decoding
 _INT_MIN, _INT_MAX = -(1 << 63), (1 << 64) - 1  # the range of MessagePack's integers
-_MODULES = ((objects, ""), (data_types, ""), (plan, "plan."))
+_MODULES = ((objects, ""), (data_types, ""), (plan, "plan."), (resolved, "resolved."))
+STORED_APART = ("resolved", "base_domain")  # fields that storage.py keeps in another row
 _OF_TABLES = frozenset({objects.Column, objects.Index, objects.Check, objects.ForeignKey, objects.Trigger})
 _DEPTH_IN_TABLES = MAX_DEPTH - 2  # that is left for an item of a tuple in a table
 _encoded_parts: Bounded[int, tuple[object, Raw]] = Bounded(5000)  # a table has those of all its partitions
@@ -331,7 +332,7 @@ def _tags() -> dict[type, str]:
 @cache
 def _shape(tag: str) -> _Shape:
     kind = _classes()[tag]
-    declared = fields(_StoredType if kind is Type else kind)
+    declared = [field for field in fields(_StoredType if kind is Type else kind) if field.name not in STORED_APART]
     checks = {field.name: _check_of(field.type) for field in declared}
     defaults = {field.name: _default_of(field) for field in declared}
     return _Shape(

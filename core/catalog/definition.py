@@ -47,6 +47,7 @@ from phantomdb.core.catalog.objects import (
 )
 from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS as FLEXIBLE_FIELDS  # noqa: PLC0414  for frontends
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY as FLEXIBLE_KEY  # noqa: PLC0414
+from phantomdb.core.catalog.resolved import Resolved
 from phantomdb.core.catalog.work import Change, RebindView
 from phantomdb.core.errors.statements import (
     DuplicateColumn,
@@ -404,6 +405,7 @@ class ViewDefinition(PublicStruct, frozen=True):
     is_invoker: bool = False
     is_barrier: bool = False
     reads: tuple[tuple[int, tuple[int, ...]], ...] = ()
+    resolved: Resolved | None = None
 
 
 def create_view(catalog: Catalog, schema: int, definition: ViewDefinition, or_replace: bool = False) -> Change:
@@ -437,6 +439,7 @@ def create_view(catalog: Catalog, schema: int, definition: ViewDefinition, or_re
         definition.is_invoker,
         definition.is_barrier,
         definition.reads,
+        resolved=definition.resolved,
     )
     over: list[View] = []
     if old is not None:

@@ -6,12 +6,10 @@ applied to all of them. Rows hold the texts of labels and are rewritten only whe
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from contextlib import suppress
 from decimal import Decimal
-from functools import partial, reduce
+from functools import reduce
 from itertools import chain, repeat
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -19,21 +17,20 @@ from msgspec.structs import replace
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.alteration import can_change_in_place
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.dependencies import parts
+from phantomdb.core.catalog.dependencies import parts, with_parts_replaced
 from phantomdb.core.catalog.kinds import describe
 from phantomdb.core.catalog.kinds.dependencies import mentions
 from phantomdb.core.catalog.kinds.renaming import replace_object
-from phantomdb.core.catalog.objects import CatalogObject, Column, Domain, Index, StoredExpression, Table, View
+from phantomdb.core.catalog.objects import CatalogObject, Column, Domain, Index, StoredExpression, Table
 from phantomdb.core.catalog.work import Change, ConvertColumn, DropStatistics, RebuildIndex, RowWork, UpdateRows
 from phantomdb.core.errors.statements import (
     DuplicateObject,
     FeatureNotSupported,
     InvalidNameSyntax,
     InvalidParameterValue,
-    QueryError,
 )
 from phantomdb.core.plans import plan
-from phantomdb.core.values import BOOL, TEXT, Enumeration, Type, array
+from phantomdb.core.values import BOOL, Enumeration, Type
 from phantomdb.core.values.numbers import EXACT
 
 
@@ -91,21 +88,14 @@ class LabelRenaming(NamedTuple):
     old: str
     new: str
 
-    def literal(self, literal: plan.Literal) -> plan.Literal:
-        """Returns the literal with the new label, or the same object if it does not have the old one."""
+    def literal(self, literal: Struct) -> plan.Literal | None:
+        """Returns the literal with the new label, the same object if it lacks the old one, or None for another node."""
+        if not isinstance(literal, plan.Literal):
+            return None
         type_ = _enumeration_of(literal.type)
         if type_ is None or type_.id != self.enumeration or (value := self._value(literal.value)) == literal.value:
             return literal
         return replace(literal, value=value)
-
-    def constant(self, text: str) -> str:
-        """Returns the text of a label, or of an array of labels, with the new one."""
-        from phantomdb.core.values.casts import cast, to_text  # it loads the code of every type
-
-        with suppress(QueryError):
-            if text != self.old and (items := cast(text, TEXT, array(TEXT))) != self._value(items):
-                return to_text(self._value(items), array(TEXT))
-        return self.new if text == self.old else text
 
     def _value(self, value: object) -> object:
         if isinstance(value, list):
@@ -113,21 +103,8 @@ class LabelRenaming(NamedTuple):
         return self.new if value == self.old else value
 
 
-def _with_all_replaced(
-    renaming: LabelRenaming, _catalog: Catalog, _owner: CatalogObject, holder: View | StoredExpression
-) -> str:
-    return holder.text.replace(_quoted(renaming.old), _quoted(renaming.new))
-
-
-def rename_label(
-    catalog: Catalog,
-    enumeration: Enumeration,
-    old: str,
-    new: str,
-    new_text: Callable[[LabelRenaming, Catalog, CatalogObject, View | StoredExpression], str] = _with_all_replaced,
-) -> Change:
-    """Renames the label in expressions and in rows. `new_text` rewrites a text of an object, since only a frontend
-    knows which of its constants are labels. May raise DuplicateObject or InvalidParameterValue."""
+def rename_label(catalog: Catalog, enumeration: Enumeration, old: str, new: str) -> Change:
+    """Renames the label in expressions and in rows. May raise DuplicateObject or InvalidParameterValue."""
     labels = enumeration.labels
     if old not in labels:
         raise InvalidParameterValue(f'"{old}" is not an existing enum label')
@@ -150,7 +127,7 @@ def rename_label(
     catalog = replace_object(catalog, renamed).catalog
     work: list[RowWork] = []
     for item in [catalog.objects[user.id] for user in users]:
-        if (after := _with_label(item, renaming, partial(new_text, renaming, before, item))) is not item:
+        if (after := with_parts_replaced(item, renaming.literal)) is not item:
             catalog = catalog.with_object(after)
     for table in [catalog.table(user.id) for user in users if isinstance(user, Table)]:
         columns = [column for column in table.columns if _enumeration_of(column.type) == renamed]
@@ -208,29 +185,6 @@ def _renamed(column: Column, old: str, new: str) -> StoredExpression:
     if type_.element is not None:
         return StoredExpression("", plan.Call(type_, "array_replace", (value, *labels)))
     return StoredExpression("", plan.Case(type_, ((plan.Call(BOOL, "=", (value, labels[0])), labels[1]),), value))
-
-
-def _with_label(value: Any, renaming: LabelRenaming, text_of: Callable[[View | StoredExpression], str]) -> Any:
-    """Replaces the label in literals of the type and in the texts that contain them."""
-    if isinstance(value, tuple):
-        items = [_with_label(item, renaming, text_of) for item in value]
-        return value if all(a is b for a, b in zip(items, value, strict=True)) else tuple(items)
-    if not isinstance(value, Struct) or isinstance(value, Type | Enumeration):
-        return value
-    if isinstance(value, plan.Literal):
-        return renaming.literal(value)
-    changed = {
-        name: after
-        for name in value.__struct_fields__
-        if (after := _with_label(before := getattr(value, name), renaming, text_of)) is not before
-    }
-    if changed and isinstance(value, View | StoredExpression) and value.text:
-        changed["text"] = text_of(value)
-    return replace(value, **changed) if changed else value
-
-
-def _quoted(label: str) -> str:
-    return "'" + label.replace("'", "''") + "'"
 
 
 def _uses(item: CatalogObject | object, enumeration: Enumeration) -> bool:

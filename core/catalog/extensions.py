@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, SYSTEM_SCHEMA_ID, IndexColumn
+from phantomdb.core.catalog.resolved import BuiltIn
 from phantomdb.core.functions.index import ONLY_IN_EXTENSIONS
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Type
@@ -100,7 +101,7 @@ def extension_used_by(part: object) -> str:
         return EXTENSION_OF_CLASS.get(part.operator_class.rpartition(".")[2], "")
     if isinstance(part, plan.AnyCall):
         return part.overload.extension
-    return ""
+    return part.extension if isinstance(part, BuiltIn) else ""
 
 
 def schemas_of_extensions(catalog: Catalog, database: int) -> Mapping[str, str]:

@@ -9,6 +9,7 @@ ids.
     f | id         field types that GraphQL shows of a collection
     g | id         a database's grants on types and languages                               (storage.py)
     x | id         EXECUTE on this function was revoked from PUBLIC                         (storage.py)
+    m | id         what the names in an object's definitions mean                           (storage.py)
     d | token      the version that an open transaction has made; deleted before its commit    (storage.py)
 
 Rows of tables and entries of indexes have another prefix, followed by the id (core/tables/layout.py).
@@ -31,6 +32,7 @@ UPKEEP: Final = b"u"
 SHOWN_FIELDS: Final = b"f"
 USAGES: Final = b"g"
 REVOKED: Final = b"x"
+MEANINGS: Final = b"m"
 DRAFTS: Final = b"d"
 
 ID_BYTES: Final = 4
@@ -66,6 +68,10 @@ def usages_key(database: int) -> bytes:
 
 def revoked_key(function: int) -> bytes:
     return REVOKED + function.to_bytes(ID_BYTES, "big")
+
+
+def meanings_key(number: int) -> bytes:
+    return MEANINGS + number.to_bytes(ID_BYTES, "big")
 
 
 def upkeep_key(table: int) -> bytes:

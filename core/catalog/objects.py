@@ -5,9 +5,9 @@
              --< Extension
     RoleDefinition
 
-The catalog stores an expression (default, check, generated column, index, predicate) twice: `text`, as the user wrote
-it, for display, and `bound`, the plan's expression over column ids (core/plans/plan.py), for execution. So renaming a
-column changes no expression, and core needs no parser.
+An expression (default, check, generated column, index, predicate) runs as `bound`, the plan's expression over column
+ids (core/plans/plan.py). It is shown and bound again from `resolved` (resolved/), which is None if an earlier release
+or another frontend has stored it. `text` is printed from that, in the user's words. The same holds for views.
 
 `owned_by` is the name of the role that owns an object; it is empty if the admin does (core/access/owners.py).
 """
@@ -21,8 +21,9 @@ from enum import StrEnum
 from msgspec import field
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.resolved import Resolved
 from phantomdb.core.plans.plan import Expression, Query
-from phantomdb.core.support.structs import PublicStruct
+from phantomdb.core.support.structs import IgnoresLastField, PublicStruct
 from phantomdb.core.types import Collation, UserRange
 from phantomdb.core.values import JSON_AS_JSONB, Composite, Enumeration, Type
 
@@ -38,16 +39,17 @@ FLEXIBLE_KEY = "_id"
 FLEXIBLE_FIELDS = "_fields"
 
 
-class StoredExpression(PublicStruct, frozen=True):
+class StoredExpression(IgnoresLastField, PublicStruct, frozen=True):
     """The columns of the table appear in `bound` as plan.Column with the stored column's id. If users' functions were
     inlined into it, `with_calls` is the expression before that: it is inlined again when one of them is replaced."""
 
     text: str
     bound: Expression
     with_calls: Expression | None = None
+    resolved: Resolved | None = None
 
     def changed(self, change: Callable[[Expression], Expression]) -> StoredExpression:
-        return StoredExpression(self.text, change(self.bound), self.with_calls and change(self.with_calls))
+        return replace(self, bound=change(self.bound), with_calls=self.with_calls and change(self.with_calls))
 
 
 class RoleSetting(PublicStruct, frozen=True):
@@ -545,7 +547,7 @@ class Table(PublicStruct, frozen=True):
         return replace(self, indexes=(*others, index))
 
 
-class View(PublicStruct, frozen=True):
+class View(IgnoresLastField, PublicStruct, frozen=True):
     id: int
     schema: int
     name: str
@@ -568,6 +570,7 @@ class View(PublicStruct, frozen=True):
     # (position from 1, DEFAULT). They become part of the statement that changes the view, so no call is inlined.
     defaults: tuple[tuple[int, StoredExpression], ...] = ()
     storage: StorageParameters = ()  # of a partition
+    resolved: Resolved | None = None
 
     def has_trigger_instead(self, event: str) -> bool:
         return any(trigger.is_instead and trigger.is_on(event) for trigger in self.triggers)
@@ -634,6 +637,7 @@ class Domain(PublicStruct, frozen=True):
     checks: tuple[Check, ...] = ()
     comment: str = ""
     owned_by: str = ""
+    base_domain: int | None = None  # the id of the one that it was declared over
 
 
 VALUE_ID = 1
@@ -728,6 +732,7 @@ class Function(PublicStruct, frozen=True):
     out_positions: tuple[int, ...] = ()
     # EXECUTE was revoked from PUBLIC in so many words, so calls in definitions need it, too: core/access/calls.py
     is_revoked: bool = False
+    resolved: Resolved | None = None  # of BEGIN ATOMIC or RETURN; `text` then names all schemas
 
     @property
     def signature(self) -> str:

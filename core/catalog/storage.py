@@ -21,6 +21,7 @@ from __future__ import annotations
 
 import os
 import threading
+from binascii import crc32
 from collections.abc import Callable, Container, Iterator, Mapping
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Protocol
@@ -34,6 +35,7 @@ from phantomdb.core.catalog.catalog import IMPLIED, Catalog, changed_keys, joine
 from phantomdb.core.catalog.codec import decode, encode
 from phantomdb.core.catalog.keys import (
     CATALOG_PREFIX,
+    MEANINGS,
     OBJECTS,
     RESTART_COUNTERS,
     REVOKED,
@@ -44,6 +46,7 @@ from phantomdb.core.catalog.keys import (
     counter_key,
     draft_key,
     id_prefix,
+    meanings_key,
     object_key,
     restart_counter_key,
     restart_key,
@@ -54,7 +57,9 @@ from phantomdb.core.catalog.keys import (
     usages_key,
 )
 from phantomdb.core.catalog.newer import newer_part, without_descriptions, without_storage
-from phantomdb.core.catalog.objects import CatalogObject, Database, Function, Sequence, Table, TableStatistics
+from phantomdb.core.catalog.objects import CatalogObject, Database, Domain, Function, Sequence, Table, TableStatistics
+from phantomdb.core.catalog.resolved import Resolved
+from phantomdb.core.catalog.resolved.holders import holders, with_holders
 from phantomdb.core.errors import CorruptionError, RetryableConflict, SnapshotTooOld
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES, FORMAT_VERSION
@@ -91,13 +96,15 @@ def load(reader: Reader, new_id: Callable[[], int], decoded: dict[bytes, object]
     objects = dict(IMPLIED)
     decoded = {} if decoded is None else decoded
     unused = decoded.copy()  # other threads may load at the same time
+    meanings = dict(reader.scan(MEANINGS, after(MEANINGS)))
     for key, data in reader.scan(OBJECTS, after(OBJECTS)):
         number = int.from_bytes(key[1:], "big")
         if not data:
             objects.pop(number, None)
             continue
-        if (item := unused.pop(data, None)) is None:
-            item = decoded[data] = decode(data, object)
+        both = data + (meant := meanings.get(meanings_key(number), b""))
+        if (item := unused.pop(both, None)) is None:
+            item = decoded[both] = _with_meanings(data, meant) if meant else decode(data, object)
         if not isinstance(item, CatalogObject) or item.id != number:
             raise CorruptionError(f"the row of object {number} of the catalog holds something else")
         objects[number] = item
@@ -150,12 +157,14 @@ def _save_objects(
         _mark_upkeep(keys, number, old, item)
         item = _save_usages(keys, old, _save_restart_counter(keys, old, _save_revoked(keys, old, item)))
         if item is not None:
-            keys.put(object_key(number), encode(item))
+            _save_object(keys, old, item, encode(item))
             continue
         if number in IMPLIED:
             keys.put(object_key(number), b"")
         else:
             keys.delete(object_key(number))
+        if _meanings_of(old):
+            keys.delete(meanings_key(number))
         keys.delete(statistics_key(number))
         if isinstance(old, Table) and old.is_flexible:
             keys.delete(shown_fields_key(number))
@@ -166,7 +175,33 @@ def _save_objects(
     for number in touched:
         target = catalog.objects.get(number)
         if target is not None and target is before.objects.get(number):
-            keys.put(object_key(number), encode(target))
+            _save_object(keys, target, target, encode(target))
+
+
+def _save_object(keys: TransactionKeySpace, old: CatalogObject | None, item: CatalogObject, data: bytes) -> None:
+    """Stores the object's resolved definitions in a row of their own, which earlier releases pass over. These may
+    change the object meanwhile, so that row has the checksum of the one that it belongs to."""
+    keys.put(object_key(item.id), data)
+    if meanings := _meanings_of(item):
+        keys.put(meanings_key(item.id), encode((crc32(data), *meanings)))
+    elif _meanings_of(old):
+        keys.delete(meanings_key(item.id))
+
+
+def _meanings_of(item: CatalogObject | None) -> tuple[object, ...]:
+    found = item.base_domain if isinstance(item, Domain) else None, *[holder.resolved for holder in holders(item)]
+    return found if any(found) else ()
+
+
+def _with_meanings(data: bytes, meant: bytes) -> object:
+    item, stored = decode(data, object), decode(meant, tuple)
+    if stored[:1] != (crc32(data),):
+        return item
+    if len(stored) != 2 + len(holders(item)) or not all(isinstance(one, Resolved | None) for one in stored[2:]):
+        raise CorruptionError("the resolved definitions of an object do not fit it")
+    each = iter(stored[2:])
+    item = with_holders(item, lambda holder: replace(holder, resolved=next(each)))
+    return replace(item, base_domain=stored[1]) if isinstance(item, Domain) else item
 
 
 def version_row(version: int) -> bytes:

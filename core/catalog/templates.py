@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 from msgspec import Struct
 from msgspec.structs import asdict, replace
 
-from phantomdb.core.catalog import names, objects
+from phantomdb.core.catalog import names, objects, resolved
 from phantomdb.core.catalog.catalog import Catalog, scope_of
 from phantomdb.core.catalog.kinds import KINDS
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, CatalogObject, IndexState, Sequence, Table
@@ -49,6 +49,10 @@ ID_FIELDS: Mapping[type, tuple[str, ...]] = {
     objects.FunctionParameter: ("domain",),
     objects.Support: ("function",),
     objects.Transition: ("domain",),
+    objects.Domain: ("id", "schema", "base_domain"),
+    **dict.fromkeys((resolved.ObjectName, resolved.RelationName, resolved.ObjectConstant), ("object",)),
+    resolved.Range: ("relation",),
+    resolved.Conversion: ("function",),
     Composite: ("id", "schema", "domains"),
     UserRange: ("id", "schema", "partner"),
     plan.Scan: ("table", "through"),

@@ -101,5 +101,5 @@ def with_default(view: View, position: int, default: StoredExpression | None) ->
     """The view with another default for the column at a position from 1, or with none."""
     defaults = {at: stored for at, stored in view.defaults if at != position}
     if default is not None:
-        defaults[position] = StoredExpression(default.text, default.with_calls or default.bound)
+        defaults[position] = replace(default, bound=default.with_calls or default.bound, with_calls=None)
     return replace(view, defaults=tuple(sorted(defaults.items())))

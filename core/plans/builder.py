@@ -11,7 +11,7 @@ way for all frontends.
 from __future__ import annotations
 
 import datetime
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from decimal import Decimal
 from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
@@ -168,6 +168,7 @@ class Builder:
         self.are_types_declared = False  # of the parameters; else the classes of their values have told them
         self.is_kept = False  # the plan is cached for later statements
         self.extensions: frozenset[str] | None = None  # whose functions and operators may be called; None: all
+        self.on_typed: Callable[[plan.Literal, plan.Literal], None] | None = None  # told what a quoted literal becomes
         self._passed: set[int] = set()  # the indexes given to parameter(); the variables of routines are not among them
         self._last_column = 0
         self._collations = Derivation()
@@ -247,7 +248,10 @@ class Builder:
         if target.name in VECTORS and source.is_text:
             return self.cast(self._numbers_in(expression), target, position=position)
         if isinstance(expression, plan.Literal) and is_untyped(expression):
-            return self._typed(expression, target, is_explicit, position)
+            constant = self._typed(expression, target, is_explicit, position)
+            if self.on_typed is not None and isinstance(constant, plan.Literal) and constant.value is not None:
+                self.on_typed(expression, constant)
+            return constant
         if isinstance(expression, plan.Parameter) and is_untyped(expression):
             if target.kind is not Kind.NULL:
                 self.asked_types.setdefault(expression.index, target)

@@ -17,7 +17,7 @@ from typing import NamedTuple
 from msgspec import Struct
 from msgspec.structs import astuple, replace
 
-from phantomdb.core.catalog import objects
+from phantomdb.core.catalog import objects, resolved
 from phantomdb.core.catalog.catalog import Catalog, container_of, relation_named
 from phantomdb.core.catalog.dependencies import LEAVES
 from phantomdb.core.catalog.extensions import extension_used_by, is_always_there
@@ -162,7 +162,7 @@ def _parts(item: CatalogObject) -> Iterator[tuple[Part | None, object, Sequence[
         yield from ((Default(column), column.default, ()) for column in table_for(item).columns if column.default)
         yield from ((trigger, trigger.condition, (trigger.function,)) for trigger in item.triggers)
     elif isinstance(item, Domain):
-        yield None, item.type, ()
+        yield None, item.type, (item.base_domain,)
         yield Default(), item.default, ()
         yield from ((check, check, ()) for check in item.checks)
     elif isinstance(item, Composite):
@@ -196,6 +196,10 @@ def _ids_in(node: Struct) -> Sequence[int | None]:
         return (node.table,)
     if isinstance(node, (FunctionParameter, objects.Transition)):
         return (node.domain,)
+    if isinstance(node, resolved.ObjectName):
+        return (node.object,)
+    if isinstance(node, resolved.Range):
+        return (node.relation,)
     if isinstance(node, objects.Support):
         return (node.function,)
     return (plan.called_object(node),) if isinstance(node, plan.AnyCall) else ()

@@ -41,6 +41,7 @@ from phantomdb.core.catalog.objects import (
     View,
 )
 from phantomdb.core.catalog.policies import describe_policy, policies_using, without_policies
+from phantomdb.core.catalog.resolved.holders import bodies_using
 from phantomdb.core.catalog.row_types import views_reading
 from phantomdb.core.catalog.sharding import require_unused
 from phantomdb.core.catalog.triggers import drop_trigger
@@ -222,16 +223,17 @@ def drop_column(catalog: Catalog, table: int, name: str, cascade: bool = False) 
     views += [view for view in views_reading(catalog, of, column.id) if view not in views]
     triggers = [trigger for trigger in of.triggers if trigger_uses(trigger, column.id)]
     policies = policies_using(catalog, of, column.id)
+    users: list[CatalogObject] = [*views, *bodies_using(catalog, table, column.id)]
     require_cascade(
         cascade,
         what,
         [f"column {other.name} of table {of.name}" for other in generated]
-        + [describe(view) for view in views]
+        + [describe(user) for user in users]
         + [f"constraint {index.name} on table {of.name}" for index in exclusions_computed_from(of, column.id)]
         + [f"trigger {trigger.name}" for trigger in triggers]
         + [describe_policy(*policy) for policy in policies],
     )
-    change = drop_objects(without_policies(catalog, policies), [view.id for view in views], cascade=True)
+    change = drop_objects(without_policies(catalog, policies), [user.id for user in users], cascade=True)
     catalog, work = change.catalog, list(change.work)
     for other in generated:
         change = drop_column(catalog, table, other.name, cascade=True)

@@ -273,6 +273,7 @@ def _renumbered(table: Table, root: Table) -> Table:
         return tuple([numbers[number] for number in columns])
 
     def over(stored: StoredExpression) -> StoredExpression:
+        stored = replace(stored, resolved=stored.resolved and stored.resolved.renumbered(numbers))
         return stored.changed(lambda bound: _with_columns(bound, numbers))
 
     return replace(

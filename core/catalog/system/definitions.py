@@ -5,7 +5,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from phantomdb.core import context
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.extensions import extension_used_by
 from phantomdb.core.catalog.objects import (
@@ -23,6 +22,7 @@ from phantomdb.core.catalog.objects import (
     View,
 )
 from phantomdb.core.catalog.partitions.tree import partition_of
+from phantomdb.core.catalog.resolved.printer import shown as shown_text
 from phantomdb.core.catalog.system import lookup
 from phantomdb.core.catalog.system.expressions import expression_text, next_value_text, string_text, value_text
 from phantomdb.core.catalog.system.members import Constraint, has_default
@@ -224,10 +224,8 @@ def trigger_action(catalog: Catalog, trigger: Trigger) -> str:
     return f"EXECUTE FUNCTION {name}({', '.join(map(string_text, trigger.arguments))})"
 
 
-def view_definition(view: View) -> str:
-    """The query as it was written, but with the names that hold now."""
-    configuration = context.current().configuration
-    return f" {view.text if configuration is None else configuration.resolved(view)};"
+def view_definition(catalog: Catalog, view: View) -> str:
+    return f" {shown_text(catalog, view, view)};"
 
 
 # -------------------------------------------------------------------- partitions

@@ -4,8 +4,8 @@
                                   pretty  price >= 0::numeric AND (kind = ANY (ARRAY['a'::text, 'b'::text]))
 
 The text is made from the bound expression, so it has today's names of columns, types and functions, with their schemas
-where the search path needs them. An expression that binding has turned into something that SQL cannot say is shown as
-it was written.
+where the search path needs them. An expression that binding has turned into something that SQL cannot say is printed
+from its resolved form (../resolved/).
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from phantomdb.core.catalog.catalog import Catalog, relation_named
 from phantomdb.core.catalog.extensions import extension_used_by
 from phantomdb.core.catalog.objects import OLD, VALUE_ID, Domain, Function, Operator, StoredExpression, Table
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
+from phantomdb.core.catalog.resolved.printer import shown
 from phantomdb.core.catalog.system import lookup
 from phantomdb.core.catalog.system.types import type_oid
 from phantomdb.core.functions.registry import Like
@@ -74,8 +75,7 @@ def expression_text(
             raise _UnspeakableError
         return _Writer(catalog, owner, is_pretty, is_of_trigger).whole(bound)
     except _UnspeakableError:
-        configuration = context.current().configuration
-        text = stored.text if configuration is None else configuration.resolved(owner, stored.text)
+        text = shown(catalog, owner, stored)
         return text if is_pretty else f"({text})"
 
 
@@ -351,6 +351,8 @@ class _Writer:
         if not name.isidentifier() or name == "choice":
             raise _UnspeakableError
         schema = lookup.schema_prefix(self.catalog, extension_used_by(call))
+        if not extension_used_by(call) and lookup.schemas_with_function(self.catalog, name):
+            schema = "pg_catalog."
         listed = ", ".join(self.argument(argument)[0] for argument in arguments)
         return f"{schema}{quote_ident(name)}({listed})"
 
@@ -369,7 +371,11 @@ class _Writer:
             and (arguments[len(texts) - 1] == default.bound)
         ):
             texts.pop()
-        return f"{lookup.name_of(self.catalog, function)}({', '.join(texts)})"
+        is_found = lookup.is_found_by_name(self.catalog, function)
+        name = (
+            quote_ident(function.name) if is_found else lookup.with_schema(self.catalog, function.schema, function.name)
+        )
+        return f"{name}({', '.join(texts)})"
 
     def shown_type(self, expression: plan.Expression) -> int | None:
         """The oid of the type that the text of an expression has, if that is certain."""

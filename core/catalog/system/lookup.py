@@ -41,6 +41,7 @@ from phantomdb.core.errors.statements import (
     UndefinedSchema,
     UndefinedTable,
 )
+from phantomdb.core.functions.registry import overloads
 from phantomdb.core.functions.text.quoting import parse_ident, quote_ident
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import Type
@@ -121,6 +122,16 @@ def schema_prefix(of: Catalog, extension: str) -> str:
     path has that schema. It is empty without an extension."""
     home = _schema_of_extension(of, extension) if extension else None
     return "" if home is None or is_in_reach(of, extension) else f"{quote_ident(home)}."
+
+
+def schemas_with_function(of: Catalog, name: str) -> set[int]:
+    """The schemas of the search path that have a user's function of this name."""
+    return {schema for schema in path(of) if of.functions(schema, name)} if of.has_functions else set()
+
+
+def is_found_by_name(of: Catalog, called: Function) -> bool:
+    """Whether a call without a schema is sure to find no built-in function instead, and none of another schema."""
+    return schemas_with_function(of, called.name) == {called.schema} and not overloads(called.name)
 
 
 def name_of(of: Catalog, item: CatalogObject) -> str:

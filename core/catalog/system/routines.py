@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Function, StoredExpression
+from phantomdb.core.catalog.resolved.printer import shown_body
 from phantomdb.core.catalog.system import lookup
 from phantomdb.core.catalog.system.expressions import expression_text, string_text
 from phantomdb.core.catalog.system.types import (
@@ -123,4 +124,6 @@ def definition(catalog: Catalog, function: Function) -> str:
     quote = f"${word}"
     while quote in body:
         quote += "x"
-    return "".join(f"{line}\n" for line in (*lines, f"AS {quote}${body}{quote}$") if line)
+    return "".join(
+        f"{line}\n" for line in (*lines, shown_body(catalog, function) or f"AS {quote}${body}{quote}$") if line
+    )

@@ -17,6 +17,7 @@ from phantomdb.core.catalog.kinds import describe
 from phantomdb.core.catalog.objects import Database, Function, IndexColumn, RoleDefinition, Table, View
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.partitions import bounds, tree
+from phantomdb.core.catalog.resolved.printer import shown_body
 from phantomdb.core.catalog.system import built_ins, definitions, lookup, oids, routines
 from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.lookup import catalog as _catalog
@@ -81,7 +82,9 @@ def _trigger_definition(number: int, is_pretty: bool = False) -> str | None:
 def _view_definition(view: int | str, _is_pretty_or_width: bool | int = False) -> str | None:
     relation = _relation(_regclass(view) if isinstance(view, str) else view)
     query = relation.materialized if isinstance(relation, Table) else relation
-    return definitions.view_definition(query) if isinstance(query, View) and query.partition is None else None
+    return (
+        definitions.view_definition(_catalog(), query) if isinstance(query, View) and query.partition is None else None
+    )
 
 
 def _rule_definition(number: int, _is_pretty: bool = False) -> str | None:
@@ -180,9 +183,13 @@ for _name, _of, _what in (
         "the parameters without their defaults",
     ),
     ("_result", partial(_of_function, routines.result_text, _built_in_result), "what follows RETURNS"),
+    (
+        "_sqlbody",
+        partial(_of_function, shown_body, lambda _: None),
+        "BEGIN ATOMIC or RETURN; NULL for a body in quotes",
+    ),
 ):
     _define(f"pg_get_function{_name}", (_OID,), TEXT, _of, _what)
-_define("pg_get_function_sqlbody", (_OID,), TEXT, lambda _number: None, "NULL: the body of a function is a text")
 for _name in ("pg_get_statisticsobjdef", "pg_get_statisticsobjdef_columns"):
     _define(_name, (_OID,), TEXT, lambda _number: None, "NULL: there are no such objects")
 _define("pg_tablespace_location", (_OID,), TEXT, lambda _number: "", "empty, as for PostgreSQL's default tablespace")

@@ -18,7 +18,8 @@ from weakref import ref
 from msgspec import Struct
 
 from phantomdb.core import context
-from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, Function, Table
+from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, Function, SchemaObject, StoredExpression, Table, View
+from phantomdb.core.catalog.resolved import Resolved
 from phantomdb.core.catalog.signatures import instance_of, needs_instance
 from phantomdb.core.errors.statements import FeatureNotSupported, ObjectInUse, ReadOnlyTransaction, UndefinedFunction
 from phantomdb.core.query.sessions.earlier_view import EarlierView
@@ -28,7 +29,7 @@ if TYPE_CHECKING:
     from random import Random
 
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.objects import CatalogObject, Trigger
+    from phantomdb.core.catalog.objects import Trigger
     from phantomdb.core.frontends.services import AttemptedCalls, Interpreter
     from phantomdb.core.indexes.keys import Row
     from phantomdb.core.query.sessions.call_stack import CallStack
@@ -267,8 +268,9 @@ class SettingsOnDemand:
     def listed(self, table: str) -> Iterable[Mapping[str, object]]:
         return self._kept().listed(table)
 
-    def resolved(self, owner: CatalogObject, expression: str | None = None) -> str:
-        return self._kept().resolved(owner, expression)
+    def resolved(self, owner: SchemaObject, holder: View | StoredExpression) -> Resolved | None:
+        resolved: Resolved | None = self._kept().resolved(owner, holder)
+        return resolved
 
 
 def function_called(catalog: Catalog, number: int, types: Sequence[Type]) -> Function:

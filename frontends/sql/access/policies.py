@@ -25,6 +25,7 @@ from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.definitions.alterations import find
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written
 from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.frontends.sql.resolving.resolver import stored_expression
 from phantomdb.frontends.sql.routines.inlining import inlined
 from phantomdb.frontends.sql.syntax.parse import names_of
 
@@ -144,8 +145,10 @@ def _condition(ddl: DdlContext, table: Table, node: pg.Node, word: str) -> Store
             return part
         return replace(part, id=stored.get(part.id, part.id + _OF_SUBQUERIES))
 
-    bound = transform(ExpressionBinder(queries, own.scope, _POLICY).condition(node, "POLICY"), numbered)
-    text = Written.in_parentheses_after(ddl.statement, node, word).text
+    with queries.noting() as meanings:
+        bound = transform(ExpressionBinder(queries, own.scope, _POLICY).condition(node, "POLICY"), numbered)
+    written = Written.in_parentheses_after(ddl.statement, node, word)
+    condition = stored_expression(names, meanings, written, own.scope.relations, bound)
     if facts(bound).traits & ROUTINE:
-        return StoredExpression(text, inlined(queries, bound, only_values=True), bound)
-    return StoredExpression(text, bound)
+        return replace(condition, bound=inlined(queries, bound, only_values=True), with_calls=bound)
+    return condition

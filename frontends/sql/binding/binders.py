@@ -24,12 +24,14 @@ from phantomdb.core.plans.members import with_names_shown
 from phantomdb.core.support.long_calls import check_call
 from phantomdb.core.values import BOOL, Type
 from phantomdb.frontends.sql.binding.clauses import Clause
-from phantomdb.frontends.sql.binding.scope import Scope, Stars, Variables
+from phantomdb.frontends.sql.binding.scope import Scope, Variables
 from phantomdb.frontends.sql.syntax.parse import location_of, names_of
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.objects import SchemaObject
     from phantomdb.core.context import Configuration
     from phantomdb.core.query.sessions.session import Session
+    from phantomdb.frontends.sql.binding.meanings import Meanings
     from phantomdb.frontends.sql.binding.names import Names
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
@@ -65,7 +67,7 @@ class BaseQueryBinder(ABC):
         self.untyped: dict[int, plan.Literal | plan.Parameter] = {}  # output columns that were quoted literals
         self.asks_system_columns = False  # the text names ctid or xmax
         self.makes_table = False  # its outputs declare the columns of a new table or view, or the fields of a record
-        self.stars: Stars | None = None  # filled for a caller that sets it
+        self.meanings: Meanings | None = None  # see noting()
         self.variables: Variables | None = None  # of the routine that the statement belongs to
         self.calls_routines = False  # it may call a user's function
         self.configuration: Configuration | None = None  # the session's settings, for definitions
@@ -73,6 +75,22 @@ class BaseQueryBinder(ABC):
         self.opened_frames: list[object] = []  # the files and data frames that the plan reads (frames.py)
         self._last_table = 0
         self._copies: list[int] = []  # of the operands that are being bound, innermost last
+
+    @contextmanager
+    def noting(self) -> Iterator[Meanings]:
+        """Surrounds the binding of a definition, and gives what its names and constants turn out to mean."""
+        from phantomdb.frontends.sql.binding.meanings import Meanings
+
+        self.meanings = meanings = Meanings()
+        self.builder.on_typed = meanings.typed.__setitem__
+        try:
+            yield meanings
+        finally:
+            self.meanings = self.builder.on_typed = None
+
+    def note_object(self, node: object, item: SchemaObject | None) -> None:
+        if self.meanings is not None and item is not None:
+            self.meanings.objects[node] = item
 
     @contextmanager
     def repeating(self, copies: int) -> Iterator[None]:
@@ -228,6 +246,7 @@ class ValuesColumn:
     def __init__(self, queries: BaseQueryBinder, bind: Callable[[pg.Node], plan.Expression]) -> None:
         self._builder, self._bind = queries.builder, bind
         self._has_plain_parameters = queries.variables is None and not queries.builder.same_parameters
+        self._is_noted = queries.meanings is not None
         self._above: tuple[pg.Node, plan.Expression] | None = None
         self._asked: Type | None = None  # the type that the cell above has asked of its parameter
 
@@ -241,7 +260,7 @@ class ValuesColumn:
             is_model = self._has_plain_parameters and (self._asked is None or len(asked) > asked_count)
         else:
             is_model = isinstance(leaf, plan.Literal | plan.Default)
-        self._above = (node, cell) if is_model else None
+        self._above = (node, cell) if is_model and not self._is_noted else None
         return cell
 
     def _from_above(self, node: pg.Node, above: pg.Node, cell: plan.Expression) -> plan.Expression | None:

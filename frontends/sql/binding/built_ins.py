@@ -26,6 +26,7 @@ def is_reached(names: Names, path: Sequence[str]) -> bool:
     if schema == "information_schema":
         return name.startswith(_OF_INFORMATION_SCHEMA)
     owners = owners or (["pgcrypto"] if name in _ALSO_IN_PGCRYPTO else extensions_with_overload(name))
+    owners = [*owners, EXTENSION_OF_TYPE[name]] if name in EXTENSION_OF_TYPE else owners  # a cast, written like a call
     return any(names.finds_in_extension(owner, schema) for owner in owners)
 
 
@@ -36,10 +37,10 @@ def require_function(names: Names, path: Sequence[str], position: int | None) ->
         raise UndefinedFunction(f"function {'.'.join(path)} does not exist{hint}", position=position)
 
 
-def require_type(names: Names, name: str, position: int | None) -> None:
+def require_type(names: Names, path: Sequence[str], position: int | None) -> None:
     """Raises UndefinedFunction if a cast that is written like a call names the type of an extension out of reach."""
-    extension = EXTENSION_OF_TYPE.get(name)
-    if extension is not None and not names.finds_in_extension(extension):
+    extension = EXTENSION_OF_TYPE.get(name := path[-1])
+    if extension is not None and not names.finds_in_extension(extension, names.schema_in(path)):
         raise UndefinedFunction(
             f"function {name} does not exist{names.hint_at_extension(extension)}", position=position
         )

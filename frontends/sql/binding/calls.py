@@ -92,6 +92,7 @@ def bind_call(binder: BaseExpressionBinder, body: pg.FuncCall) -> plan.Expressio
         from phantomdb.frontends.sql.binding.ranges import bind_constructor
 
         require_plain(body)
+        binder.queries.note_object(body, type_.user_type)
         return bind_constructor(binder, type_, arguments, position)
     require_function(names, path, position)
     is_known = kind is not None or name in record_sets.POPULATING
@@ -135,7 +136,7 @@ def bind_call(binder: BaseExpressionBinder, body: pg.FuncCall) -> plan.Expressio
         return catalog_types.of_call(binder.builder, name, values, bind_set_call(binder, name, values, position))
     type_ = type_named(name) if len(arguments) == 1 else None
     if type_ is not None and (kind is None or "sval" in arguments[0].get("A_Const", ())):
-        require_type(binder.queries.names, name, position)
+        require_type(binder.queries.names, path, position)
         return binder.builder.cast(binder.bind(arguments[0]), type_, position=position)  # date(x) is x::date
     if kind is None and len(arguments) == 2 and name in ("timestamp", "timestamptz"):  # of a date and a time
         timestamp = binder.builder.call("+", binder.bind_all(arguments), position)

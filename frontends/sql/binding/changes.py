@@ -60,6 +60,7 @@ class ChangeBinder:
         self.queries, self.builder = queries, queries.builder
         self.fields = FieldTargets(queries.builder, queries.names.fields)
         self._alias = ""  # of the table that is changed
+        self._origin: pg.RangeVar | None = None  # its name
         self._overriding = ""
         self._view: UpdatableView | None = None  # that the statement names instead of a table
         self._user: AnyRole | None = None  # if roles own that view or one in it: the role that changes it
@@ -136,6 +137,8 @@ class ChangeBinder:
         if not schema and self.queries.variables and self.queries.variables.table(name):
             raise FeatureNotSupported(f'transition table "{name}" cannot be changed', position=position)
         relation = self.queries.names.find(name, schema, position)
+        self._origin = body
+        self.queries.note_object(body, relation)
         if isinstance(relation, View) and self._event == "MERGE":
             raise FeatureNotSupported("MERGE into a view", position=position)
         if isinstance(relation, View) and relation.has_trigger_instead(self._event):
@@ -178,6 +181,7 @@ class ChangeBinder:
     def _stored(self, table: Table, alias: str) -> FromItem:
         """Returns the table with its columns, or with those of the view that the statement names."""
         item = FromBinder(self.queries, None).stored(table, alias)
+        item.scope.relations[0].origin = self._origin
         return item if self._view is None else self._view.shown(item)
 
     def _column(self, table: Table, target: pg.ResTarget | pg.IndexElem) -> Column:
@@ -221,6 +225,9 @@ class ChangeBinder:
         else:
             columns = list(table.columns) if self._view is None else self._view.leading_columns()
         source, values = self._insert_source(body, table, columns, named)
+        if self.queries.meanings is not None and not named:
+            shown = [column.name for column in columns] if self._view is None else self._view.view.column_names
+            self.queries.meanings.columns[body] = list(shown[: len(values)])
         if not named and len({column.id for column in columns[: len(values)]}) < len(values):  # a view shows it twice
             raise SyntaxFailure("multiple assignments to same column", position=position)
         assignments = []
@@ -457,7 +464,7 @@ class ChangeBinder:
             self._old = tuple(
                 [column for _, column in shown.scope.relations[0].columns if isinstance(column, plan.Column)]
             )
-            item.scope = Scope([replace(shown.scope.relations[0], alias=alias, table=table.id)])
+            item.scope = Scope([replace(shown.scope.relations[0], alias=alias, table=table.id, origin=self._origin)])
             item.plan, key = shown.plan, next(iter(self._old), key)
         if self._view is not None and not self._is_guarded:
             item.plan = self._view.restricted(item.plan, scan)
@@ -567,6 +574,7 @@ class ChangeBinder:
         binder = FromBinder(self.queries, None, body)
         source = binder.item(body["sourceRelation"], Scope())
         target = binder.stored(table, alias)
+        target.scope.relations[0].origin = self._origin
         assert isinstance(target.plan, plan.Scan)
         key = self.builder.column(BYTES, "row key")
         target.plan = plan.Scan(table.id, (*target.plan.columns, plan.ScanColumn(key, plan.ROW_KEY)))

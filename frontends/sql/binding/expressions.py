@@ -76,7 +76,11 @@ class ExpressionBinder(BaseExpressionBinder):
                 method = CALLS.get(kind)
             if method is None:
                 raise FeatureNotSupported(f"{_UNSUPPORTED.get(kind, kind)} is not supported")
-            return method(self, body)
+            if (meanings := self.queries.meanings) is None:
+                return method(self, body)
+            value = meanings.values[body] = method(self, body)
+            meanings.scopes[body] = self.scope
+            return value
         except QueryError as error:
             if error.position is None:
                 error.position = location_of(node)
@@ -161,8 +165,10 @@ class ExpressionBinder(BaseExpressionBinder):
             if body["kind"] != "AEXPR_OP" or "lexpr" not in body:
                 break
             chain.append(body)
-        value = self._applied(chain[-1], None)
+        value = self._applied(inner := chain[-1], None)
         for outer in reversed(chain[:-1]):
+            if self.queries.meanings is not None:
+                self.queries.meanings.values[inner], inner = value, outer
             value = self._applied(outer, value)
         return value
 
@@ -571,6 +577,8 @@ class ExpressionBinder(BaseExpressionBinder):
         return value
 
     def _field(self, row: plan.Expression, step: pg.Node) -> plan.Expression:
+        if self.queries.meanings is not None:
+            self.queries.meanings.values[step] = row
         try:
             return self.builder.field(row, text_of(step))
         except UndefinedColumn:

@@ -210,6 +210,7 @@ class FromBinder:
         then.keeps_views, then.runs_as, then.routine = now.keeps_views, now.runs_as, now.routine
         try:
             item = self._relation(body)
+            item.scope.relations[0].origin = body
         finally:
             queries.names = now
         if then is not now and isinstance(item.plan, plan.Scan) and now.catalog.get(item.plan.table) is None:
@@ -236,7 +237,8 @@ class FromBinder:
             scan, named = named_frame(self.queries, name, data, position)
             item = FromItem(scan, Scope([Relation(name, named)], self.outer))
         else:
-            if isinstance(found := self.queries.names.find(name, schema, position), SequenceObject):
+            self.queries.note_object(body, found := self.queries.names.find(name, schema, position))
+            if isinstance(found, SequenceObject):
                 return self._rename(self._sequence(found, alias or name), body.get("alias"))
             relation_or_view = found or self.queries.names.relation(name, schema, position)  # which words the error
             if isinstance(relation_or_view, View):
@@ -422,6 +424,7 @@ class FromBinder:
     def _function(self, body: pg.RangeFunction, before: Scope) -> FromItem:
         binder = ExpressionBinder(self.queries, Scope(before.relations, self.outer, before.columns), c.FROM)
         tree, relation = bind_functions(binder, body)
+        relation.origin = body["functions"][0]["List"]["items"][0].get("FuncCall")
         return self._rename(FromItem(tree, Scope([relation], self.outer)), body.get("alias"))
 
     @staticmethod

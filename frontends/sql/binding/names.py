@@ -120,7 +120,9 @@ class Names:
 
     def _searched(self) -> Iterable[str]:
         """The schemas of the search path that the role may use. A body has the others behind them, since its calls
-        need no rights of the caller."""
+        need no rights of the caller. A resolved body names the schemas of all that is not built in."""
+        if self.routine is not None and self.routine.resolved is not None:
+            return ()
         if self.rights is None:
             return self.search_path
         from phantomdb.core.access.rights import usable_schemas

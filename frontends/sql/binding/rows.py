@@ -127,6 +127,8 @@ class RowBinder:
         if len(fields) != 1 or "String" not in fields[0]:
             return None
         relation = self.binder.scope.whole_row(text_of(fields[0]))
+        if relation is not None and (meanings := self.binder.queries.meanings) is not None:
+            meanings.scopes[node["ColumnRef"]] = self.binder.scope
         if relation is not None and relation.document is not None:
             self.binder.queries.names.fields.are_decisive = True
         return relation

@@ -27,7 +27,6 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.clauses import Clause
 
 NamedColumns = list[tuple[str, plan.Expression]]
-Stars = dict[int, list[tuple[str, ...]]]  # for the location of a `*`, the names of its columns, with or without table
 
 
 class Relation(Struct):
@@ -44,6 +43,7 @@ class Relation(Struct):
     system: NamedColumns = attribute(default_factory=list)  # ctid and the like: found by their names alone
     presence: list[plan.Expression] = attribute(default_factory=list)  # all NULL where an outer join lacks the row
     view: int | None = None  # whose rows it has
+    origin: object = None  # the fields of the RangeVar or FuncCall that names it in the catalog
 
 
 class Scope:

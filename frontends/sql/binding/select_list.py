@@ -16,8 +16,8 @@ from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.datatypes import STANDARD_DOMAINS, name_of_type, type_of
 from phantomdb.frontends.sql.binding.output_names import UNNAMED, output_name
 from phantomdb.frontends.sql.binding.rows import RowBinder
-from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation
-from phantomdb.frontends.sql.syntax.parse import names_of, text_of
+from phantomdb.frontends.sql.binding.scope import NamedColumns
+from phantomdb.frontends.sql.syntax.parse import names_of, part, text_of
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
@@ -37,7 +37,14 @@ class Outputs(NamedTuple):
 
 def select_item(target: pg.Node, binder: BaseExpressionBinder) -> NamedColumns:
     """Binds an item of a SELECT list. `*` gives several columns."""
-    body = target["ResTarget"]
+    columns = _columns(body := target["ResTarget"], binder)
+    if (meanings := binder.queries.meanings) is not None:
+        meanings.columns[body] = [name for name, _ in columns]
+        meanings.scopes[part(body["val"])[1]] = binder.scope
+    return columns
+
+
+def _columns(body: pg.ResTarget, binder: BaseExpressionBinder) -> NamedColumns:
     node = body["val"]
     fields = node["ColumnRef"]["fields"] if "ColumnRef" in node else ()
     if (row := RowBinder(binder).starred(node)) is not None and row.type.composite is not None:
@@ -53,13 +60,13 @@ def select_item(target: pg.Node, binder: BaseExpressionBinder) -> NamedColumns:
     if len(fields) == 1:
         if not binder.scope.relations:
             raise SyntaxFailure("SELECT * with no tables specified is not valid", position=position)
-        return _starred(binder, position, binder.scope.relations, binder.scope.columns)
+        return list(binder.scope.columns)
     path = names_of(fields[:-1])
     alias = path[-1]
     relation = binder.scope.relation(alias, binder.queries.names.schema_in(path, position), position)
     if relation is None:
         raise UndefinedTable(f'missing FROM-clause entry for table "{alias}"', position=position)
-    return _starred(binder, position, [relation], relation.columns)
+    return list(relation.columns)
 
 
 def _name_of(node: pg.Node, value: plan.Expression) -> str:
@@ -73,17 +80,6 @@ def _name_of(node: pg.Node, value: plan.Expression) -> str:
     ):
         return value.outputs[0].name or name
     return name
-
-
-def _starred(
-    binder: BaseExpressionBinder, position: int | None, relations: list[Relation], columns: NamedColumns
-) -> NamedColumns:
-    """Returns the columns of a `*`, and notes their names if that is wanted. Those of a collection may change."""
-    if (stars := binder.queries.stars) is not None and not any(relation.document for relation in relations):
-        is_alone = len(relations) == 1 and relations == binder.scope.relations
-        aliases = {column: one.alias for one in relations for column in one.columns if one.alias and not is_alone}
-        stars[position or 0] = [(aliases[column], column[0]) if column in aliases else column[:1] for column in columns]
-    return list(columns)
 
 
 def output_type(target: pg.Node, value: plan.Expression, binder: BaseExpressionBinder) -> Type | None:

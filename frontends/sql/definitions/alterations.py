@@ -32,11 +32,10 @@ from phantomdb.core.catalog.constraints import (
     set_expiry,
     set_validity,
 )
-from phantomdb.core.catalog.dependencies import columns_of
+from phantomdb.core.catalog.definition import rename_view_column
 from phantomdb.core.catalog.names import constraint_names
-from phantomdb.core.catalog.objects import OLD, Sequence, StoredExpression, Table, View
+from phantomdb.core.catalog.objects import Sequence, Table, View
 from phantomdb.core.catalog.partitions.definition import require_free_column
-from phantomdb.core.catalog.policies import with_conditions
 from phantomdb.core.catalog.sharding import set_shard_columns
 from phantomdb.core.catalog.triggers import enable_all_triggers, enable_triggers, rename_trigger
 from phantomdb.core.catalog.work import Change, ValidateCheck, ValidateForeignKey
@@ -77,7 +76,6 @@ from phantomdb.frontends.sql.definitions.trigger_conditions import with_whole_ro
 from phantomdb.frontends.sql.definitions.views import (
     alter_view_defaults,
     alter_view_options,
-    with_view_column_renamed,
     without_views_grouped_by_key,
 )
 from phantomdb.frontends.sql.partitions.statements import bind_partition_command, find_shown_index
@@ -483,52 +481,19 @@ def bind_rename_part(ddl: DdlContext, node: pg.RenameStmt) -> None:
     if relation is None:
         return
     if isinstance(relation, View) and kind == "OBJECT_COLUMN":
-        ddl.add(partial(with_view_column_renamed, relation.id, old, new))
+        ddl.add(lambda catalog: Change(rename_view_column(catalog, relation.id, old, new)))
         return
     if isinstance(relation, Table | View) and kind == "OBJECT_TRIGGER":
         ddl.add(partial(rename_trigger, table=relation.id, name=old, new_name=new))
         return
     if not isinstance(relation, Table):
         raise _wrong_type(name, "table")
-    rename = _rename_column if kind == "OBJECT_COLUMN" else rename_constraint
+    rename = rename_column if kind == "OBJECT_COLUMN" else rename_constraint
 
     def apply(catalog: Catalog) -> Change:
         return Change(rename(catalog, relation.id, old, new))
 
     ddl.add(partial(with_whole_rows_followed, ddl, relation.id, apply) if kind == "OBJECT_COLUMN" else apply)
-
-
-def _rename_column(catalog: Catalog, table: int, old: str, new: str) -> Catalog:
-    """Renames the column in the texts of expressions, too: users see them, and a change of type parses them again."""
-    from phantomdb.frontends.sql.stored_texts.renaming import with_new_column
-
-    before, catalog = catalog, rename_column(catalog, table, old, new)
-    of = catalog.table(table)
-    column = column_of(of, new).id
-
-    def renamed(stored: StoredExpression) -> StoredExpression:
-        is_used = {column, OLD + column} & columns_of(stored)
-        return with_new_column(before, before.table(table), stored, old, new) if is_used else stored
-
-    return catalog.with_object(
-        replace(
-            of,
-            columns=tuple(replace(item, generated=item.generated and renamed(item.generated)) for item in of.columns),
-            policies=tuple(with_conditions(policy, renamed) for policy in of.policies),
-            triggers=tuple(replace(item, condition=item.condition and renamed(item.condition)) for item in of.triggers),
-            checks=tuple(replace(check, condition=renamed(check.condition)) for check in of.checks),
-            indexes=tuple(
-                replace(
-                    index,
-                    predicate=index.predicate and renamed(index.predicate),
-                    columns=tuple(
-                        replace(part, expression=part.expression and renamed(part.expression)) for part in index.columns
-                    ),
-                )
-                for index in of.indexes
-            ),
-        )
-    )
 
 
 # -------------------------------------------------------------------- indexes

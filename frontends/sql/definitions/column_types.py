@@ -38,6 +38,7 @@ from phantomdb.frontends.sql.definitions.columns import plain_collation
 from phantomdb.frontends.sql.definitions.filled import next_value, with_sequences
 from phantomdb.frontends.sql.definitions.nodes import Written, column_of, only
 from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.frontends.sql.resolving.rebinding import bound_again
 from phantomdb.frontends.sql.syntax.parse import names_of, nodes_in
 
 if TYPE_CHECKING:
@@ -114,11 +115,11 @@ def change_type(ddl: DdlContext, catalog: Catalog, table: int, name: str, node: 
         catalog, column = catalog.with_object(of), column_of(of, name)
     changed = replace(_with_type(queries.builder, catalog, column, type_), collation=collation)
     after = replace(of, columns=tuple([changed if other is column else other for other in of.columns]))
-    columns, written = x.Columns.of(after), partial(_for_any_path, catalog, table)
+    columns, again = x.Columns.of(after), partial(bound_again, ddl.names_in(catalog), of)
     if column.generated is not None:
         if "raw_default" in node:
             raise InvalidDefinition("cannot specify USING when altering type of generated column", column=name)
-        generated = x.generated(queries, written(column.generated), type_, name, columns)
+        generated = again(column.generated, partial(x.generated, type_=type_, name=name, columns=columns))
         retyped = [replace(other, generated=generated) if other.id == column.id else other for other in after.columns]
         after = replace(after, columns=tuple(retyped))
 
@@ -128,28 +129,22 @@ def change_type(ddl: DdlContext, catalog: Catalog, table: int, name: str, node: 
     def rebound_check(check: Check) -> Check:
         if not names_it(check.condition) or check.domain is not None or check.partition is not None:
             return check
-        return replace(check, condition=x.condition(queries, written(check.condition), columns, x.CHECK))
+        return replace(check, condition=again(check.condition, partial(x.condition, columns=columns, clause=x.CHECK)))
 
     def rebound_part(part: IndexColumn) -> IndexColumn:
         if part.expression is None or not names_it(part.expression):
             return part
-        return replace(part, expression=x.indexed(queries, written(part.expression), columns))
+        return replace(part, expression=again(part.expression, partial(x.indexed, columns=columns)))
 
     def rebound_index(index: Index) -> Index:
         if index.partition is not None:  # core refuses if its expressions use the column
             return index
         predicate = index.predicate
         if predicate is not None and names_it(predicate):
-            predicate = x.condition(queries, written(predicate), columns, x.PREDICATE)
+            predicate = again(predicate, partial(x.condition, columns=columns, clause=x.PREDICATE))
         return replace(index, columns=tuple(map(rebound_part, index.columns)), predicate=predicate)
 
-    try:
-        after = replace(
-            after, checks=tuple(map(rebound_check, of.checks)), indexes=tuple(map(rebound_index, of.indexes))
-        )
-    except QueryError as error:
-        error.position = None  # it points into their text
-        raise
+    after = replace(after, checks=tuple(map(rebound_check, of.checks)), indexes=tuple(map(rebound_index, of.indexes)))
     using = Written.behind_word(ddl.statement, node["raw_default"]) if "raw_default" in node else None
     change = alteration.change_type(catalog, after, column, _conversion(queries, of, column, type_, using))
     change = with_sequences(ddl.names, table, change)
@@ -157,13 +152,6 @@ def change_type(ddl: DdlContext, catalog: Catalog, table: int, name: str, node: 
         return change
     checked = with_domain_checks(change.catalog, table, column.id)
     return change._replace(catalog=checked.catalog, work=(*change.work, *checked.work))
-
-
-def _for_any_path(catalog: Catalog, table: int, stored: StoredExpression) -> Written:
-    """Returns an expression of the table for binding again. The search path may be another than at its definition."""
-    from phantomdb.frontends.sql.stored_texts.resolving import qualified_expression
-
-    return replace(Written.parsed(qualified_expression(catalog, table, stored.text)), text=stored.text)
 
 
 def _with_type(builder: Builder, catalog: Catalog, column: Column, type_: Type) -> Column:

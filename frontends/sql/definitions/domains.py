@@ -40,9 +40,10 @@ def bind_create_domain(ddl: DdlContext, node: pg.CreateDomainStmt) -> None:
     type_ = ddl.names.collated(stored_type(node["typeName"], ddl.names), node)
     below = domain_of(node["typeName"], ddl.names)
     base = below or element_domain_of(node["typeName"], ddl.names) or type_.innermost.user_type
-    if ddl.rights is not None and base is not None and base.id:  # the stored domain does not tell which one was named
+    if ddl.rights is not None and base is not None and base.id:
         ddl.rights.require("usage", type_usage(ddl.names.catalog, base.id))
     domain = Domain(0, ddl.names.creation_schema(name.schema).id, name.name, type_)
+    domain = replace(domain, base_domain=base.id if isinstance(base, Domain) else None)
     if below is not None:
         domain = replace(domain, is_nullable=below.is_nullable, default=below.default, checks=below.checks)
     constraints = [item["Constraint"] for item in node.get("constraints", ())]

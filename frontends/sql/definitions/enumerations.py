@@ -30,9 +30,7 @@ def bind_add_value(ddl: DdlContext, node: pg.AlterEnumStmt) -> None:
     label, neighbour = node["newVal"], node.get("newValNeighbor")
     enumeration = find_type(ddl, names_of(node["typeName"]))
     if "oldVal" in node:
-        from phantomdb.frontends.sql.stored_texts.renaming import with_new_label
-
-        ddl.add(lambda catalog: rename_label(catalog, enumeration, node["oldVal"], label, with_new_label))
+        ddl.add(lambda catalog: rename_label(catalog, enumeration, node["oldVal"], label))
         return
     if label in enumeration.labels and "skipIfNewValExists" in node:
         ddl.notice(f'enum label "{label}" already exists, skipping')

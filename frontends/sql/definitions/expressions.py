@@ -8,21 +8,24 @@ index, partial index    no subquery, immutable
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import partial
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.dependencies import columns_of
-from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, Column, Function, StoredExpression, Table
+from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS, OLD, OPERATION, Column, Function, StoredExpression, Table
 from phantomdb.core.errors.statements import FeatureNotSupported, InvalidObjectDefinition
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import is_untyped
 from phantomdb.core.plans.evaluate import compile_expression, is_immutable_cast
 from phantomdb.core.plans.facts import ROUTINE, facts
 from phantomdb.core.plans.rewrite import transform, walk
-from phantomdb.core.values import ANY, Kind, Type, Value
+from phantomdb.core.values import ANY, NUMERIC, TEXT, Kind, Type, Value
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -69,6 +72,21 @@ class Columns:
         columns.table = table
         return columns
 
+    @classmethod
+    def of_trigger(cls, table: Table) -> Columns:
+        """Returns the names in WHEN: the new and the old row."""
+        rows = [
+            Relation(
+                name,
+                [(one.name, plan.Column(one.type, first + one.id, one.name)) for one in table.columns],
+                table=table.id,
+            )
+            for name, first in (("new", 0), ("old", OLD))
+        ]
+        columns = cls(table.name, ())
+        columns.scope = Scope([*rows, Relation("", [("tg_op", plan.Column(TEXT, OPERATION, "tg_op"))])])
+        return columns
+
 
 def plan_column(column: Column) -> plan.Column:
     return plan.Column(column.type, column.id, column.name)
@@ -76,37 +94,40 @@ def plan_column(column: Column) -> plan.Column:
 
 def default(queries: BaseQueryBinder, written: Written, type_: Type, name: str, columns: Columns) -> StoredExpression:
     """Binds DEFAULT of column `name`. Raises FeatureNotSupported, DatatypeMismatch, and all that binding raises."""
-    bound = _bound(queries, written, columns, DEFAULT)
-    if columns_of(_stored(queries, bound, written, DEFAULT)):
-        raise FeatureNotSupported(
-            "cannot use column reference in DEFAULT expression", position=written.position, column=name
-        )
-    return _stored(queries, queries.builder.assign(bound, type_, name, written.position), written, DEFAULT)
+
+    def assigned(bound: plan.Expression) -> plan.Expression:
+        if columns_of(StoredExpression("", bound)):
+            raise FeatureNotSupported(
+                "cannot use column reference in DEFAULT expression", position=written.position, column=name
+            )
+        if is_untyped(bound) and bound.type.is_text and type_.kind is Kind.DECIMAL:  # '0' is not shown as 0.00
+            bound = queries.builder.cast(bound, NUMERIC, position=written.position)
+        return queries.builder.assign(bound, type_, name, written.position)
+
+    return _stored(queries, written, columns, DEFAULT, assigned)
 
 
 def generated(queries: BaseQueryBinder, written: Written, type_: Type, name: str, columns: Columns) -> StoredExpression:
     """Binds GENERATED ALWAYS AS (...) STORED. Raises FeatureNotSupported, InvalidDefinition or DatatypeMismatch."""
-    bound = queries.builder.assign(_bound(queries, written, columns, GENERATED), type_, name, written.position)
-    return _stored(queries, bound, written, GENERATED)
+    assigned = partial(queries.builder.assign, target=type_, name=name, position=written.position)
+    return _stored(queries, written, columns, GENERATED, assigned)
 
 
 def condition(queries: BaseQueryBinder, written: Written, columns: Columns, clause: Clause) -> StoredExpression:
     """Binds CHECK (...), or WHERE of an index. May raise FeatureNotSupported, InvalidDefinition or DatatypeMismatch."""
     word = "CHECK" if clause is CHECK else "WHEN" if clause is WHEN else "WHERE"
-    bound = queries.builder.condition(_bound(queries, written, columns, clause), word, written.position)
-    return _stored(queries, bound, written, clause)
+    tested = partial(queries.builder.condition, where=word, position=written.position)
+    return _stored(queries, written, columns, clause, tested)
 
 
 def indexed(queries: BaseQueryBinder, written: Written, columns: Columns) -> StoredExpression:
     """Binds an expression of an index. May raise FeatureNotSupported or InvalidDefinition."""
-    bound = queries.builder.resolve_type(_bound(queries, written, columns, INDEX))
-    return _stored(queries, bound, written, INDEX)
+    return _stored(queries, written, columns, INDEX, queries.builder.resolve_type)
 
 
 def converted(queries: BaseQueryBinder, written: Written, columns: Columns) -> StoredExpression:
     """Binds USING of ALTER COLUMN TYPE. Raises FeatureNotSupported, and all that binding raises."""
-    bound = queries.builder.resolve_type(_bound(queries, written, columns, USING))
-    return _stored(queries, bound, written, USING)
+    return _stored(queries, written, columns, USING, queries.builder.resolve_type)
 
 
 def constant(expression: StoredExpression) -> tuple[Value, bool]:
@@ -165,13 +186,27 @@ def _bound(queries: BaseQueryBinder, written: Written, columns: Columns, clause:
     return bound
 
 
-def _stored(queries: BaseQueryBinder, bound: plan.Expression, written: Written, clause: Clause) -> StoredExpression:
-    if any(isinstance(item, plan.Subquery) for item in walk(bound)):
-        raise FeatureNotSupported(f"cannot use subquery in {clause.name}", position=written.position)
-    stored = StoredExpression(written.text, bound)
+def _stored(
+    queries: BaseQueryBinder,
+    written: Written,
+    columns: Columns,
+    clause: Clause,
+    convert: Callable[[plan.Expression], plan.Expression],
+) -> StoredExpression:
+    """Binds and resolves an expression. `convert` gives it the type that its place needs."""
+    from phantomdb.frontends.sql.resolving.resolver import stored_expression  # only definitions load it
+
+    with queries.noting() as meanings:
+        bound = _bound(queries, written, columns, clause)
+        if any(isinstance(item, plan.Subquery) for item in walk(bound)):
+            raise FeatureNotSupported(f"cannot use subquery in {clause.name}", position=written.position)
+        bound = convert(bound)
+    stored = stored_expression(queries.names, meanings, written, columns.scope.relations, bound)
     if facts(bound).traits & ROUTINE:
         running = inlined(queries, bound, is_default=clause is DEFAULT)
-        stored = StoredExpression(written.text, versioned(running) if clause in (INDEX, PREDICATE) else running, bound)
+        stored = replace(
+            stored, bound=versioned(running) if clause in (INDEX, PREDICATE) else running, with_calls=bound
+        )
     if clause in _IMMUTABLE and not _is_immutable(queries, bound, clause):
         raise InvalidObjectDefinition(_IMMUTABLE[clause], position=written.position)
     return stored

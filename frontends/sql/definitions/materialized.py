@@ -17,7 +17,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
 from phantomdb.core.plans.rewrite import renumbered
 from phantomdb.core.roles import Role
-from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, only
 from phantomdb.frontends.sql.definitions.steps import Clear, DdlContext, Fill
 from phantomdb.frontends.sql.definitions.tables import bind_create_as
 from phantomdb.frontends.sql.definitions.views import view_definition, with_query_anew
@@ -34,16 +34,13 @@ def bind_create_materialized(ddl: DdlContext, node: pg.CreateTableAsStmt) -> Non
     start = next(
         stop for text, begin, stop in ddl.statement.tokens if text.upper() == "AS" and begin > (name.position or 0)
     )
-    text = ddl.statement.between(start)
-    for ending in ("WITH NO DATA", "WITH DATA"):
-        if " ".join(text.upper().split()).endswith(ending):
-            text = text[: text.upper().rindex("WITH")].rstrip()
+    last = [(text.upper(), begin) for text, begin, _ in ddl.statement.tokens[-3:]]
+    stop = next((begin for word, begin in last if word == "WITH"), None) if last[-1][0] == "DATA" else None
     definition = view_definition(
         ddl.queries,
         name.name,
         names_of(into.get("colNames", [])),
-        node["query"],
-        text,
+        Written(node["query"], ddl.statement, start, stop),
         is_roles=ddl.rights is not None,
     )
     depends_on = tuple(sorted(tables_of(definition.query) | set(definition.views)))
@@ -69,6 +66,7 @@ def bind_create_materialized(ddl: DdlContext, node: pg.CreateTableAsStmt) -> Non
                         definition.query,
                         depends_on,
                         reads=definition.reads,
+                        resolved=definition.resolved,
                     ),
                     is_populated="skipData" not in into,
                 )

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -19,32 +20,34 @@ from phantomdb.core.catalog.dependencies import with_parts_replaced
 from phantomdb.core.catalog.kinds.dependencies import BY_NAME, mentions
 from phantomdb.core.catalog.objects import CatalogObject, SchemaObject, StoredExpression, TriggerStep, View
 from phantomdb.core.catalog.relation_names import relation_texts, with_relation_texts
-from phantomdb.core.functions.text.quoting import quote_ident, quote_literal
+from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.support.pattern import pattern
 from phantomdb.frontends.sql.syntax.parse import Statement, names_of, nodes_in
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _OF_SEQUENCES = ("nextval", "currval", "setval")
 _MAY_HAVE_CONSTANTS = pattern(f"(?i)regclass|{'|'.join(_OF_SEQUENCES)}")
 
 
-def relation_constants(statement: Statement) -> Iterator[tuple[int, str]]:
-    """Yields the location and the value of each constant that names a relation."""
-    for node in nodes_in(statement.node) if _MAY_HAVE_CONSTANTS.search(statement.text) else ():
-        if (cast := node.get("TypeCast")) and names_of(cast["typeName"]["names"])[-1] == "regclass":
-            argument = cast["arg"]
-        elif (call := node.get("FuncCall")) and names_of(call["funcname"])[-1] in _OF_SEQUENCES and "args" in call:
-            argument = call["args"][0]
-        else:
-            continue
-        if "sval" in (constant := argument.get("A_Const", {})):
-            yield constant["location"], constant["sval"].get("sval", "")
+def relation_constant(node: pg.Node) -> pg.A_Const | None:
+    """Returns the constant by which a cast or a call names a relation."""
+    if (cast := node.get("TypeCast")) and names_of(cast["typeName"]["names"])[-1] == "regclass":
+        argument = cast["arg"]
+    elif (call := node.get("FuncCall")) and names_of(call["funcname"])[-1] in _OF_SEQUENCES and "args" in call:
+        argument = call["args"][0]
+    else:
+        return None
+    return argument["A_Const"] if "sval" in argument.get("A_Const", ()) else None
 
 
 def with_relations_qualified(
     before: Catalog, after: Catalog, statement: Statement, search_path: Sequence[str]
 ) -> Catalog:
     """Returns the catalog after a definition, in which the constants of that statement have their schemas."""
-    texts = {text for _, text in relation_constants(statement)}
+    nodes = nodes_in(statement.node) if _MAY_HAVE_CONSTANTS.search(statement.text) else ()
+    texts = {constant["sval"].get("sval", "") for constant in map(relation_constant, nodes) if constant}
     for item in list(map(after.get, after.objects.differences(before.objects))) if texts else ():
         if isinstance(item, SchemaObject):
             names = {text: _whole_name(after, one) for text, one in _relations(after, item, texts, search_path)}
@@ -79,28 +82,15 @@ def _whole_name(catalog: Catalog, relation: SchemaObject) -> str:
 
 
 def _with_names(catalog: Catalog, item: CatalogObject, names: Mapping[str, str]) -> Catalog:
-    """Replaces constants in the plans and texts of an object. The bodies of the functions that it calls keep theirs."""
+    """Replaces constants in the plans of an object. The bodies of the functions that it calls keep theirs."""
 
     def replacement(part: Struct) -> Struct | None:
         if isinstance(part, View) and (query := with_relation_texts(part.query, names)) is not part.query:
             defaults, triggers = with_parts_replaced((part.defaults, part.triggers), replacement)
-            return replace(part, query=query, text=_text_with(part.text, names), defaults=defaults, triggers=triggers)
+            return replace(part, query=query, defaults=defaults, triggers=triggers)
         if isinstance(part, StoredExpression) and (own := names.keys() & relation_texts(part.with_calls or part.bound)):
-            changed = part.changed(partial(with_relation_texts, names={text: names[text] for text in own}))
-            return replace(changed, text=_text_with(f"SELECT {part.text}", names).removeprefix("SELECT "))
+            return part.changed(partial(with_relation_texts, names={text: names[text] for text in own}))
         return part if isinstance(part, StoredExpression | TriggerStep) else None
 
     after = with_parts_replaced(item, replacement) if names else item
     return catalog if after is item else catalog.with_object(after)
-
-
-def _text_with(written: str, names: Mapping[str, str]) -> str:
-    statement = Statement(written)
-    stops = {start: stop for _, start, stop in statement.tokens}
-    return statement.with_replaced(
-        {
-            (start, stops[start], quote_literal(names[text]))
-            for start, text in relation_constants(statement)
-            if text in names
-        }
-    )

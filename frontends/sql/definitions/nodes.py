@@ -184,10 +184,16 @@ def option_flag(option: pg.DefElem) -> bool:
 
 
 class Written(Struct, frozen=True):
-    """An expression and the user's text of it."""
+    """An expression or a query, and the locations between which it stands in a statement."""
 
     node: pg.Node
-    text: str
+    statement: Statement
+    start: int = 0
+    stop: int | None = None
+
+    @property
+    def text(self) -> str:
+        return self.statement.between(self.start, self.stop)
 
     @property
     def position(self) -> int | None:
@@ -198,7 +204,7 @@ class Written(Struct, frozen=True):
         """Returns the expression after DEFAULT, USING or WHERE; the next clause may begin at one of the locations
         `stops`."""
         first = _start(statement, node)
-        return cls(node, _text(statement, first, _end(statement, first, stops)))
+        return cls._of_tokens(node, statement, first, _end(statement, first, stops))
 
     @classmethod
     def enclosed(cls, statement: Statement, node: pg.Node, is_first_of_list: bool = False) -> Written:
@@ -206,8 +212,8 @@ class Written(Struct, frozen=True):
         around it."""
         first = _start(statement, node) + is_first_of_list
         last = _end(statement, first, is_enclosed=True)
-        is_bare = statement.tokens[first][0] != "("
-        return cls(node, _text(statement, first, last) if is_bare else _text(statement, first + 1, last - 1))
+        is_enclosed = statement.tokens[first][0] == "("
+        return cls._of_tokens(node, statement, first + is_enclosed, last - is_enclosed)
 
     @classmethod
     def in_parentheses_after(cls, statement: Statement, node: pg.Node, word: str) -> Written:
@@ -217,7 +223,7 @@ class Written(Struct, frozen=True):
             depth += _BRACKETS.get(text, 0)
             if not depth and text.upper() == word and tokens[index + 1][0] == "(":
                 break
-        return cls(node, _text(statement, index + 2, _end(statement, index + 1, is_enclosed=True) - 1))
+        return cls._of_tokens(node, statement, index + 2, _end(statement, index + 1, is_enclosed=True) - 1)
 
     @classmethod
     def stored(cls, expression: StoredExpression) -> Written:
@@ -226,7 +232,16 @@ class Written(Struct, frozen=True):
 
     @classmethod
     def parsed(cls, text: str) -> Written:
-        return cls(Statement(f"SELECT ({text})").node["SelectStmt"]["targetList"][0]["ResTarget"]["val"], text)
+        statement = Statement(f"SELECT ({text})")
+        return cls._of_tokens(statement.node["SelectStmt"]["targetList"][0]["ResTarget"]["val"], statement, 2, -1)
+
+    @classmethod
+    def query(cls, statement: Statement) -> Written:
+        return cls(statement.node, statement)
+
+    @classmethod
+    def _of_tokens(cls, node: pg.Node, statement: Statement, first: int, after: int) -> Written:
+        return cls(node, statement, statement.tokens[first][1], statement.tokens[after - 1][2])
 
 
 def _start(statement: Statement, node: pg.Node) -> int:
@@ -249,8 +264,3 @@ def _end(statement: Statement, first: int, stops: Collection[int] = (), is_enclo
         if is_enclosed and depth == 0 and text == ")":
             return index + 1
     return len(statement.tokens)
-
-
-def _text(statement: Statement, first: int, last: int) -> str:
-    """Returns the text of the tokens from `first` to before `last`."""
-    return statement.between(statement.tokens[first][1], statement.tokens[last - 1][2])

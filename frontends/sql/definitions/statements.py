@@ -54,7 +54,6 @@ from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.binding.scope import Variables
 from phantomdb.frontends.sql.definitions.named_relations import with_relations_qualified, with_relations_renamed
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
-from phantomdb.frontends.sql.definitions.rewording import Reworded, stored_statement
 from phantomdb.frontends.sql.definitions.sequences import sequence_options
 from phantomdb.frontends.sql.definitions.steps import (
     ChangeCatalog,
@@ -139,13 +138,11 @@ def run(
         query, parameters = prepared_call(sql, statement, creation["query"]["ExecuteStmt"], parameters)
         statement = query.inner({"CreateTableAsStmt": creation | {"query": query.node}})
     mismatches: Counter[tuple[str, ...]] = Counter()
-    reworded: dict[str, Statement] = {}
-    before = stored_statement.set(None)
     search_path = sql.session.search_path
 
     def work(rows: RowTransaction) -> Result:
         catalog = rows.catalog
-        result = _perform(sql, statement, parameters, variables, mismatches, reworded, search_path, rows)
+        result = _perform(sql, statement, parameters, variables, mismatches, search_path, rows)
         sql.note_definition(catalog, rows.catalog)
         return result
 
@@ -156,10 +153,7 @@ def run(
                 return sql.session.run(work)
             except FieldMismatch as error:  # in CREATE TABLE AS
                 mismatches[error.label] += 1
-            except Reworded as error:
-                reworded[error.old.text] = error.new
     finally:
-        stored_statement.reset(before)
         sql.session.defines_concurrently = False
 
 
@@ -169,14 +163,11 @@ def _perform(
     parameters: Parameters,
     variables: Callable[[Builder], Variables] | None,
     mismatches: Counter[tuple[str, ...]],
-    reworded: Mapping[str, Statement],
     search_path: tuple[str, ...],
     rows: RowTransaction,
 ) -> Result:
     """Makes one attempt of run(). `mismatches`: the fields of collections whose types earlier attempts guessed
-    wrong. `reworded`: what they have put in the place of a statement, by its text."""
-    while statement.text in reworded:
-        statement = reworded[statement.text]
+    wrong."""
     if statement.kind != "TruncateStmt":
         sql.session.require_defining()
     rights = sql.session.identity.limited_rights(rows.catalog) if isinstance(sql.session.identity.role, str) else None
@@ -198,7 +189,6 @@ def _perform(
     is_table_as = statement.node.get("CreateTableAsStmt", {}).get("objtype") == "OBJECT_TABLE"
     if (is_table_as or statement.is_select_into) and not variables:
         queries.running = Running(sql.session, parameter_values(statement.parameters, parameters))
-    stored_statement.set(None if is_table_as or statement.is_select_into else statement)
     definition = DefinitionBinder(queries).bind(statement)
     queries.require_as_of_used()
     for used in map(rows.catalog.get, names.used if rights is not None else ()):
@@ -244,7 +234,6 @@ def _perform(
                             (),
                             None,
                             mismatches,
-                            reworded,
                             step.search_path,
                             sql.session.guard(rows),
                         )
@@ -278,15 +267,15 @@ def _followed(
     catalog: Catalog,
 ) -> Change:
     """Applies a step, with what follows from it for partitions and for the names in other definitions."""
-    change = partitions.in_step(catalog, apply(catalog))
+    from phantomdb.frontends.sql.resolving.following import followed  # a start does not need it
+
+    is_of_type = statement.node.get("AlterTableStmt", {}).get("objtype") == "OBJECT_TYPE"
+    change = followed(catalog, lambda before: partitions.in_step(before, apply(before)), moves_columns=is_of_type)
     _check_temporary(sql, catalog, change.catalog)
     if statement.kind in ("AlterTableStmt", "DropStmt"):
         change = change._replace(catalog=with_row_types_followed(catalog, change.catalog))
     if statement.kind in ("RenameStmt", "AlterObjectSchemaStmt"):
-        from phantomdb.frontends.sql.stored_texts.renaming import with_new_names
-
-        after = with_new_names(catalog, change.catalog)
-        return change._replace(catalog=with_relations_renamed(catalog, after, search_path))
+        return change._replace(catalog=with_relations_renamed(catalog, change.catalog, search_path))
     return change._replace(catalog=with_relations_qualified(catalog, change.catalog, statement, search_path))
 
 

@@ -372,6 +372,7 @@ def _renumbered(expression: StoredExpression, numbers: dict[int, int]) -> Stored
     def change(part: object) -> object:
         return replace(part, id=numbers[part.id]) if isinstance(part, plan.Column) else part
 
+    expression = replace(expression, resolved=expression.resolved and expression.resolved.renumbered(numbers))
     return expression.changed(lambda bound: transform(bound, change))
 
 

@@ -1,47 +1,35 @@
 """WHEN of a trigger, and how it follows the columns of its table.
 
 A whole row, as in `WHEN (OLD IS DISTINCT FROM NEW)`, is bound as the list of today's columns. But it means whatever
-columns the table has, and depends on none of them. So such a condition is bound again from its text when they change.
+columns the table has, and depends on none of them. So such a condition is bound again when they change.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import OLD, OPERATION, StoredExpression, Table, Trigger
+from phantomdb.core.catalog.objects import StoredExpression, Table, Trigger
 from phantomdb.core.catalog.partitions.shown import within_same_partition
 from phantomdb.core.catalog.work import Change
-from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
-from phantomdb.core.values import BOOL, TEXT
+from phantomdb.core.values import BOOL
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
-from phantomdb.frontends.sql.binding.queries import QueryBinder
-from phantomdb.frontends.sql.binding.scope import Relation, Scope
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import Written
 from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.frontends.sql.resolving.rebinding import bound_again
+from phantomdb.frontends.sql.resolving.released import resolved_from_text
 from phantomdb.frontends.sql.syntax.parse import names_of, nodes_in
 
 
 def bind_when(queries: BaseQueryBinder, table: Table, written: Written) -> StoredExpression:
     """Binds WHEN, over the new and the old row."""
-    new, old = (
-        [(column.name, plan.Column(column.type, first + column.id, column.name)) for column in table.columns]
-        for first in (0, OLD)
-    )
-    columns = x.Columns(table.name, ())
-    columns.scope = Scope(
-        [
-            Relation("new", list(new), table=table.id),
-            Relation("old", list(old), table=table.id),
-            Relation("", [("tg_op", plan.Column(TEXT, OPERATION, "tg_op"))]),
-        ]
-    )
-    return x.condition(queries, written, columns, x.WHEN)
+    return x.condition(queries, written, x.Columns.of_trigger(table), x.WHEN)
 
 
 def with_whole_rows_followed(
@@ -50,19 +38,13 @@ def with_whole_rows_followed(
     """Adds, drops, renames or converts a column of a table, and binds the conditions over its whole rows again."""
     if not any(map(_has_whole_row, catalog.table(number).triggers)):
         return change_columns(catalog)
-    change = change_columns(_with_conditions(catalog, number, _stand_in))
-    queries = QueryBinder(Builder(), ddl.names_in(change.catalog))
+    change = change_columns(_with_conditions(catalog, number, partial(_stand_in, catalog)))
+    names = ddl.names_in(change.catalog)
 
-    def bound_again(table: Table, stored: StoredExpression) -> StoredExpression:
-        from phantomdb.frontends.sql.stored_texts.resolving import qualified_expression
+    def again(table: Table, stored: StoredExpression) -> StoredExpression:
+        return bound_again(names, table, stored, lambda queries, written: bind_when(queries, table, written))
 
-        try:
-            return bind_when(queries, table, Written.parsed(qualified_expression(catalog, number, stored.text)))
-        except QueryError as error:
-            error.position = None  # it points into that text
-            raise
-
-    return change._replace(catalog=_with_conditions(change.catalog, number, bound_again))
+    return change._replace(catalog=_with_conditions(change.catalog, number, again))
 
 
 def _has_whole_row(trigger: Trigger) -> bool:
@@ -73,12 +55,13 @@ def _has_whole_row(trigger: Trigger) -> bool:
     return any("A_Star" in path[-1] or names_of(path) in (["old"], ["new"]) for path in paths)
 
 
-def _stand_in(table: Table, stored: StoredExpression) -> StoredExpression:
+def _stand_in(catalog: Catalog, table: Table, stored: StoredExpression) -> StoredExpression:
     """Returns a condition that depends on just the columns which the text names. It never runs."""
     nodes = nodes_in(Written.stored(stored).node)
     names = {names_of(node["ColumnRef"]["fields"])[-1] for node in nodes if "ColumnRef" in node}
     tests = [plan.Call(BOOL, "is null", (x.plan_column(column),)) for column in table.columns if column.name in names]
-    return StoredExpression(stored.text, Builder.both(*tests) or plan.TRUE)
+    resolved = stored.resolved or resolved_from_text(catalog, table, stored)
+    return StoredExpression(stored.text, Builder.both(*tests) or plan.TRUE, resolved=resolved)
 
 
 def _with_conditions(

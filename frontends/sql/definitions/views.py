@@ -1,8 +1,7 @@
-"""CREATE VIEW. A view keeps its text, and is bound again from it when a view that it uses is replaced."""
+"""CREATE VIEW. A view is bound again from its resolved query when a view that it uses is replaced."""
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable
 from functools import partial
 from itertools import islice
@@ -11,7 +10,7 @@ from typing import TYPE_CHECKING, TypeVar
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.definition import ViewDefinition, create_view, rename_view_column, views_over
+from phantomdb.core.catalog.definition import ViewDefinition, create_view, views_over
 from phantomdb.core.catalog.dependencies import require_cascade, tables_of
 from phantomdb.core.catalog.kinds.dropping import drop_objects
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Table, View
@@ -30,6 +29,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
 from phantomdb.core.plans.rewrite import references, renumbered, transform, walk
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
+from phantomdb.frontends.sql.binding.collections import CollectionFields
 from phantomdb.frontends.sql.binding.from_clause import read_as_of, read_through
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.queries import QueryBinder
@@ -68,16 +68,16 @@ def bind_create_view(ddl: DdlContext, node: pg.ViewStmt) -> None:
     stop = None
     if node["withCheckOption"] != _NO_CHECK:
         stop = next(begin for text, begin, _ in reversed(ddl.statement.tokens) if text.upper() == "WITH")
-    text = ddl.statement.between(start, stop)
+    written = Written(node["query"], ddl.statement, start, stop)
     if node["query"]["SelectStmt"].get("withClause", {}).get("location") == -1:  # RECURSIVE VIEW
         quoted = ['"' + column.replace('"', '""') + '"' for column in (name.name, *columns)]
         shown = ", ".join(quoted[1:])
-        text = f"WITH RECURSIVE {quoted[0]} ({shown}) AS ({text}) SELECT {shown} FROM {quoted[0]}"
+        text = f"WITH RECURSIVE {quoted[0]} ({shown}) AS ({written.text}) SELECT {shown} FROM {quoted[0]}"
+        written = Written.query(Statement(text))
+        queries.as_of = dict(written.statement.as_of)
     old = ddl.names.catalog.find(ddl.names.path(name.schema), name.name) if "replace" in node else None
     is_roles = ddl.rights is not None or (old is not None and bool(old.owned_by))
-    definition = view_definition(
-        queries, name.name, columns, node["query"], text, is_invoker=chosen.is_invoker, is_roles=is_roles
-    )
+    definition = view_definition(queries, name.name, columns, written, is_invoker=chosen.is_invoker, is_roles=is_roles)
     definition = replace(definition, check_option=chosen.check_option, is_barrier=chosen.is_barrier)
     _require_updatable(definition, location_of(node["query"]))
     if ddl.rights is not None and ddl.names.database.usages:
@@ -97,12 +97,7 @@ def bind_create_view(ddl: DdlContext, node: pg.ViewStmt) -> None:
     def apply(catalog: Catalog) -> Change:
         if "replace" in node and (replaced := catalog.find((schema,), name.name)) is not None:
             ddl.require_owner(replaced)
-        change = with_views_over(queries.names, create_view(catalog, schema, definition, "replace" in node))
-        if not catalog.policies_over(change.created):
-            return change
-        from phantomdb.frontends.sql.stored_texts.renaming import with_policies_followed
-
-        return change._replace(catalog=with_policies_followed(catalog, change.catalog, change.created))
+        return with_views_over(queries.names, create_view(catalog, schema, definition, "replace" in node))
 
     ddl.add(apply)
 
@@ -166,38 +161,34 @@ def alter_view_defaults(ddl: DdlContext, view: View, commands: list[pg.AlterTabl
     ddl.add(lambda catalog: Change(catalog.with_object(view)))
 
 
-def with_view_column_renamed(view: int, old: str, new: str, catalog: Catalog) -> Change:
-    """Renames a column of a view. The plans over it stay right; their texts follow."""
-    from phantomdb.frontends.sql.stored_texts.renaming import with_policies_followed, with_views_followed
-
-    after = with_views_followed(catalog, rename_view_column(catalog, view, old, new), view)
-    return Change(with_policies_followed(catalog, after, view))
-
-
 def view_definition(
     queries: BaseQueryBinder,
     name: str,
     columns: list[str],
-    node: pg.Node,
-    text: str,
+    written: Written,
     *,
     is_invoker: bool = False,
     is_kept: bool = False,
     is_roles: bool = False,
 ) -> ViewDefinition:
-    """Binds the query of a view. `is_kept`: the view exists, and keeps to `columns` if a `*` in its text means more by
+    """Binds the query of a view. `is_kept`: the view exists, and keeps to `columns` if a `(row).*` means more by
     now. `is_roles`: a role owns it, so that its rights on the views in it count. Raises InvalidColumnReference, and all
     errors of queries."""
-    names = queries.names
+    from phantomdb.core.catalog.resolved.printer import Style, printed  # a start does not need these
+    from phantomdb.frontends.sql.resolving.resolver import resolve
+
+    names, node = queries.names, written.node
     used, before, has_rights = names.used, (names.keeps_views, names.runs_as), is_invoker or is_roles
     names.used, names.keeps_views, names.runs_as = set(), has_rights, None
     queries.makes_table = True
     try:
-        query = queries.resolve_types(queries.bind(node))
+        with queries.noting() as meanings:
+            query = queries.resolve_types(queries.bind(node))
         views = tuple(number for number in sorted(names.used) if isinstance(names.catalog.get(number), View))
     finally:
         names.used |= used
         names.keeps_views, names.runs_as = before
+    resolved = resolve(names, meanings, written, outputs=query.names)
     if is_kept and len(columns) < len(query.names):
         query = _only(query, columns)
     if len(columns) > len(query.names):
@@ -222,24 +213,13 @@ def view_definition(
         name,
         shown,
         tuple(column.type for column in query.columns),
-        _unambiguous(names, text, tables_of(query) | set(views)),
+        printed(names.catalog, None, resolved, Style.WRITTEN),
         plan.Query(query.plan, shown, query.columns),
         views,
         is_invoker=is_invoker,
         reads=reads,
+        resolved=resolved,
     )
-
-
-def _unambiguous(names: Names, text: str, used: set[int]) -> str:
-    """Returns the text of a view with the schemas of those names that several of its relations have. Any other name
-    can be told later without the search path of today."""
-    counts = Counter([item.name for item in map(names.catalog.get, used) if item is not None])
-    meant = [names.catalog.find(names.path(""), name) for name, count in counts.items() if count > 1]
-    if not any(meant):
-        return text
-    from phantomdb.frontends.sql.stored_texts.names import with_schemas_of
-
-    return with_schemas_of(text, {one.name: names.catalog.schema_by_id(one.schema).name for one in meant if one})
 
 
 def _only(query: plan.Query, names: list[str]) -> plan.Query:
@@ -326,6 +306,7 @@ def with_query_anew(names: Names, catalog: Catalog, table: Table) -> Catalog:
             materialized=replace(
                 view,
                 text=definition.text,
+                resolved=definition.resolved,
                 query=definition.query,
                 reads=definition.reads,
                 depends_on=tuple(sorted(tables_of(definition.query) | set(definition.views))),
@@ -335,20 +316,22 @@ def with_query_anew(names: Names, catalog: Catalog, table: Table) -> Catalog:
 
 
 def _bound_again(names: Names, catalog: Catalog, view: View) -> ViewDefinition:
-    """Binds a view from its text again. The text means what it did in the catalog of `names`."""
-    from phantomdb.frontends.sql.stored_texts.resolving import qualified
+    """Binds the query of a view again. `names`: from before the change that makes this necessary."""
+    from phantomdb.core.catalog.resolved.printer import Style, printed
+    from phantomdb.frontends.sql.resolving.released import resolved_from_text
 
-    text = qualified(names.catalog, view, view.text, view.query, catalog)
-    own, statement = catalog.schema_by_id(view.schema).name, Statement(text)
-    queries = QueryBinder(Builder(), Names(catalog, names.database.name, [own, *names.search_path]), statement.as_of)
+    if (resolved := view.resolved or resolved_from_text(names.catalog, view, view)) is None:
+        raise DependentObjects("the text that an earlier release has stored for it no longer binds; create it again")
+    statement = Statement(printed(catalog, view, resolved, Style.QUALIFIED))
+    fields = CollectionFields(is_kept=True, text=statement.text)
+    queries = QueryBinder(Builder(), Names(catalog, names.database.name, (), fields), statement.as_of)
     queries.asks_system_columns = "tableoid" in view.text.lower()
     return replace(
         view_definition(
             queries,
             view.name,
             list(view.column_names),
-            statement.node,
-            text,
+            Written.query(statement),
             is_invoker=view.is_invoker,
             is_kept=True,
             is_roles=bool(catalog.relation(view.id).owned_by),

@@ -84,7 +84,7 @@ def bind_bound(ddl: DdlContext, partitioning: Partitioning, node: pg.PartitionBo
 
 
 def _value(ddl: DdlContext, node: pg.Node, type_: Type) -> plan.Literal:
-    stored = x.default(ddl.queries, Written(node, ""), type_, "partition key", x.Columns("", ()))
+    stored = x.default(ddl.queries, Written.behind_word(ddl.statement, node), type_, "partition key", x.Columns("", ()))
     return plan.Literal(type_, x.evaluated(stored))
 
 

@@ -64,7 +64,9 @@ Apply = Callable[[Catalog], Change]
 def _with_views(ddl: DdlContext, apply: Apply) -> None:
     """Adds a step that changes partitions. A view over a partition contains its bounds, so it is bound again when they
     change."""
-    ddl.add(lambda catalog: with_views_over(ddl.names, apply(catalog)))
+    from phantomdb.frontends.sql.resolving.following import followed  # a start does not need it
+
+    ddl.add(lambda catalog: with_views_over(ddl.names, followed(catalog, apply, moves_columns=True)))
 
 
 def _partitioning(catalog: Catalog, number: int) -> Partitioning:

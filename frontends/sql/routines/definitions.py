@@ -57,6 +57,7 @@ from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, only, option_flag, option_text
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.tables import is_in_temporary_schema, temporary_schema
+from phantomdb.frontends.sql.resolving.bodies import with_body_resolved
 from phantomdb.frontends.sql.routines.declarations import require_scalar
 from phantomdb.frontends.sql.routines.embedded import unplaced
 from phantomdb.frontends.sql.routines.inlining import inside, result_types
@@ -311,6 +312,7 @@ def create_function(catalog: Catalog, ddl: DdlContext, function: Function, may_r
     old = with_types(catalog, catalog.functions(function.schema, function.name), signature.arguments)
     if old is None:
         function = replace(function, id=catalog.new_id(), owned_by="" if ddl.rights is None else str(ddl.rights.role))
+        function = _with_body_resolved(ddl, catalog, function)
         change = Change(catalog.with_object(function), created=function.id)
     elif may_replace:
         ddl.require_owner(old)
@@ -329,6 +331,7 @@ def create_function(catalog: Catalog, ddl: DdlContext, function: Function, may_r
             is_revoked=old.is_revoked,
             owned_by=old.owned_by,
         )
+        function = _with_body_resolved(ddl, catalog, function)
         change = with_replaced(ddl, catalog, function)
     else:
         raise DuplicateFunction(f'function "{function.name}" already exists with same argument types')
@@ -339,6 +342,20 @@ def create_function(catalog: Catalog, ddl: DdlContext, function: Function, may_r
         unplaced(error)
         raise
     return change
+
+
+def _with_body_resolved(ddl: DdlContext, catalog: Catalog, function: Function) -> Function:
+    """Resolves BEGIN ATOMIC or RETURN. Earlier releases accept a body that does not bind yet, so that only warns."""
+    if (body := ddl.statement.node.get("CreateFunctionStmt", {}).get("sql_body")) is None:
+        return function
+    names = ddl.names_in(catalog.with_object(function))
+    names.fields = ddl.names.fields
+    try:
+        return with_body_resolved(names, function, is_return="ReturnStmt" in body)
+    except QueryError as error:
+        message = f"the names in {function.name} will be looked up at each call, as in a body in quotes: {error}"
+        ddl.notice(warning(message, error.sqlstate))
+        return function
 
 
 def with_types(

@@ -112,6 +112,12 @@ def invocation_of(binder: BaseExpressionBinder, call: pg.FuncCall) -> Invocation
             if best
             else UndefinedFunction(f"{name} does not exist", position=position)
         )
+    if (meanings := binder.queries.meanings) is not None:
+        meanings.objects[call] = best[0].function
+        for node, value, place, type_ in zip(nodes, as_written, best[0].places, best[0].types, strict=True):
+            is_exact = _exact([value], [type_]) and own_names([value.type]) == own_names([type_])
+            if not (is_exact or is_polymorphic(type_)) and RECORD != type_ == best[0].signature.arguments[place]:
+                meanings.parameters[node] = place + 1
     return with_arguments(binder, best[0], values, position)
 
 

@@ -17,6 +17,8 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING
 
+from phantomdb.core.catalog.objects import SchemaObject, StoredExpression, View
+from phantomdb.core.catalog.resolved import Resolved
 from phantomdb.core.context import POSTGRESQL_VERSION, Configuration
 from phantomdb.core.errors.statements import (
     ActiveTransaction,
@@ -53,7 +55,7 @@ from phantomdb.frontends.sql.syntax.parse import Statement, location_of
 if TYPE_CHECKING:
     from random import Random
 
-    from phantomdb.core.catalog.objects import CatalogObject
+    from phantomdb.core.catalog.objects import View
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
@@ -527,10 +529,11 @@ class SessionConfiguration:
             for name, item in self.prepared.items()
         ]
 
-    def resolved(self, owner: CatalogObject, expression: str | None = None) -> str:
-        from phantomdb.frontends.sql.stored_texts.resolving import resolved
+    def resolved(self, owner: SchemaObject, holder: View | StoredExpression) -> Resolved | None:
+        from phantomdb.core.catalog.system.lookup import catalog
+        from phantomdb.frontends.sql.resolving.released import resolved_from_text
 
-        return resolved(owner, expression)
+        return resolved_from_text(catalog(), owner, holder)
 
 
 # -------------------------------------------------------------------- the statements

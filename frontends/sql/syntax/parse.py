@@ -152,12 +152,6 @@ def nodes_in(tree: object) -> Iterator[pg.Node]:
             waiting += reversed(item)
 
 
-def _joined(left: bytes, right: bytes) -> bytes:
-    """Joins two texts, with a blank if their words would run together, as when the `*` of `SELECT*FROM` is replaced."""
-    are_words = all(end.isalnum() or end == b"_" or not end.isascii() for end in (left[-1:], right[:1]))
-    return left + b" " * are_words + right
-
-
 def _is_node(item: object) -> TypeGuard[pg.Node]:
     """Kinds begin with a capital letter, and fields do not."""
     return isinstance(item, dict) and len(item) == 1 and next(iter(item))[0].isupper()
@@ -358,27 +352,31 @@ class Statement(Struct, dict=True):
         """Returns the position that a location in the parser's text has in the whole text: characters from 1."""
         if location is None:
             return None
-        written = self._written(location)
+        written = self.written_at(location)
         if not self.text.isascii():
             written = len(self.text.encode()[:written].decode(errors="ignore"))
         return self.start + written + 1
 
-    def _written(self, location: int) -> int:
+    def written_at(self, location: int) -> int:
+        """Returns the byte of the user's text that a location stands for."""
         moves = self._parsed.moves
         parsed, written = moves[bisect_right(moves, (location, 1 << 62)) - 1]
         return written + location - parsed
 
-    def with_replaced(self, parts: Iterable[tuple[int, int, str]]) -> str:
-        """Returns the user's text with some parts replaced: (start, stop, new text) of each, by locations."""
-        data = self.text.encode()
-        for start, stop, text in sorted(parts, reverse=True):
-            data = _joined(data[: self._written(start)], _joined(text.encode(), data[self._written(stop) :]))
-        return data.decode()
+    def expression_between(self, start: int, stop: int) -> pg.Node | None:
+        """Returns the tree of the text between two locations, or None if that is no expression."""
+        import pgparse
+
+        try:
+            trees = _trees(f"SELECT ({self._parsed.text.encode()[start:stop].decode()})")
+        except pgparse.PGQueryError:
+            return None
+        return trees[0]["stmt"]["SelectStmt"]["targetList"][0]["ResTarget"]["val"]
 
     def between(self, start: int, stop: int | None = None) -> str:
         """Returns the user's text between two locations."""
         data = self.text.encode()
-        return data[self._written(start) : None if stop is None else self._written(stop)].decode().strip()
+        return data[self.written_at(start) : None if stop is None else self.written_at(stop)].decode().strip()
 
     def placed(self, error: QueryError) -> QueryError:
         """Turns the location that an error of a binder has into a position in the whole text."""

@@ -424,7 +424,8 @@ def test_a_role_does_not_slip_its_function_into_the_view_of_another(db: phantomd
     db.sql("CREATE FUNCTION f(bigint) RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 1; END'")
     db.sql("CREATE VIEW v AS SELECT f(one) FROM mine")
     app.sql("CREATE FUNCTION f(int) RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 2; END'")
-    refused(app, "CREATE OR REPLACE VIEW mine AS SELECT 2 AS one", "must be owner of view v")
+    app.sql("CREATE OR REPLACE VIEW mine AS SELECT 2 AS one")
+    assert rows(db, "TABLE v") == [(1,)]
 
 
 def test_owners_pass_policies_unless_forced(app: Any) -> None:
@@ -583,7 +584,7 @@ def test_a_role_hides_no_table_of_the_catalog(db: phantomdb.Database, app: Any) 
 
 def test_a_body_refuses_what_hides_another_schema(db: phantomdb.Database, app: Any) -> None:
     db.session().sql("""
-        SET search_path = closed; CREATE FUNCTION public.f() RETURNS bigint RETURN (SELECT count(*) FROM t);
+        SET search_path = closed; CREATE FUNCTION public.f() RETURNS bigint LANGUAGE sql AS 'SELECT count(*) FROM t';
         CREATE FUNCTION public.g() RETURNS bigint SECURITY DEFINER LANGUAGE plpgsql AS $$BEGIN CREATE TEMP TABLE x ON
         COMMIT DROP AS TABLE secret; RETURN (SELECT count(*) FROM x) + nextval('secret_id_seq'); END$$;
         GRANT EXECUTE ON FUNCTION public.f, public.g TO app""")

@@ -20,7 +20,7 @@ from msgspec import Struct
 from phantomdb.core import types as data_types
 from phantomdb.core import values
 from phantomdb.core.catalog import codec, objects
-from phantomdb.core.catalog.codec import decode, encode
+from phantomdb.core.catalog.codec import STORED_APART, decode, encode
 from phantomdb.core.catalog.objects import Column, Index, IndexColumn, StoredExpression, TableStatistics
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.errors.statements import StatementTooComplex
@@ -112,7 +112,8 @@ def example(hint: Any, depth: int) -> Any:
     if hint is plan.Node:
         return plan.Values((), ())
     hints = typing.get_type_hints(hint)
-    return hint(**{field.name: example(hints[field.name], max(0, depth - 1)) for field in dataclasses.fields(hint)})
+    names = [field.name for field in dataclasses.fields(hint) if field.name not in STORED_APART]
+    return hint(**{name: example(hints[name], max(0, depth - 1)) for name in names})
 
 
 @pytest.mark.parametrize(

@@ -214,7 +214,7 @@ def _views(context: VirtualContext) -> Iterator[Row]:
     for _, item in context.selected.all(View):
         can_change = yes(is_updatable(item.query))
         yield named(context, "table", item) | {
-            "view_definition": partial(definitions.view_definition, item),
+            "view_definition": partial(definitions.view_definition, context.catalog, item),
             "is_updatable": can_change,
             "check_option": item.check_option.upper() or "NONE",
             "is_insertable_into": can_change,

@@ -97,6 +97,7 @@ def _function(catalog: Catalog, function: Function) -> dict[str, object]:
         "pronamespace": oid(function.schema),
         "prolang": oids.LANGUAGES[routines.language_of(function)],
         "prosrc": function.block or function.text,
+        "prosqlbody": None if function.resolved is None else function.text,
         "prokind": "p" if function.is_procedure else "a" if function.aggregate else "f",
         "proisstrict": function.is_strict,
         "proparallel": "u",

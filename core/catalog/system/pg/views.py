@@ -52,7 +52,7 @@ def _materialized(context: VirtualContext) -> Iterator[Row]:
                 "matviewowner": owner_name(context, item),
                 "hasindexes": bool(item.indexes),
                 "ispopulated": item.is_populated,
-                "definition": partial(definitions.view_definition, item.materialized),
+                "definition": partial(definitions.view_definition, context.catalog, item.materialized),
             }
 
 
@@ -63,7 +63,7 @@ def _views(context: VirtualContext) -> Iterator[Row]:
             "schemaname": schema.name,
             "viewname": item.name,
             "viewowner": owner_name(context, item),
-            "definition": partial(definitions.view_definition, item),
+            "definition": partial(definitions.view_definition, context.catalog, item),
         }
 
 

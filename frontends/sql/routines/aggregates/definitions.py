@@ -27,7 +27,7 @@ from phantomdb.core.values import RECORD, TEXT, VOID, Enumeration, Kind, Type, a
 from phantomdb.core.values.casts import caster
 from phantomdb.core.values.coercion import same_shape, without_parameters
 from phantomdb.core.values.numbers import capped_int
-from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_flag, option_text
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, name_in, only, option_flag, option_text
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.tables import is_in_temporary_schema, temporary_schema
 from phantomdb.frontends.sql.routines.aggregates.support import Bound, support_named
@@ -125,17 +125,17 @@ def _parameters(node: pg.DefineStmt, options: Options) -> Sequence[pg.Node]:
 
 
 def _type_name(option: pg.DefElem) -> pg.TypeName:
-    if "arg" not in option:
-        raise SyntaxFailure(f"{option['defname']} requires a parameter")
+    *schema, last = _path(option)
     name: pg.TypeName = option["arg"].get("TypeName") or {"names": [{"String": {"sval": option_text(option)}}]}
-    *schema, last = names_of(name["names"])
     if not schema and last.startswith("_") and last[1:].isalnum():  # the catalog's name of an array: _int8
         return {**name, "names": [{"String": {"sval": last[1:]}}], "arrayBounds": [{}]}
     return name
 
 
 def _path(option: pg.DefElem) -> list[str]:
-    return names_of(_type_name(option)["names"])
+    if "arg" not in option:
+        raise SyntaxFailure(f"{option['defname']} requires a parameter")
+    return names_of(name_in(option))
 
 
 def _transition(ddl: DdlContext, options: Options, prefix: str, declared: Sequence[Type]) -> tuple[Transition, Type]:

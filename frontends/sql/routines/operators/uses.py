@@ -29,7 +29,6 @@ from phantomdb.core.values.coercion import same_shape
 from phantomdb.frontends.sql.binding.binders import BY_BYTES, BaseExpressionBinder
 from phantomdb.frontends.sql.binding.names import SYSTEM_SCHEMAS, Names
 from phantomdb.frontends.sql.routines.calls import arguments_of, require_execute
-from phantomdb.frontends.sql.routines.operators.spelling import require_schema
 from phantomdb.frontends.sql.routines.overloads import Candidate, fitting, with_arguments
 from phantomdb.frontends.sql.syntax.parse import names_of
 
@@ -100,7 +99,7 @@ def _chosen(binder: BaseExpressionBinder, path: Sequence[str], operands: list[pl
 def _call(
     binder: BaseExpressionBinder, body: pg.A_Expr | pg.SubLink, choice: _Choice, operands: list[plan.Expression]
 ) -> plan.Expression:
-    require_schema(binder.queries.names.catalog, body, choice.operator)
+    binder.queries.note_object(body, choice.operator)
     invocation = with_arguments(binder, choice.candidate, operands, body.get("location"))
     require_execute(binder, invocation.function)
     binder.queries.calls_routines = True

@@ -132,7 +132,10 @@ def test_a_replaced_function_and_a_renamed_label_leave_alone_what_does_not_use_t
     function = "CREATE OR REPLACE FUNCTION {}() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 1; END'"
     db.sql(f"{function.format('f')}; {function.format('g')}; CREATE TABLE t (a int DEFAULT g())")
     db.sql("CREATE TYPE mood AS ENUM ('a')")
-    searches = calls_of(monkeypatch, replacing, "_with_expressions"), calls_of(monkeypatch, enumerations, "_with_label")
+    searches = (
+        calls_of(monkeypatch, replacing, "_with_expressions"),
+        calls_of(monkeypatch, enumerations, "with_parts_replaced"),
+    )
     db.sql(f"{function.format('f')}; ALTER TYPE mood RENAME VALUE 'a' TO 'b'")
     assert "t" not in {getattr(item, "name", "") for calls in searches for item, *_ in calls}
 

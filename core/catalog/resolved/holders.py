@@ -1,0 +1,60 @@
+"""The parts of catalog objects that hold a resolved definition: queries of views, expressions, and bodies in SQL."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TypeVar
+
+from msgspec import Struct
+
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.dependencies import parts, with_parts_replaced
+from phantomdb.core.catalog.objects import Column, Function, StoredExpression, TriggerStep, View
+from phantomdb.core.catalog.resolved import ColumnName, Resolved
+from phantomdb.core.plans import plan
+from phantomdb.core.values import Type
+
+T = TypeVar("T")
+Holder = View | StoredExpression | Function
+_WITHOUT_HOLDERS = (Type, plan.Query, plan.Expression, Resolved, TriggerStep)
+
+
+def with_holders(item: T, change: Callable[[Holder], Holder]) -> T:
+    """Returns an object with each of its holders changed, always in the same order. It may be one itself."""
+
+    def replacement(part: Struct) -> object:
+        if isinstance(part, StoredExpression):
+            return change(part)
+        if isinstance(part, View) and part is not item:  # the query of a materialized view
+            return change(part)
+        is_plain = isinstance(part, Column) and not (part.default or part.generated)
+        return part if is_plain or isinstance(part, _WITHOUT_HOLDERS) else None
+
+    changed = with_parts_replaced(item, replacement)
+    result: T = change(changed) if isinstance(item, View | Function) else changed  # type: ignore[assignment]
+    return result
+
+
+def holders(item: object) -> list[Holder]:
+    found: list[Holder] = []
+
+    def note(holder: Holder) -> Holder:
+        found.append(holder)
+        return holder
+
+    with_holders(item, note)
+    return found
+
+
+def bodies_using(catalog: Catalog, table: int, column: int) -> list[Function]:
+    """Returns the routines whose resolved bodies name a column."""
+    return [
+        item
+        for item in (catalog.objects.values() if catalog.has_functions else ())
+        if isinstance(item, Function)
+        and (body := item.resolved) is not None
+        and any(
+            isinstance(piece, ColumnName) and (body.ranges[piece.range].relation, piece.column) == (table, column)
+            for piece in parts(body.pieces)
+        )
+    ]

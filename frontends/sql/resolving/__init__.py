@@ -1,0 +1,10 @@
+"""Makes the resolved form of a definition (core/catalog/resolved/) from the binder's notes.
+
+edits.py        puts pieces in the place of tokens
+ranges.py       relations, columns and `*`
+resolver.py     the walk over the syntax tree; functions, operators, types and constants
+bodies.py       BEGIN ATOMIC and RETURN
+rebinding.py    binds an expression again
+released.py     definitions that an earlier release has stored as a text
+following.py    what the change of an object means for the definitions that name it
+"""

@@ -1,0 +1,114 @@
+"""A definition keeps what its names and constants meant when it was made. Expected values are PostgreSQL 15's."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+import phantomdb
+from phantomdb.core.errors.statements import DependentObjects
+from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.frontends.sql.syntax.parse import split
+
+TENANTS = "".join(
+    f"""CREATE SCHEMA {name}; SET search_path = {name}; CREATE TABLE bill (spare int, title text);
+    INSERT INTO bill VALUES (0, '{name}');
+    CREATE FUNCTION newest() RETURNS text BEGIN ATOMIC SELECT lower(max(title)::varchar) FROM bill; END;"""
+    for name in ("east", "west")
+)
+
+
+@pytest.fixture
+def sql() -> Iterator[SqlSession]:
+    with phantomdb.open(":memory:") as db:
+        yield SqlSession(db.session())
+
+
+def run(sql: SqlSession, script: str) -> list[object]:
+    """Returns the first column of the last statement."""
+    return [row[0] for row in [sql.execute(statement.text) for statement in split(script)][-1].fetchall()]
+
+
+def test_a_body_means_the_same_for_a_caller_with_another_search_path(sql: SqlSession) -> None:
+    run(sql, f"{TENANTS} CREATE FUNCTION lower(varchar) RETURNS text RETURN 'caught'")
+    assert run(sql, "SELECT east.newest()") == run(sql, "SET search_path = ''; SELECT east.newest()") == ["east"]
+
+
+def test_a_body_stays_resolved_in_a_copy_and_after_a_restart(tmp_path: Path) -> None:
+    with phantomdb.open(tmp_path) as db:
+        run(SqlSession(db.session()), f"{TENANTS} CREATE DATABASE copy TEMPLATE main")
+    with phantomdb.open(tmp_path) as db:
+        for name in ("copy", "main"):
+            script = "ALTER TABLE east.bill RENAME title TO t; ALTER TABLE east.bill RENAME TO b; SELECT east.newest()"
+            assert run(SqlSession(db.session(name)), script) == ["east"]
+
+
+@pytest.mark.parametrize("drop", ["DROP TABLE bill", "ALTER TABLE bill DROP title"])
+def test_a_body_depends_on_what_it_names(sql: SqlSession, drop: str) -> None:
+    run(sql, f"{TENANTS} ALTER TABLE bill DROP spare")
+    with pytest.raises(DependentObjects, match="function newest"):
+        run(sql, drop)
+    assert run(sql, f"{drop} CASCADE; SELECT count(*) FROM pg_proc WHERE proname = 'newest'") == [1]
+
+
+def test_a_body_that_does_not_bind_yet_is_accepted_with_a_warning(sql: SqlSession) -> None:
+    run(sql, "CREATE PROCEDURE fill() BEGIN ATOMIC INSERT INTO later VALUES (1); END")
+    assert "looked up at each call" in str(sql.notices)
+    assert run(sql, "CREATE TABLE later (a int); CALL fill(); TABLE later") == [1]
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "CREATE VIEW v AS SELECT '1/2/2024'::timestamptz AS t FROM unit; @; TABLE v",
+        "CREATE VIEW v AS SELECT lower('[1/2/2024,)'::tstzrange) FROM unit; @; TABLE v",
+        "CREATE VIEW v AS SELECT now() FROM unit WHERE false UNION SELECT '1/2/2024'; @; TABLE v",
+        "CREATE FUNCTION f() RETURNS timestamptz RETURN '1/2/2024'; @; SELECT f()",
+        """CREATE TABLE t (at timestamptz); CREATE PROCEDURE p() BEGIN ATOMIC
+            INSERT INTO t VALUES ('1/2/2024'), ('1/2/2024'); END; @; CALL p(); SELECT DISTINCT at FROM t""",
+        """CREATE TABLE t (at timestamptz CHECK (at = '1/2/2024')); INSERT INTO t VALUES ('1/2/2024'); @;
+            ALTER TABLE t ALTER at TYPE timestamptz(0); UPDATE t SET at = at RETURNING at""",
+    ],
+)
+def test_a_constant_keeps_its_value_under_other_settings(sql: SqlSession, script: str) -> None:
+    run(sql, "CREATE VIEW unit AS SELECT 1 AS n; SET TimeZone = 'Asia/Tokyo'; SET DateStyle = 'DMY'")
+    found = run(sql, script.replace("@", "RESET ALL; CREATE OR REPLACE VIEW unit AS SELECT 2 AS n"))
+    assert found == run(sql, "SELECT '2024-01-31 15:00+00'::timestamptz")
+
+
+def test_a_policy_is_shown_with_the_schema_that_each_name_was_found_in(sql: SqlSession) -> None:
+    run(sql, f"{TENANTS} CREATE TABLE east.note (title text); INSERT INTO east.note VALUES ('east'), ('west'), ('')")
+    run(
+        sql,
+        "CREATE POLICY p ON east.note USING (title NOT IN (SELECT title FROM bill UNION SELECT title FROM east.bill))",
+    )
+    (shown,) = run(sql, "SET search_path = ''; SELECT qual FROM pg_policies")
+    assert run(sql, f"SELECT title FROM east.note WHERE {shown}") == [""]
+
+
+def test_a_view_of_a_collection_keeps_the_fields_of_its_star(sql: SqlSession) -> None:
+    run(sql, "CREATE COLLECTION c; INSERT INTO c (_id, b) VALUES (1, 2); CREATE VIEW v AS SELECT * FROM c")
+    run(sql, "INSERT INTO c (_id, a) VALUES (2, 3); ALTER TABLE c RENAME TO d")
+    assert run(sql, "SELECT pg_get_viewdef('v')") == [" SELECT d._id, d.b, d._doc FROM d;"]
+
+
+@pytest.mark.parametrize(("written", "shown"), [("'0'", "'0'::numeric"), ("'1.5'", "1.5"), ("0", "0")])
+def test_the_default_of_a_numeric_is_shown_without_the_columns_scale(sql: SqlSession, written: str, shown: str) -> None:
+    run(sql, f"CREATE TABLE t (n numeric(10, 2) DEFAULT {written})")
+    assert run(sql, "SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef") == [shown]
+    assert run(sql, "INSERT INTO t DEFAULT VALUES RETURNING scale(n)") == [2]
+
+
+@pytest.mark.parametrize("user", ["DOMAIN d AS code", "DOMAIN d AS code[]", "VIEW v AS SELECT 1::code + 1 AS n"])
+def test_a_domain_is_not_dropped_from_under_its_user(sql: SqlSession, user: str) -> None:
+    run(sql, f"CREATE DOMAIN code AS int; CREATE {user}")
+    with pytest.raises(DependentObjects):
+        run(sql, "DROP DOMAIN code")
+
+
+def test_the_function_of_an_aggregate_may_begin_with_an_underscore(sql: SqlSession) -> None:
+    run(sql, "CREATE FUNCTION _cardinality(int[]) RETURNS int RETURN -1")
+    run(sql, "CREATE AGGREGATE odd(int) (SFUNC = array_append, STYPE = _int4, FINALFUNC = _cardinality)")
+    assert run(sql, "SELECT odd(1)") == [-1]
