@@ -122,7 +122,7 @@ def _check_ignored(ddl: DdlContext, node: pg.AlterTableStmt, name: QualifiedName
     commands = [item["AlterTableCmd"] for item in node["cmds"]]
     added = {one["def"]["ColumnDef"]["colname"] for one in commands if one["subtype"] == "AT_AddColumn"}
     has_partitions = table.partitioning is not None and any(
-        isinstance(item, View) and item.partition for item in ddl.names.catalog.dependents(table.id)
+        item.partition for item in ddl.names.catalog.dependents(table.id)
     )
     for command in commands:
         action = command["subtype"]
