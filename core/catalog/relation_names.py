@@ -30,15 +30,23 @@ def relation_texts(definition: object) -> set[str]:
     return set(filter(None, map(relation_text, parts(definition))))
 
 
-def with_relation_texts(tree: T, names: Mapping[str, str]) -> T:
-    """Returns a plan or an expression whose calls have the values of `names` in the place of its keys."""
+def named_by(part: object) -> tuple[str, str] | None:
+    """(type such as regclass, constant) of a call that names a relation, a type or a function."""
+    match part:
+        case plan.Call(name="regtype" | "regproc" | "regprocedure", arguments=(plan.Literal(value=str(name)),)):
+            return part.name, name
+    return None if (text := relation_text(part)) is None else ("regclass", text)
+
+
+def with_constants(tree: T, names: Mapping[tuple[str, str], str]) -> T:
+    """Returns a plan or an expression whose calls have the values of `names` in the place of what named_by() gives."""
 
     def replacement(part: Struct) -> plan.Call | None:
-        if (text := relation_text(part)) is None or text not in names:
+        if (key := named_by(part)) is None or key not in names:
             return None
         assert isinstance(part, plan.Call)
-        others = with_relation_texts(part.arguments[1:], names)
-        return replace(part, arguments=(replace(part.arguments[0], value=names[text]), *others))
+        others = with_constants(part.arguments[1:], names)
+        return replace(part, arguments=(replace(part.arguments[0], value=names[key]), *others))
 
     changed: T = with_parts_replaced(tree, replacement)
     return changed

@@ -244,6 +244,8 @@ class Builder:
         if may_narrow and (narrowed := self._narrowed(expression, target)) is not None:
             return narrowed
         if (source.names_object or target.names_object) and (converted := _by_oid(expression, target)) is not None:
+            if self.on_typed is not None and isinstance(expression, plan.Literal) and expression.is_untyped:
+                self.on_typed(expression, plan.Literal(target, expression.value))
             return converted if converted.type == target else self.cast(converted, target, is_explicit=is_explicit)
         if target.name in VECTORS and source.is_text:
             return self.cast(self._numbers_in(expression), target, position=position)

@@ -38,7 +38,7 @@ from phantomdb.core.catalog.objects import (
     View,
 )
 from phantomdb.core.catalog.policies import describe_policy
-from phantomdb.core.catalog.relation_names import relation_text
+from phantomdb.core.catalog.relation_names import named_by, relation_text
 from phantomdb.core.catalog.triggers import table_for
 from phantomdb.core.plans import plan
 from phantomdb.core.types import UserRange
@@ -126,7 +126,7 @@ def _mentioned(item: CatalogObject) -> frozenset[int]:
     for node in _nodes(item, is_complete=True):
         if type(node) not in _WITHOUT_IDS:
             found.update(_ids_in(node))
-            if relation_text(node) is not None or extension_used_by(node):
+            if named_by(node) is not None or extension_used_by(node):
                 found.add(BY_NAME)
     return frozenset(filter(None, found))
 

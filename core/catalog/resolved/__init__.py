@@ -50,7 +50,9 @@ class RelationName(ObjectName, frozen=True):
 
 
 class ObjectConstant(ObjectName, frozen=True):
-    """The quoted name in 'item'::regclass or nextval('receipt')."""
+    """The quoted name in 'item'::regclass, 'mood'::regtype or nextval('receipt')."""
+
+    suffix: str = ""  # the brackets of an array type, or the parameters of a function
 
 
 class BuiltIn(Piece, frozen=True):

@@ -272,7 +272,7 @@ class _Printer:
             return f"OPERATOR({quote_ident(schema)}.{name})"
         text = quote_ident(name) if self._is_visible(item, piece) else ".".join(map(quote_ident, path))
         if isinstance(piece, r.ObjectConstant):
-            return quote_literal(text)
+            return quote_literal(text + piece.suffix)
         return piece.written if self.is_written and path == piece.path else text
 
     def _is_visible(self, item: SchemaObject, piece: r.ObjectName) -> bool:

@@ -185,7 +185,7 @@ for _name, _of, _what in (
     ("_result", partial(_of_function, routines.result_text, _built_in_result), "what follows RETURNS"),
     (
         "_sqlbody",
-        partial(_of_function, shown_body, lambda _: None),
+        partial(_of_function, shown_body, None),
         "BEGIN ATOMIC or RETURN; NULL for a body in quotes",
     ),
 ):

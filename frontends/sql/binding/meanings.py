@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import Generic, TypeVar
 
-if TYPE_CHECKING:
-    pass
+from phantomdb.core.catalog.objects import SchemaObject
+from phantomdb.core.plans import plan
+from phantomdb.frontends.sql.binding.scope import Scope
 
 T = TypeVar("T")
 
@@ -28,9 +29,9 @@ class Meanings:
     """Most keys are the fields of a node of the syntax tree. For one that is bound twice, the last note counts."""
 
     def __init__(self) -> None:
-        self.values = ByIdentity["plan.Expression"]()  # of expressions; of a field's name, the row that has it
-        self.scopes = ByIdentity["Scope"]()  # in which a name or a `*` was looked up
-        self.objects = ByIdentity["SchemaObject"]()  # that the name of a relation, function or operator means
-        self.parameters = ByIdentity[int]()  # for an argument that is converted: to which parameter, from 1
-        self.columns = ByIdentity[list[str]]()  # that an item of a SELECT list gives, or an INSERT fills
-        self.typed = ByIdentity["plan.Literal"]()  # what an untyped literal of the plan has become
+        self.values: ByIdentity[plan.Expression] = ByIdentity()  # of expressions; of a field's name, its row
+        self.scopes: ByIdentity[Scope] = ByIdentity()  # in which a name or a `*` was looked up
+        self.objects: ByIdentity[SchemaObject] = ByIdentity()  # that the name of a relation, function or operator means
+        self.parameters: ByIdentity[int] = ByIdentity()  # for an argument that is converted: to which parameter, from 1
+        self.columns: ByIdentity[list[str]] = ByIdentity()  # that an item of a SELECT list gives, or an INSERT fills
+        self.typed: ByIdentity[plan.Literal] = ByIdentity()  # what an untyped literal of the plan has become

@@ -26,6 +26,7 @@ from phantomdb.core.plans.evaluate import compile_expression, is_immutable_cast
 from phantomdb.core.plans.facts import ROUTINE, facts
 from phantomdb.core.plans.rewrite import transform, walk
 from phantomdb.core.values import ANY, NUMERIC, TEXT, Kind, Type, Value
+from phantomdb.core.values.coercion import without_parameters
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -100,8 +101,9 @@ def default(queries: BaseQueryBinder, written: Written, type_: Type, name: str, 
             raise FeatureNotSupported(
                 "cannot use column reference in DEFAULT expression", position=written.position, column=name
             )
-        if is_untyped(bound) and bound.type.is_text and type_.kind is Kind.DECIMAL:  # '0' is not shown as 0.00
-            bound = queries.builder.cast(bound, NUMERIC, position=written.position)
+        if is_untyped(bound) and bound.type.is_text and (type_.family == NUMERIC.family or type_.is_datetime):
+            # The column rounds it for each row, so that '0' is not shown as 0.00.
+            bound = queries.builder.cast(bound, without_parameters(type_), position=written.position)
         return queries.builder.assign(bound, type_, name, written.position)
 
     return _stored(queries, written, columns, DEFAULT, assigned)

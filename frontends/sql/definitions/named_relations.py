@@ -1,4 +1,4 @@
-"""A definition that names a relation by a constant keeps meaning that relation, as in PostgreSQL.
+"""A definition that names a relation, type or function by a constant keeps meaning it, as in PostgreSQL.
 
     DEFAULT 'R' || nextval('receipt')           is stored with nextval('shop.receipt'), for any search path
     ALTER SCHEMA shop RENAME TO store           makes it nextval('store.receipt')
@@ -8,61 +8,73 @@ A name that is computed or cast from a text, as nextval('receipt'::text), is lef
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
 
-from msgspec import Struct
 from msgspec.structs import replace
 
+from phantomdb.core import context
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.catalog import Catalog, relation_named
-from phantomdb.core.catalog.dependencies import with_parts_replaced
+from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.kinds.dependencies import BY_NAME, mentions
-from phantomdb.core.catalog.objects import CatalogObject, SchemaObject, StoredExpression, TriggerStep, View
-from phantomdb.core.catalog.relation_names import relation_texts, with_relation_texts
-from phantomdb.core.functions.text.quoting import quote_ident
+from phantomdb.core.catalog.objects import CatalogObject, Function, SchemaObject, StoredExpression, View
+from phantomdb.core.catalog.relation_names import named_by, with_constants
+from phantomdb.core.catalog.resolved import ObjectConstant
+from phantomdb.core.catalog.resolved.holders import Holder, holders, with_holders
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.functions.text.quoting import parse_ident, quote_ident
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.support.pattern import pattern
-from phantomdb.frontends.sql.syntax.parse import Statement, names_of, nodes_in
+from phantomdb.core.values import OID, TEXT
+from phantomdb.frontends.sql.syntax.parse import Statement
 
-if TYPE_CHECKING:
-    from phantomdb.frontends.sql.syntax import pg_nodes as pg
-
-_OF_SEQUENCES = ("nextval", "currval", "setval")
-_MAY_HAVE_CONSTANTS = pattern(f"(?i)regclass|{'|'.join(_OF_SEQUENCES)}")
+_NAME = pattern(r'(?s)((?:"[^"]*"|[^"(\[])*)(.*)')  # and the brackets after it
 
 
-def relation_constant(node: pg.Node) -> pg.A_Const | None:
-    """Returns the constant by which a cast or a call names a relation."""
-    if (cast := node.get("TypeCast")) and names_of(cast["typeName"]["names"])[-1] == "regclass":
-        argument = cast["arg"]
-    elif (call := node.get("FuncCall")) and names_of(call["funcname"])[-1] in _OF_SEQUENCES and "args" in call:
-        argument = call["args"][0]
-    else:
-        return None
-    return argument["A_Const"] if "sval" in argument.get("A_Const", ()) else None
+def object_named(
+    catalog: Catalog, database: int, search_path: Sequence[str], kind: str, text: str
+) -> tuple[SchemaObject, str] | None:
+    """Returns the user's object that a constant of a type such as regclass names, and the text after its name."""
+    if kind == "regclass":
+        relation = relation_named(catalog, database, search_path, text)
+        return None if relation is None else (relation, "")
+    from phantomdb.core.catalog.system import lookup  # few definitions have such a constant
+
+    name = catalog.objects[database].name
+    now = replace(context.whole(), catalog=catalog, database=name, search_path=tuple(search_path))
+    with context.use(now), suppress(QueryError):  # then it fails when it runs
+        number = compile_expression(plan.Call(OID, kind, (plan.Literal(TEXT, text),)), {}, EvaluationContext())(())
+        found = lookup.user_type(catalog, number) if kind == "regtype" else lookup.function(number)
+        if found is not None and (match := _NAME.match(text)) and parse_ident(match[1])[-1] == found.name:
+            return found, match[2]
+    return None
 
 
 def with_relations_qualified(
     before: Catalog, after: Catalog, statement: Statement, search_path: Sequence[str]
 ) -> Catalog:
-    """Returns the catalog after a definition, in which the constants of that statement have their schemas."""
-    nodes = nodes_in(statement.node) if _MAY_HAVE_CONSTANTS.search(statement.text) else ()
-    texts = {constant["sval"].get("sval", "") for constant in map(relation_constant, nodes) if constant}
-    for item in list(map(after.get, after.objects.differences(before.objects))) if texts else ():
-        if isinstance(item, SchemaObject):
-            names = {text: _whole_name(after, one) for text, one in _relations(after, item, texts, search_path)}
+    """Returns the catalog after a definition, in whose plans the constants of that statement have their schemas."""
+    for item in list(map(after.get, after.objects.differences(before.objects))) if "'" in statement.text else ():
+        pieces = [piece for holder in holders(item) if holder.resolved for piece in holder.resolved.pieces]
+        meant = {one.object for one in pieces if isinstance(one, ObjectConstant) and one.written in statement.text}
+        if meant and isinstance(item, SchemaObject):
+            found = _constants(after, item, search_path)
+            names = {key: _whole_name(after, one) + rest for key, one, rest in found if one.id in meant}
             after = _with_names(after, item, names)
     return after
 
 
 def with_relations_renamed(before: Catalog, after: Catalog, search_path: Sequence[str]) -> Catalog:
-    """Returns the catalog after RENAME or SET SCHEMA, in which constants have the new names of their relations."""
+    """Returns the catalog after RENAME or SET SCHEMA, in whose plans constants have the new names of their objects."""
     items = list(after.objects.values())
     for item, numbers in zip(items, mentions(after, items), strict=True):
         if BY_NAME in numbers and isinstance(item, SchemaObject):
             names = {
-                text: name
-                for text, old in _relations(before, item, relation_texts(item), search_path)
+                key: name + rest
+                for key, old, rest in _constants(before, item, search_path)
                 if isinstance(new := after.get(old.id), SchemaObject)
                 and (name := _whole_name(after, new)) != _whole_name(before, old)
             }
@@ -70,27 +82,30 @@ def with_relations_renamed(before: Catalog, after: Catalog, search_path: Sequenc
     return after
 
 
-def _relations(
-    catalog: Catalog, user: SchemaObject, texts: Iterable[str], search_path: Sequence[str]
-) -> Iterator[tuple[str, SchemaObject]]:
+def _constants(
+    catalog: Catalog, user: SchemaObject, search_path: Sequence[str]
+) -> Iterator[tuple[tuple[str, str], SchemaObject, str]]:
     database = catalog.schema_by_id(user.schema).database
-    return ((text, found) for text in texts if (found := relation_named(catalog, database, search_path, text)))
+    for key in set(filter(None, map(named_by, parts(user)))):
+        if found := object_named(catalog, database, search_path, *key):
+            yield key, *found
 
 
-def _whole_name(catalog: Catalog, relation: SchemaObject) -> str:
-    return f"{quote_ident(catalog.schema_by_id(relation.schema).name)}.{quote_ident(relation.name)}"
+def _whole_name(catalog: Catalog, item: SchemaObject) -> str:
+    return f"{quote_ident(catalog.schema_by_id(item.schema).name)}.{quote_ident(item.name)}"
 
 
-def _with_names(catalog: Catalog, item: CatalogObject, names: Mapping[str, str]) -> Catalog:
-    """Replaces constants in the plans of an object. The bodies of the functions that it calls keep theirs."""
+def _with_names(catalog: Catalog, item: CatalogObject, names: Mapping[tuple[str, str], str]) -> Catalog:
+    """Replaces constants in the plans of an object. An inlined body that was written in quotes keeps its own."""
 
-    def replacement(part: Struct) -> Struct | None:
-        if isinstance(part, View) and (query := with_relation_texts(part.query, names)) is not part.query:
-            defaults, triggers = with_parts_replaced((part.defaults, part.triggers), replacement)
-            return replace(part, query=query, defaults=defaults, triggers=triggers)
-        if isinstance(part, StoredExpression) and (own := names.keys() & relation_texts(part.with_calls or part.bound)):
-            return part.changed(partial(with_relation_texts, names={text: names[text] for text in own}))
-        return part if isinstance(part, StoredExpression | TriggerStep) else None
+    def changed(holder: Holder) -> Holder:
+        if isinstance(holder, StoredExpression):
+            nodes = list(parts(holder.with_calls or holder.bound))
+            written, called = set(map(named_by, nodes)), [catalog.get(plan.called_routine(one) or 0) for one in nodes]
+            has_resolved_body = any(isinstance(one, Function) and one.resolved for one in called)
+            own = {key: name for key, name in names.items() if key in written or has_resolved_body}
+            return holder.changed(partial(with_constants, names=own))
+        return replace(holder, query=with_constants(holder.query, names)) if isinstance(holder, View) else holder
 
-    after = with_parts_replaced(item, replacement) if names else item
-    return catalog if after is item else catalog.with_object(after)
+    after = with_holders(item, changed) if names else item
+    return catalog if after == item else catalog.with_object(after)

@@ -121,7 +121,7 @@ class Ranges:
             relation = scope.relation(path[-2], "".join(path[-3:-2]))
         else:
             level = next((level for level in _levels(scope) if level.named(path[0])), None)
-            relation = level and _relation_with(level, path[0], level.named(path[0])[0])
+            relation = None if level is None else _relation_with(level, path[0], level.named(path[0])[0])
         if relation is None or is_star or (relation.document is not None and len(path) > 1):
             count = 1 if relation is None else len(path) - 1
             relation = relation or (scope.relation(path[0]) if len(path) > 1 else scope.whole_row(path[0]))

@@ -8,7 +8,7 @@ until the new plan uses the same objects in the same places.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import islice, permutations
+from itertools import islice, permutations, product
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -34,6 +34,7 @@ from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder, is_untyped
 from phantomdb.core.roles import Role
+from phantomdb.core.values.styles import Styles
 from phantomdb.frontends.sql.binding.clauses import Clause
 from phantomdb.frontends.sql.binding.collections import CollectionFields
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
@@ -81,20 +82,21 @@ def resolved_from_text(catalog: Catalog, owner: SchemaObject, holder: View | Sto
     meant = used_by(catalog, database.id, holder, ()) | set(_relations_in(stored))
     then = _without_namesakes(then, stored, meant)
     best, best_score = None, (False, False)
-    with context.use(replace(context.whole(), role=Role.ADMIN)):  # nothing runs, and the author's rights were checked
-        for path in _paths(catalog, owner, meant):
-            names = _NamesOfPlan(then, database.name, path, _FieldsOfPlan(stored))
-            names.meant, names.keeps_views = meant, not isinstance(holder, View)
-            try:
+    now = replace(context.whole(), role=Role.ADMIN)  # nothing runs, and the author's rights were checked
+    for order, path in product(("MDY", "DMY", "YMD"), _paths(catalog, owner, meant)):
+        names = _NamesOfPlan(then, database.name, path, _FieldsOfPlan(stored))
+        names.meant, names.keeps_views = meant, not isinstance(holder, View)
+        try:
+            with context.use(replace(now, styles=Styles(order=order))):
                 tree, resolved = _bound(names, owner, holder)
-            except QueryError:
-                continue
-            score = _relations_in(tree) == _relations_in(stored), _others_in(tree) == _others_in(stored)
-            # 799e944 inlined functions without a trace, and left materialized views behind the views that they read.
-            if score > best_score or best is None:
-                best, best_score = _with_stored_constants(resolved, tree, stored), score
-            if all(score):
-                break
+        except QueryError:
+            continue
+        # The nearest counts, since 799e944 inlined functions without a trace, and later binders make other calls.
+        score = _relations_in(tree) == _relations_in(stored), _others_in(tree) == _others_in(stored)
+        if score > best_score or best is None:
+            best, best_score = _with_stored_constants(resolved, tree, stored), score
+        if all(score):
+            break
     return best
 
 

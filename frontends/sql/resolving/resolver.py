@@ -6,12 +6,12 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.catalog import resolved as r
-from phantomdb.core.catalog.catalog import relation_named
 from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.extensions import EXTENSION_OF_TYPE, extension_used_by, extensions_with_function
 from phantomdb.core.catalog.objects import Function, SchemaObject, StoredExpression
 from phantomdb.core.catalog.resolved.printer import Style, path_of, printed
 from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.functions.registry import overloads
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Kind, Type
@@ -20,7 +20,7 @@ from phantomdb.frontends.sql.binding.meanings import Meanings
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.output_names import output_name
 from phantomdb.frontends.sql.binding.scope import Relation
-from phantomdb.frontends.sql.definitions.named_relations import relation_constant
+from phantomdb.frontends.sql.definitions.named_relations import object_named
 from phantomdb.frontends.sql.resolving.edits import Edits
 from phantomdb.frontends.sql.resolving.ranges import Ranges, separated
 from phantomdb.frontends.sql.syntax.parse import change_in, names_of, nodes_in, part, text_of
@@ -94,8 +94,6 @@ class Resolver:
             kind, body = part(node)
             if kind in _METHODS and id(body) not in self._done:
                 _METHODS[kind](self, body)
-            if (constant := relation_constant(node)) is not None:
-                self._relation_constant(constant)
         return self.edits.pieces()
 
     def _name(self, item: SchemaObject, written: str) -> r.ObjectName:
@@ -294,15 +292,20 @@ class Resolver:
 
     def _constant(self, body: pg.A_Const) -> None:
         literal = self.meanings.typed.get(self.meanings.values.get(body))
-        if literal is not None and body["location"] > 0 and _depends_on_session(literal.type):
+        if literal is not None and literal.type.names_object:
+            self._object_constant(body, literal.type.name)
+        elif literal is not None and body["location"] > 0 and _depends_on_session(literal.type):
             span = self.edits.name(self.edits.at(body["location"]))
             self.edits.replace(*span, r.Constant(self.edits.written(*span), literal))
 
-    def _relation_constant(self, body: pg.A_Const) -> None:
+    def _object_constant(self, body: pg.A_Const, kind: str) -> None:
         names, span = self.names, self.edits.name(self.edits.at(body["location"]))
-        if item := relation_named(names.catalog, names.database.id, names.search_path, body["sval"].get("sval", "")):
+        if found := object_named(
+            names.catalog, names.database.id, names.search_path, kind, body["sval"].get("sval", "")
+        ):
+            item, suffix = found
             self.edits.replace(
-                *span, r.ObjectConstant(self.edits.written(*span), item.id, path_of(names.catalog, item))
+                *span, r.ObjectConstant(self.edits.written(*span), item.id, path_of(names.catalog, item), suffix)
             )
 
     # ---------------------------------------------------------------- functions, operators, types
@@ -315,6 +318,9 @@ class Resolver:
 
     def _call(self, body: pg.FuncCall) -> None:
         edits, path, item = self.edits, names_of(body["funcname"]), self.meanings.objects.get(body)
+        constant = body["args"][0].get("A_Const", {}) if "args" in body else {}
+        if item is None and "sval" in constant and any(one.names_relation for one in overloads(path[-1])):
+            self._object_constant(constant, "regclass")
         if path[0] in ("pg_catalog", "information_schema") and len(path) > 1:  # also syntax such as AT TIME ZONE
             return
         homes = [one for one in extensions_with_function(path[-1]) if one in self.names.extensions]

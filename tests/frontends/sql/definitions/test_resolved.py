@@ -78,6 +78,18 @@ def test_a_constant_keeps_its_value_under_other_settings(sql: SqlSession, script
     assert found == run(sql, "SELECT '2024-01-31 15:00+00'::timestamptz")
 
 
+@pytest.mark.parametrize("value", ["'bill'::regclass", "'bill[]'::regtype", "'newest()'::regprocedure", "same('bill')"])
+def test_a_constant_keeps_the_object_that_it_names(sql: SqlSession, value: str) -> None:
+    run(sql, f"{TENANTS} CREATE FUNCTION same(regclass) RETURNS regclass RETURN $1")
+    run(sql, f"CREATE VIEW v AS SELECT {value}::oid AS n; CREATE FUNCTION f() RETURNS oid RETURN {value}::oid")
+    (number,) = run(sql, "TABLE v")
+    for change in (
+        "SET search_path = east",
+        "ALTER TABLE west.bill RENAME TO b; ALTER FUNCTION west.newest RENAME TO g",
+    ):
+        assert run(sql, f"{change}; TABLE west.v UNION ALL SELECT west.f()") == [number] * 2
+
+
 def test_a_policy_is_shown_with_the_schema_that_each_name_was_found_in(sql: SqlSession) -> None:
     run(sql, f"{TENANTS} CREATE TABLE east.note (title text); INSERT INTO east.note VALUES ('east'), ('west'), ('')")
     run(
