@@ -109,7 +109,17 @@ for _name, _choose, _summary in (
 ):
     _python = _measured(_choose)
     scalar(_name, (BIGINT,), BIGINT, _python, None, _summary, volatility=Volatility.VOLATILE, is_harmless=True)
-    scalar(_name, (TEXT,), BIGINT, _of_name(_python), None, _summary, volatility=Volatility.VOLATILE, is_harmless=True)
+    scalar(
+        _name,
+        (TEXT,),
+        BIGINT,
+        _of_name(_python),
+        None,
+        _summary,
+        volatility=Volatility.VOLATILE,
+        is_harmless=True,
+        names_relation=True,
+    )
 for _type in (TEXT, BIGINT):
     scalar(
         "pg_relation_size",

@@ -31,8 +31,8 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import SchemaObject
     from phantomdb.core.context import Configuration
     from phantomdb.core.query.sessions.session import Session
-    from phantomdb.frontends.sql.binding.meanings import Meanings
     from phantomdb.frontends.sql.binding.names import Names
+    from phantomdb.frontends.sql.resolving.meanings import Meanings
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 CommonTable = tuple[int, tuple[str, ...], tuple[Type, ...]]  # number, names and types of the columns
@@ -79,7 +79,7 @@ class BaseQueryBinder(ABC):
     @contextmanager
     def noting(self) -> Iterator[Meanings]:
         """Surrounds the binding of a definition, and gives what its names and constants turn out to mean."""
-        from phantomdb.frontends.sql.binding.meanings import Meanings
+        from phantomdb.frontends.sql.resolving.meanings import Meanings
 
         self.meanings = meanings = Meanings()
         self.builder.on_typed = meanings.typed.__setitem__

@@ -58,7 +58,7 @@ def with_relations_qualified(
 ) -> Catalog:
     """Returns the catalog after a definition, in whose plans the constants of that statement have their schemas."""
     for item in list(map(after.get, after.objects.differences(before.objects))) if "'" in statement.text else ():
-        pieces = [piece for holder in holders(item) if holder.resolved for piece in holder.resolved.pieces]
+        pieces = [piece for holder in holders(item) for piece in parts(holder.resolved)]
         meant = {one.object for one in pieces if isinstance(one, ObjectConstant) and one.written in statement.text}
         if meant and isinstance(item, SchemaObject):
             found = _constants(after, item, search_path)

@@ -171,9 +171,9 @@ def view_definition(
     is_kept: bool = False,
     is_roles: bool = False,
 ) -> ViewDefinition:
-    """Binds the query of a view. `is_kept`: the view exists, and keeps to `columns` if a `(row).*` means more by
-    now. `is_roles`: a role owns it, so that its rights on the views in it count. Raises InvalidColumnReference, and all
-    errors of queries."""
+    """Binds the query of a view. `is_kept`: the view exists, and keeps to `columns` if an earlier release's `*` means
+    more by now. `is_roles`: a role owns it, so that its rights on the views in it count. Raises InvalidColumnReference,
+    and all errors of queries."""
     from phantomdb.core.catalog.resolved.printer import Style, printed  # a start does not need these
     from phantomdb.frontends.sql.resolving.resolver import resolve
 

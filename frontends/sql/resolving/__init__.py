@@ -1,5 +1,6 @@
 """Makes the resolved form of a definition (core/catalog/resolved/) from the binder's notes.
 
+meanings.py     the notes
 edits.py        puts pieces in the place of tokens
 ranges.py       relations, columns and `*`
 resolver.py     the walk over the syntax tree; functions, operators, types and constants

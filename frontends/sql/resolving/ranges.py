@@ -13,9 +13,9 @@ from phantomdb.core.catalog.objects import OLD, Function
 from phantomdb.core.catalog.resolved.printer import columns_of, path_of
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.plans import plan
-from phantomdb.frontends.sql.binding.meanings import Meanings
 from phantomdb.frontends.sql.binding.scope import Relation, Scope
 from phantomdb.frontends.sql.resolving.edits import Edits
+from phantomdb.frontends.sql.resolving.meanings import Meanings
 from phantomdb.frontends.sql.syntax.parse import names_of, path_in
 
 if TYPE_CHECKING:

@@ -188,7 +188,7 @@ def _with_stored_constants(resolved: Resolved, tree: object, stored: object) -> 
     """Gives each constant the value that stands in its place in the stored plan, among those of its type."""
     new, old = ([part for part in parts(one) if isinstance(part, plan.Literal)] for one in (tree, stored))
     values: dict[object, plan.Literal] = {}
-    for type_ in {piece.literal.type for piece in resolved.pieces if isinstance(piece, Constant)}:
+    for type_ in {piece.literal.type for piece in parts(resolved) if isinstance(piece, Constant)}:
         made, had = ([literal for literal in literals if literal.type == type_] for literals in (new, old))
         if len(made) == len(had):
             values.update([*zip(made, had, strict=True), *zip(map(id, made), had, strict=True)])

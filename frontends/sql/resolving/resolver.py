@@ -14,21 +14,22 @@ from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.functions.registry import overloads
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.plans import plan
-from phantomdb.core.values import Kind, Type
+from phantomdb.core.values import Composite, Kind, Type
 from phantomdb.frontends.sql.binding.datatypes import STANDARD_DOMAINS, is_built_in, name_of_type
-from phantomdb.frontends.sql.binding.meanings import Meanings
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.binding.output_names import output_name
 from phantomdb.frontends.sql.binding.scope import Relation
 from phantomdb.frontends.sql.definitions.named_relations import object_named
+from phantomdb.frontends.sql.definitions.nodes import Written
 from phantomdb.frontends.sql.resolving.edits import Edits
+from phantomdb.frontends.sql.resolving.meanings import Meanings
 from phantomdb.frontends.sql.resolving.ranges import Ranges, separated
 from phantomdb.frontends.sql.syntax.parse import change_in, names_of, nodes_in, part, text_of
 
 if TYPE_CHECKING:
-    from phantomdb.frontends.sql.definitions.nodes import Written
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
+_Columns = list[tuple[str, tuple[str | r.Piece, ...]]]  # of a `*`: the name and the text of each
 _WITH_OWN_PRECEDENCE = frozenset("+ - * / % ^ = <> != < <= > >= LIKE ILIKE NOT".split())
 
 
@@ -87,13 +88,15 @@ class Resolver:
             if "RangeVar" in node:
                 self.ranges.add_relation(self.edits, node["RangeVar"], "from")
             elif (change := change_in(node)) is not None:
-                self._change(change)
+                self._change(node, change)
         if outputs:
             self._outputs(written.node["SelectStmt"], outputs)
         for node in nodes:
             kind, body = part(node)
             if kind in _METHODS and id(body) not in self._done:
                 _METHODS[kind](self, body)
+            elif (use := node.get("A_Expr") or node.get("SubLink")) is not None:
+                self._operator(node, use)
         return self.edits.pieces()
 
     def _name(self, item: SchemaObject, written: str) -> r.ObjectName:
@@ -153,7 +156,7 @@ class Resolver:
             return
         columns = self._expanded(target["val"]) or ()
         listed = separated(
-            (column, r.Label("", name, position and position + place)) for place, (name, column) in enumerate(columns)
+            (*column, r.Label("", name, position and position + place)) for place, (name, column) in enumerate(columns)
         )
         if target["location"] < 0:
             self._done.add(id(target["val"]["ColumnRef"]))
@@ -169,7 +172,7 @@ class Resolver:
             if _is_star(node) and (columns := self._expanded(node)) and (span := self.edits.span(node)):
                 while self.edits.word(span[0] - 2) in ("(", ",") and self._is_enclosed(*span):
                     span = span[0] - 1, span[1] + 1
-                self._put_expansion(node, *span, separated([column] for _, column in columns))
+                self._put_expansion(node, *span, separated(column for _, column in columns))
 
     def _is_enclosed(self, first: int, last: int) -> bool:
         return self.edits.word(first - 1) + self.edits.word(last + 1) == "()"
@@ -178,9 +181,24 @@ class Resolver:
         self._done.update(id(part(inner)[1]) for inner in nodes_in(node))
         self.edits.replace(first, last, r.Expansion(self.edits.written(first, last), pieces))
 
-    def _expanded(self, node: pg.Node) -> list[tuple[str, str | r.Piece]] | None:
-        scope = self.meanings.scopes.get(node.get("ColumnRef"))
-        return None if scope is None else self.ranges.expanded(node["ColumnRef"], scope)
+    def _expanded(self, node: pg.Node) -> _Columns | None:
+        if "A_Indirection" in node:
+            return self._fields_of(node)
+        scope = self.meanings.scopes.get(node["ColumnRef"])
+        columns = None if scope is None else self.ranges.expanded(node["ColumnRef"], scope)
+        return None if columns is None else [(name, (column,)) for name, column in columns]
+
+    def _fields_of(self, node: pg.Node) -> _Columns | None:
+        """Expands (row).* to (row).a, (row).b, as PostgreSQL does."""
+        row, edits = self.meanings.values.get(node["A_Indirection"]), self.edits
+        composite = None if row is None else row.type.composite
+        if composite is None or len(set(composite.names)) < len(composite.names) or not (span := edits.span(node)):
+            return None
+        start, stop = (edits.statement.tokens[index][1] for index in span)
+        done, self._done = self._done, set()
+        before_star = self.pieces(Written(node, edits.statement, start, stop))
+        self.edits, self._done = edits, done
+        return [(name, (*before_star, self._field_name(composite, name))) for name in composite.names]
 
     # ---------------------------------------------------------------- FROM, and the targets of changes
 
@@ -204,9 +222,9 @@ class Resolver:
     def _common_table(self, body: pg.CommonTableExpr) -> None:
         self.ranges.fixed.add(body["ctename"])
 
-    def _change(self, body: Any) -> None:
+    def _change(self, statement: pg.Node, body: pg.ChangeStmt) -> None:
         """Resolves the target of an INSERT, UPDATE, DELETE or MERGE, and the columns that it assigns to."""
-        edits, conflict = self.edits, body.get("onConflictClause", {})
+        edits, conflict = self.edits, statement.get("InsertStmt", {}).get("onConflictClause", {})
         if (added := self.ranges.add_relation(edits, body["relation"], "target")) is None:
             return
         index, last = added
@@ -218,10 +236,12 @@ class Resolver:
         if not self.ranges.found[index].columns:  # the paths of a collection may begin with its name
             self.ranges.fixed.add(self.ranges.found[index].name)
             return
-        clauses = [body, conflict, *[node["MergeWhenClause"] for node in body.get("mergeWhenClauses", ())]]
-        for clause in clauses:
-            for node in clause.get("cols") or clause.get("targetList", ()):
-                column(edits.at(node["ResTarget"]["location"]), [node["ResTarget"]["name"]])
+        targets = [*statement.get("InsertStmt", {}).get("cols", ()), *conflict.get("targetList", ())]
+        targets += statement.get("UpdateStmt", {}).get("targetList", ())
+        for node in statement.get("MergeStmt", {}).get("mergeWhenClauses", ()):
+            targets += node["MergeWhenClause"].get("targetList", ())
+        for node in targets:
+            column(edits.at(node["ResTarget"]["location"]), [node["ResTarget"]["name"]])
         if filled := self.meanings.columns.get(body):
             listed = separated([self.ranges.unqualified(index, name)] for name in filled)
             edits.before(last + 1, r.Expansion("", ("(", *listed, ") ")))
@@ -265,11 +285,15 @@ class Resolver:
         return True
 
     def _field(self, row: Type, name: str, first: int) -> None:
-        if row.composite is not None and row.composite.id:
-            span, index = self.edits.name(first), self.ranges.other("", row.composite.id)
-            self.edits.replace(*span, self.ranges.unqualified(index, name, self.edits.written(*span)))
-        else:
-            self.ranges.fixed.add(name)
+        if row.composite is not None:
+            span = self.edits.name(first)
+            self.edits.replace(*span, self._field_name(row.composite, name, self.edits.written(*span)))
+
+    def _field_name(self, row: Composite, name: str, written: str = "") -> str | r.Piece:
+        if row.id:
+            return self.ranges.unqualified(self.ranges.other("", row.id), name, written)
+        self.ranges.fixed.add(name)
+        return written or quote_ident(name)
 
     def _indirection(self, body: pg.A_Indirection) -> None:
         edits, steps = self.edits, body["indirection"]
@@ -337,16 +361,16 @@ class Resolver:
                 edits.before(span[0], r.Conversion("", item.id))
                 edits.after(span[1], r.Conversion("", item.id, number))
 
-    def _operator(self, body: Any) -> None:
+    def _operator(self, node: pg.Node, body: pg.A_Expr | pg.SubLink) -> None:
         """Resolves the operator of an A_Expr or a SubLink, if it is a user's or an extension's."""
         edits, item, is_link = self.edits, self.meanings.objects.get(body), "subLinkType" in body
         extension = extension_used_by(self.meanings.values.get(body)) if body.get("kind") == "AEXPR_OP" else ""
         if item is None and not extension:
             return
-        path, first = names_of(body.get("name") or body.get("operName", [])), edits.at(body["location"])
+        path, first = names_of(body.get("name") or body.get("operName") or []), edits.at(body["location"])
         word = edits.word(first)
         last = edits.closing(first) if word == "OPERATOR" else first + (word == "NOT")
-        span = edits.span({"SubLink": body} if is_link else {"A_Expr": body}) if word in _WITH_OWN_PRECEDENCE else ()
+        span = edits.span(node) if word in _WITH_OWN_PRECEDENCE else ()
         if not path or body.get("kind") == "AEXPR_IN" or span is None:
             if item is None:
                 return
@@ -365,7 +389,7 @@ class Resolver:
         )
         edits.replace(first, last, name if item is None else self._name(item, written))
         if span:  # OPERATOR() has another precedence
-            is_quantified = is_link or body["kind"] in ("AEXPR_OP_ANY", "AEXPR_OP_ALL")
+            is_quantified = is_link or body.get("kind") in ("AEXPR_OP_ANY", "AEXPR_OP_ALL")
             edits.before(span[0], bracket("((" if span[0] < first else "("))
             edits.after(span[1], bracket(")" if is_quantified else "))"))
             if span[0] < first:
@@ -413,8 +437,6 @@ _METHODS: dict[str, Callable[[Resolver, Any], None]] = {
     "A_Indirection": Resolver._indirection,
     "A_Const": Resolver._constant,
     "FuncCall": Resolver._call,
-    "A_Expr": Resolver._operator,
-    "SubLink": Resolver._operator,
     "TypeCast": Resolver._typed,
     "ColumnDef": Resolver._defined_column,
     "CollateClause": Resolver._collation,

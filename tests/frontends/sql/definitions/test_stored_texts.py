@@ -44,6 +44,8 @@ QUERIES = [
     "SELECT x, n FROM (SELECT a.*, count(b.*) AS n FROM a JOIN b ON a_id = a.id GROUP BY a.id) AS counted",
     "SELECT x FROM (SELECT * FROM a) AS whole",
     "SELECT ROW(b.*)::text FROM b",
+    "SELECT (all_b()).*, 0 AS last",
+    "SELECT (short).*, 0 AS last FROM short",
     "SELECT first, x FROM a AS renamed(first)",
     "SELECT x FROM a WHERE (x, 1) IN (SELECT x, id FROM short)",
     "WITH a AS (SELECT x FROM a) SELECT * FROM a",

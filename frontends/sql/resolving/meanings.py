@@ -1,4 +1,4 @@
-"""What the binder notes while it binds a definition, for resolving/ to store."""
+"""What the binder notes while it binds a definition."""
 
 from __future__ import annotations
 
