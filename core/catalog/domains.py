@@ -110,12 +110,23 @@ def users(catalog: Catalog, domain: int) -> Iterator[tuple[Table, Column]]:
             yield from [(item, column) for column in item.columns if column.domain == domain]
 
 
+def _derived(catalog: Catalog, base: Domain) -> list[Domain]:
+    """The domains that were declared over this one. They have copies of its checks."""
+    domains = [item for item in catalog.objects.values() if isinstance(item, Domain)]
+    return [one for one in domains if one.base_domain == base.id and one.type.element == base.type.element]
+
+
 def add_check(catalog: Catalog, domain: Domain, check: Check, *, validates: bool = True) -> Change:
     """Adds a check constraint to a domain. `validates`: check existing rows, too. May raise DuplicateObject."""
     if any(other.name == check.name for other in domain.checks):
         raise DuplicateObject(f'constraint "{check.name}" for domain "{domain.name}" already exists')
     check = replace(check, is_valid=validates)
     change = _with_columns_checked(catalog.with_object(replace(domain, checks=(*domain.checks, check))), domain, check)
+    for over in _derived(catalog, domain):
+        is_taken = any(other.name == check.name for other in over.checks)
+        copy = replace(check, name=f"{domain.name}_{check.name}") if is_taken else check
+        more = add_check(change.catalog, over, copy, validates=validates)
+        change = Change(more.catalog, (*change.work, *more.work))
     return change if validates else Change(change.catalog)
 
 
@@ -149,6 +160,10 @@ def drop_check(catalog: Catalog, domain: Domain, name: str) -> Change:
     catalog = catalog.with_object(
         replace(domain, checks=tuple([check for check in domain.checks if check.name != name]))
     )
+    condition = next(check.condition for check in domain.checks if check.name == name)
+    for over in _derived(catalog, domain):
+        if copies := [check.name for check in over.checks if check.condition == condition]:
+            catalog = drop_check(catalog, over, name if name in copies else copies[0]).catalog
     return _without_in_columns(catalog, domain, name)
 
 

@@ -788,13 +788,9 @@ def _numeric_as_text(expression: plan.Expression, target: Type, is_explicit: boo
     """A numeric as text, with each value's own scale where that is known: coalesce(price, 0) is 1.50, or 0."""
 
     def own(part: plan.Expression) -> plan.Expression:
-        is_widened = (
-            isinstance(part, plan.Cast)
-            and not part.is_explicit
-            and (part.argument.type.kind in (Kind.INT, Kind.DECIMAL))
-        )
-        inner = part.argument if is_widened else part  # type: ignore[attr-defined]
-        return _numeric_as_text(inner, target, is_explicit)
+        if isinstance(part, plan.Cast) and not part.is_explicit and part.argument.type.kind in (Kind.INT, Kind.DECIMAL):
+            part = part.argument  # it was only widened
+        return _numeric_as_text(part, target, is_explicit)
 
     match expression:
         case plan.Call(operation=Operation.COALESCE):

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import DependentObjects
+from phantomdb.core.errors.statements import CheckViolation, DependentObjects
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.syntax.parse import split
 
@@ -118,6 +118,17 @@ def test_a_domain_is_not_dropped_from_under_its_user(sql: SqlSession, user: str)
     run(sql, f"CREATE DOMAIN code AS int; CREATE {user}")
     with pytest.raises(DependentObjects):
         run(sql, "DROP DOMAIN code")
+
+
+def test_the_checks_of_a_domain_reach_the_domains_over_it(sql: SqlSession) -> None:
+    run(sql, "CREATE DOMAIN code AS int; CREATE DOMAIN short AS code CONSTRAINT c CHECK (VALUE < 9)")
+    run(sql, "CREATE TABLE t (a short); ALTER DOMAIN code ADD CONSTRAINT c CHECK (VALUE > 0)")
+    with pytest.raises(CheckViolation):
+        run(sql, "INSERT INTO t VALUES (0)")
+    run(sql, "ALTER DOMAIN code DROP CONSTRAINT c; INSERT INTO t VALUES (0)")
+    for statement in ("INSERT INTO t VALUES (9)", "ALTER DOMAIN code ADD CHECK (VALUE > 0)"):
+        with pytest.raises(CheckViolation):
+            run(sql, statement)
 
 
 def test_the_function_of_an_aggregate_may_begin_with_an_underscore(sql: SqlSession) -> None:
