@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Mapping
 from functools import partial
 from typing import TYPE_CHECKING
@@ -20,7 +21,7 @@ from phantomdb.frontends.document.collation import document_of, locale_of
 from phantomdb.frontends.document.commands import indexes, views
 from phantomdb.frontends.document.commands.arguments import collection_name, flag, integer, one_of, options_of
 from phantomdb.frontends.document.errors import InvalidOptions, NamespaceExists, NamespaceNotFound, TypeMismatch
-from phantomdb.frontends.document.filters.validators import Validator
+from phantomdb.frontends.document.filters.validators import LOGGER, Validator
 from phantomdb.frontends.document.indexes.definitions import id_definition
 from phantomdb.frontends.document.storage.documents import RowDocuments
 from phantomdb.frontends.document.storage.names import create, find, find_view, is_listed, pipeline_of, schemas
@@ -256,6 +257,10 @@ def run_convert(session: Session, command: Mapping[str, object]) -> Document:
         session.define(rows, partial(set_cap, table=table.id, size=size, count=0))
         capped = document_table(session.engine, rows.catalog.table(table.id))
         RowDocuments(rows.unguarded, session.engine, capped).fit_to_cap(is_logged=table.cap is not None)
+        if table.cap is None:
+            logging.getLogger(LOGGER).warning(
+                "the order of the inserts into %r is not known: its cap removes the lowest _id first", name
+            )
 
     session.run(work)
     return {}

@@ -248,3 +248,9 @@ def test_a_drop_leaves_no_key(db: phantomdb.Database) -> None:
     log.insert_many(numbered(1, 2))
     log.drop()
     assert list(db.session().engine.tables.committed_keys()) == []
+
+
+def test_a_conversion_warns_that_it_goes_by_id(db: phantomdb.Database, caplog: pytest.LogCaptureFixture) -> None:
+    db.collection("item").insert_many(numbered(2, 1))
+    db.documents.command("convertToCapped", "item", size=15)
+    assert "lowest _id first" in caplog.text
