@@ -8,6 +8,7 @@ import sys
 import pytest
 
 from tests.support.paths import ROOT, TESTS, environment
+from tests.support.suites import suite_folder
 
 # Files, and the tests in them that ask for what only the process has that opened the database.
 FILES = {
@@ -25,6 +26,8 @@ pytestmark = [pytest.mark.long, pytest.mark.sample]
 
 @pytest.mark.parametrize("name", FILES)
 def test_tests_written_for_open_pass_with_connect(name: str) -> None:
+    if "mongomock" in name:
+        suite_folder("mongomock")
     command = [
         sys.executable,
         "-P",

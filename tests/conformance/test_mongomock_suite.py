@@ -14,7 +14,6 @@ import lzma
 import sys
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
-from pathlib import Path
 from types import ModuleType
 from typing import Any
 from unittest import TestCase
@@ -26,6 +25,7 @@ import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.values import order_key
+from tests.support.suites import suite_folder
 
 pytestmark = pytest.mark.slow
 
@@ -73,7 +73,7 @@ OTHERWISE = {
     }.items()
 }
 
-FOLDER = Path(__file__).parent / "mongomock"
+FOLDER = suite_folder("mongomock")
 
 # -------------------------------------------------------------------- PyMongo's client and database, over ours
 

@@ -21,10 +21,11 @@ import phantomdb
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
+from tests.support.suites import suite_folder
 
 pytestmark = pytest.mark.slow
 
-SCRIPTS = sorted((Path(__file__).parent / "sqllogictest").glob("*.test.xz"))
+SCRIPTS = sorted(suite_folder("sqllogictest").glob("*.test.xz"))
 DIALECT = "postgresql"
 SAMPLE = 0.02  # of the queries, in the slow tier
 # What PostgreSQL refuses as well: (part of a script's name, beginning of a statement, SQLSTATE).

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import lzma
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -13,11 +12,12 @@ import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.postgresql.answers import Answer, Refusal, difference, ours
+from tests.support.suites import suite_folder
 
 SAMPLE = 5  # one of so many scripts, in the slow tier
 SCRIPTS: dict[str, list[list[Any]]] = {
     f"{path.name.split('.')[0]}/{name}": statements
-    for path in sorted((Path(__file__).parent / "recorded").glob("*.json.xz"))
+    for path in sorted(suite_folder("recorded").glob("*.json.xz"))
     for name, statements in json.loads(lzma.decompress(path.read_bytes())).items()
 }
 

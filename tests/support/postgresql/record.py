@@ -2,7 +2,7 @@
 
     python -m tests.support.postgresql.record FOLDER duckdb risingwave
 
-FOLDER has a folder with the sqllogictest scripts of each project: see tests/postgresql/recorded/README.md.
+FOLDER has a folder with the sqllogictest scripts of each project: see docs/reference/conformance.md.
 A script is run by a private PostgreSQL and by PhantomDB, each with an empty schema: the statements that PostgreSQL's
 own run has passed (postgresql15-*.tsv). Kept are those to which both give the same answer; the others are printed.
 """
@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import json
 import lzma
+import os
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -72,7 +73,9 @@ def main(suites: Path, names: list[str]) -> None:
                 if not any(part in path.read_text("utf-8") for part in _LEFT_OUT):
                     scripts[file] = record(server, path, set(map(int, numbers.split(","))))
             data = json.dumps(scripts, ensure_ascii=False, separators=(",", ":")).encode()
-            (RECORDED / f"{name}.json.xz").write_bytes(lzma.compress(data, preset=9))
+            Path(os.environ["PHANTOMDB_SUITES"], "recorded", f"{name}.json.xz").write_bytes(
+                lzma.compress(data, preset=9)
+            )
             print(f"{name}: {sum(map(len, scripts.values()))} statements of {len(scripts)} scripts")
     finally:
         server.stop()
