@@ -118,7 +118,9 @@ $(VENV)/.tools-for-tests: pyproject.toml $(LOCK) | $(VENV)/.installed
 	@$(INSTALL) --no-build-isolation -e '.[test]'
 	@touch $@
 
+# Without its libraries the console has a plain field for queries.
 build: extensions $(VENV)/.installed
+	@$(BIN)/python phantomdb/server/console/libraries/__main__.py || true
 
 build-tested: build $(VENV)/.tools-for-tests
 
@@ -276,6 +278,7 @@ docs: $(VENV)/.docs
 # glibc that can run it, and puts that into its name.
 wheel: $(VENV)/.wheel
 	@echo "== wheel (compiles everything anew)"
+	@$(BIN)/python phantomdb/server/console/libraries/__main__.py
 	@rm -rf build/wheel; $(BIN)/python setup.py -q sdist -d build/wheel
 	@$(PIP) wheel -q --no-deps --no-build-isolation --no-cache-dir -w build/wheel build/wheel/*.tar.gz
 	@PATH="$(abspath $(BIN)):$$PATH" auditwheel repair -w dist build/wheel/*.whl

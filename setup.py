@@ -13,6 +13,7 @@ import contextlib
 import gc
 import os
 import struct
+import subprocess
 import sys
 import tempfile
 import time
@@ -23,6 +24,7 @@ from Cython.Build import cythonize
 from Cython.Compiler.Errors import CompileError
 from setuptools import Extension, setup
 from setuptools.command.build_ext import build_ext
+from setuptools.command.build_py import build_py
 
 # Through the links, as Python sees them.
 PACKAGES = "core", "cluster", "protocol", "frontends/postgres", "frontends/sql"
@@ -245,10 +247,18 @@ class BuildExtensions(build_ext):
         return [line for line in output.splitlines() if "performance hint:" in line or line.startswith("warning:")]
 
 
+class BuildPython(build_py):
+    """Adds the console's libraries to the package. Without npm their program says so, and the build goes on."""
+
+    def run(self) -> None:
+        subprocess.run([sys.executable, "phantomdb/server/console/libraries/__main__.py"], check=False)
+        super().run()
+
+
 if __name__ == "__main__":
     setup(
         ext_modules=extensions(),
-        cmdclass={"build_ext": BuildExtensions},
+        cmdclass={"build_ext": BuildExtensions, "build_py": BuildPython},
         # an invariants build is found at a fixed place; a release build where setuptools puts it
         options={"build": {"build_base": str(BUILD), **({"build_lib": str(BUILD / "lib")} if CHECKED else {})}},
     )

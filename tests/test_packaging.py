@@ -165,7 +165,7 @@ def test_wheel_holds_each_module_once(wheel: Path) -> None:
     stop_words = {f"phantomdb/{path.relative_to(ROOT)}" for path in (ROOT / "core/text_search/stop_words").iterdir()}
     assert stop_words <= set(names)
     suffixes = {Path(name).suffix for name in names if name not in pages | stop_words}
-    assert suffixes == {".py", ".so", ".pyi", ".pxd", ".h", ".typed"}
+    assert suffixes == {".py", ".so", ".pyi", ".pxd", ".h", ".json", ".typed"}
 
 
 @pytest.mark.long

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from phantomdb.server.service import Service
 
 STATIC = Path(__file__).with_name("static")
+VENDOR = STATIC / "vendor"  # made by libraries/; a build without npm has none
 
 POLICY = (
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "
@@ -56,7 +57,8 @@ def routes(_service: Service) -> list[BaseRoute]:
 
 def _page(name: str, policy: str) -> Callable[[Request], Awaitable[FileResponse]]:
     async def page(_request: Request) -> FileResponse:
-        return FileResponse(STATIC / name, headers={**HEADERS, "Content-Security-Policy": policy})
+        shown = name if VENDOR.is_dir() else "plain.html"
+        return FileResponse(STATIC / shown, headers={**HEADERS, "Content-Security-Policy": policy})
 
     return page
 

@@ -6,7 +6,11 @@ The tests that need Chromium run in `make test-long`, and in CI; they look for c
 from __future__ import annotations
 
 import itertools
+import os
 import re
+import shutil
+import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -15,6 +19,10 @@ import pytest
 import phantomdb.server.console as console
 from tests.support.server.console import BAD, SETUP, Browser, ready, stop_live
 from tests.support.server.served import Client, served
+
+needs_libraries = pytest.mark.skipif(
+    not console.VENDOR.exists() and not os.environ.get("CI"), reason="python -m phantomdb.server.console.libraries"
+)
 
 
 @pytest.fixture(scope="module")
@@ -32,6 +40,7 @@ def test_pages_allow_nothing_but_our_own_files(client: Client) -> None:
     assert "require-trusted-types-for 'script'" in client.get("/").headers["content-security-policy"]
 
 
+@needs_libraries
 def test_pages_name_only_files_that_are_there(client: Client) -> None:
     for page in console.STATIC.glob("*.html"):
         text = page.read_text("utf-8")
@@ -46,6 +55,7 @@ def test_pages_name_only_files_that_are_there(client: Client) -> None:
             assert (path.parent / name).exists(), f"{path.name} imports {name}"
 
 
+@needs_libraries
 def test_the_page_preloads_every_module_that_main_imports(client: Client) -> None:
     """So the browser asks for all at once, and not for one after the other."""
     page = (console.STATIC / "index.html").read_text("utf-8")
@@ -61,10 +71,19 @@ def test_the_page_preloads_every_module_that_main_imports(client: Client) -> Non
     assert named == needed
 
 
+@needs_libraries
 def test_libraries_come_with_their_licences() -> None:
     licences = (console.STATIC / "vendor" / "LICENCES.txt").read_text("utf-8")
     for name in ("codemirror", "graphiql", "graphql", "react", "react-dom", "uplot"):
         assert re.search(rf"^{name} \d+\.\d+\.\d+\n\n.*(MIT|Copyright)", licences, re.MULTILINE), name
+
+
+def test_without_npm_the_installer_leaves_nothing_and_names_its_command(tmp_path: Path) -> None:
+    program = shutil.copytree(console.STATIC.with_name("libraries"), tmp_path / "libraries")
+    (tmp_path / "static").mkdir()
+    done = subprocess.run([sys.executable, program], env={"PATH": ""}, capture_output=True, text=True, check=False)
+    assert done.returncode == 1 and done.stderr.endswith("python -m phantomdb.server.console.libraries\n")
+    assert not any((tmp_path / "static").iterdir())
 
 
 # ---------------------------------------------------------------- in Chromium
@@ -89,6 +108,25 @@ def test_a_query_is_run_and_charted_by_keyboard_alone(browser: Browser) -> None:
     browser.press(browser.keys.ARROW_RIGHT)
     shown = "return document.querySelector('.plot [role=img]')?.getAttribute('aria-label')"
     assert browser.wait("chart", lambda: browser.run(shown)) == "Bars by carrier, 3 places: count from 33 to 33"
+
+
+@pytest.mark.long
+@pytest.mark.sample
+def test_without_libraries_queries_run_from_a_plain_field(browser: Browser, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(console, "VENDOR", console.STATIC / "missing")
+    browser.open()
+    assert "python -m phantomdb.server.console.libraries" in browser.text()
+    for language, text, shown in [
+        ("SQL", f'SELECT *, NULL FROM "{BAD}"', f"1\t{BAD}\tNULL"),
+        ("SQL", "SELECT generate_series(1, 2000)", "The first 1000 rows"),
+        ("SQL", "DELETE FROM flight WHERE false", "DELETE 0"),
+        ("SQL", "SELECT nam", 'column "nam" does not exist'),
+        ("GraphQL", "{ airline { name } }", '"name": "Delta"'),
+    ]:
+        browser.run("const [form] = document.forms; form.language.value = arguments[0]; form.text.focus()", language)
+        browser.query(text)
+        browser.wait("answer", lambda shown=shown: shown in browser.text())
+    assert not browser.run("return performance.getEntriesByType('resource').some(({name}) => name.includes('vendor'))")
 
 
 @pytest.mark.long

@@ -1,37 +1,28 @@
-"""Brings the browser libraries of the console into phantomdb/server/console/static/vendor:
-`python docs/make_console_libraries.py`, with Node.js and npm.
+"""Installs the browser libraries of the console into ../static/vendor, by npm, in the versions of package-lock.json.
+
+setup.py runs this file before the package can be imported, so it uses the standard library alone.
 
 GraphiQL, React and uPlot are copied as published, but for the maps and for GraphiQL's fonts, which are six sevenths of
 its style. (Joined anew by esbuild, GraphiQL is not smaller: CodeMirror 5, graphql-js and React are most of it.)
 CodeMirror 6 is published as modules that name each other, which no browser finds; esbuild joins them into a few files,
-and changes nothing else. To bring a newer version, change it here.
+and changes nothing else.
 """
 
 from __future__ import annotations
 
+import hashlib
 import json
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 from pathlib import Path
 
-TARGET = Path(__file__).resolve().parent.parent / "phantomdb" / "server" / "console" / "static" / "vendor"
-
-ESBUILD = "esbuild@0.28.2"
-PACKAGES = [
-    "codemirror@6.0.2",
-    "@codemirror/lang-sql@6.10.0",
-    "@codemirror/lang-javascript@6.2.5",
-    "cm6-graphql@1.0.0",
-    "graphql@16.14.2",
-    "graphql-ws@6.4.3",
-    "uplot@1.6.32",
-    "react@18.3.1",
-    "react-dom@18.3.1",
-]
-# Its bundle has all it needs inside; its dependencies are not wanted.
-GRAPHIQL = "graphiql@4.1.2"
+HERE = Path(__file__).resolve().parent
+TARGET = HERE.parent / "static" / "vendor"
+MANIFESTS = "package.json", "package-lock.json"
+TIMEOUT_S = 300  # of one command
 
 COPIED = {
     "uPlot.js": "uplot/dist/uPlot.esm.js",
@@ -61,11 +52,11 @@ export {sql, PostgreSQL} from "@codemirror/lang-sql"
 
 
 def run(folder: Path, *command: str) -> None:
-    subprocess.run(command, cwd=folder, check=True, stdout=subprocess.DEVNULL)
+    subprocess.run(command, cwd=folder, check=True, stdout=subprocess.DEVNULL, timeout=TIMEOUT_S)
 
 
 def bundle(folder: Path) -> list[str]:
-    """Writes the bundles; the packages that are in them."""
+    """Writes the bundles to `folder`/out, and returns the packages that are in them."""
     for name, text in BUNDLED.items():
         (folder / name).write_text(text, "utf-8")
     run(
@@ -80,12 +71,11 @@ def bundle(folder: Path) -> list[str]:
         "--legal-comments=none",
         "--chunk-names=codemirror-[hash]",
         "--outdir=out",
+        "--log-level=warning",
         "--metafile=inputs.json",
     )
     inputs = json.loads((folder / "inputs.json").read_text("utf-8"))["inputs"]
     found = {match[1] for path in inputs if (match := re.match(r"node_modules/((?:@[^/]+/)?[^/]+)/", path))}
-    for path in (folder / "out").iterdir():
-        shutil.copy(path, TARGET / path.name)
     return sorted(found)
 
 
@@ -97,30 +87,41 @@ def licence(package: Path) -> str:
     return f"{about['name']} {about['version']}\n\n{text}\n"
 
 
-def main() -> None:
-    shutil.rmtree(TARGET, ignore_errors=True)
-    TARGET.mkdir(parents=True)
-    with tempfile.TemporaryDirectory() as name:
-        folder = Path(name)
-        (folder / "package.json").write_text('{"private": true}', "utf-8")
-        quiet = ("--silent", "--no-audit", "--no-fund")
-        run(folder, "npm", "install", *quiet, ESBUILD)
-        run(folder, "npm", "install", *quiet, "--ignore-scripts", *PACKAGES)
-        run(folder, "npm", "pack", "--silent", GRAPHIQL)
-        (archive,) = folder.glob("graphiql-*.tgz")
-        (folder / "node_modules" / "graphiql").mkdir()
-        run(folder, "tar", "-xzf", archive.name, "-C", "node_modules/graphiql", "--strip-components=1")
-        for target, source in COPIED.items():
-            text = (folder / "node_modules" / source).read_text("utf-8")
-            # Browsers would ask for the maps. The system has fonts.
-            text = re.sub(r"\n?(//|/\*)# sourceMappingURL=\S+( \*/)?", "", text)
-            (TARGET / target).write_text(re.sub(r"@font-face \{[^}]*\}\n*", "", text), "utf-8")
-        copied = {source.split("/")[0] for source in COPIED.values()}
-        packages = sorted({*copied, *bundle(folder)})
-        texts = [licence(folder / "node_modules" / package) for package in packages]
-    line = "\n" + "-" * 80 + "\n\n"
-    (TARGET / "LICENCES.txt").write_text(line.join(texts), "utf-8")
+def build(folder: Path) -> Path:
+    """Makes all files below an empty folder, and returns where they are."""
+    for name in MANIFESTS:
+        shutil.copy(HERE / name, folder)
+    run(folder, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--fetch-retries=1", "--loglevel=error")
+    packages = {*bundle(folder), *(source.split("/")[0] for source in COPIED.values())}
+    output = folder / "out"
+    for target, source in COPIED.items():
+        text = (folder / "node_modules" / source).read_text("utf-8")
+        # Browsers would ask for the maps. The system has fonts.
+        text = re.sub(r"\n?(//|/\*)# sourceMappingURL=\S+( \*/)?", "", text)
+        (output / target).write_text(re.sub(r"@font-face \{[^}]*\}\n*", "", text), "utf-8")
+    texts = [licence(folder / "node_modules" / package) for package in sorted(packages)]
+    (output / "LICENCES.txt").write_text(f"\n{'-' * 80}\n\n".join(texts), "utf-8")
+    return output
+
+
+def install() -> None:
+    """Does nothing if the files are up to date. Their folder appears whole or not at all."""
+    digest = hashlib.sha256(b"".join((HERE / name).read_bytes() for name in (*MANIFESTS, "__main__.py"))).hexdigest()
+    if (TARGET / "DIGEST").exists() and (TARGET / "DIGEST").read_text("utf-8") == digest:
+        return
+    print("   getting the console's libraries by npm", flush=True)
+    with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryDirectory(None, "vendor", TARGET.parent) as beside:
+        output = Path(shutil.move(build(Path(folder)), beside))
+        (output / "DIGEST").write_text(digest, "utf-8")
+        shutil.rmtree(TARGET, ignore_errors=True)
+        output.rename(TARGET)
 
 
 if __name__ == "__main__":
-    main()
+    try:
+        install()
+    except (OSError, subprocess.SubprocessError) as error:
+        sys.exit(
+            f"The console's libraries were not installed: {error}\nWithout them it runs queries from a plain field. "
+            "With Node.js, npm and a network, add them by: python -m phantomdb.server.console.libraries"
+        )
