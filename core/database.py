@@ -258,8 +258,8 @@ class Database(Resource):
         created with the columns of the data. Raises the errors of INSERT, and LimitExceeded.
 
         `data` may also be the path of a file. Its format is detected, or set with the options of `phantomdb import`:
-        load("sale", "sale.csv.gz", dates="dmy"). A guess is reported as a FileGuess warning. InvalidArgument: an option
-        does not apply to the data."""
+        load("sale", "sale.csv.gz", dates="dmy"). A guess, and an option that does not apply to the data, are reported
+        as FileGuess warnings."""
         if isinstance(data, str | os.PathLike):
             from phantomdb.core.files.importing import Importer, Quiet, load_job, loaded_rows
 

@@ -23,7 +23,8 @@ def table(header: list[str], rows: list[list[str]]) -> str:
 def name(error: type, base: type) -> str:
     """With the class above it, unless the whole table has that one."""
     parent = error.__bases__[0]
-    return f"`{error.__name__}`" + ("" if parent is base or error is base else f" ({parent.__name__})")
+    parents = ", ".join(one.__name__ for one in error.__bases__ if one is parent or issubclass(one, errors.QueryError))
+    return f"`{error.__name__}`" + ("" if parent is base or error is base else f" ({parents})")
 
 
 def meaning(error: type[errors.PhantomError]) -> str:

@@ -25,7 +25,7 @@ from phantomdb.protocol.errors import Unauthorized as Unauthorized
 _DOCUMENTS = "phantomdb.frontends.document.errors"
 _ELSEWHERE = {
     "EmbeddedOnly": "phantomdb.client.upkeep",
-    "FileGuess": "phantomdb.core.files.importing",
+    "FileGuess": "phantomdb.core.files.arguments",
     "RequestError": "phantomdb.frontends.graphql.errors",
     "WrongServerKey": "phantomdb.protocol.curve",
     **dict.fromkeys(("BulkWriteError", "InvalidName", "InvalidOperation"), "pymongo.errors"),
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from pymongo.errors import InvalidOperation as InvalidOperation
 
     from phantomdb.client.upkeep import EmbeddedOnly as EmbeddedOnly
-    from phantomdb.core.files.importing import FileGuess as FileGuess
+    from phantomdb.core.files.arguments import FileGuess as FileGuess
     from phantomdb.frontends.document.errors import *
     from phantomdb.frontends.graphql.errors import RequestError as RequestError
     from phantomdb.protocol.curve import WrongServerKey as WrongServerKey

@@ -12,6 +12,7 @@ from unittest.mock import Mock
 import pytest
 
 import phantomdb
+from phantomdb.protocol.errors import described, error_of
 from phantomdb.server.cluster.database_host import DatabaseHost
 from tests.support.interface import LISTS, RECORDS, has_member, held_objects, module_named, read, signature_of
 
@@ -126,6 +127,32 @@ def test_a_session_has_the_members_that_have_moved_to_its_parts(db: phantomdb.Da
     assert session.settings.get("unset") is None
     session.statement_timeout_s = 90.0
     assert session.settings.statement_timeout_s == 90.0
+
+
+def test_a_sessions_scope_is_read_as_a_tuple_and_its_settings_as_a_dict(db: phantomdb.Database) -> None:
+    session = db.session()
+    assert session.settings == {} and not session.settings
+    session.sql("SET timezone = 'Asia/Tokyo'")
+    path, zone, _, _ = session.scope
+    assert session.scope[:1] == (path,) == (("public",),) and zone == "Asia/Tokyo"
+    copy = session.settings.copy()
+    del session.settings["timezone"]
+    assert copy == {"timezone": zone} and len(session.settings) == 0 and session.settings in {session.settings}
+
+
+@pytest.mark.parametrize(
+    ("text", "sqlstate"),
+    [("SELECT * FROM gone.t", "42P01"), ("DELETE FROM gone.t", "42P01"), ("SELECT nextval('gone.s')", "3F000")],
+)
+def test_both_released_classes_catch_a_missing_schema(db: phantomdb.Database, text: str, sqlstate: str) -> None:
+    with pytest.raises(phantomdb.errors.UndefinedSchema) as caught:
+        db.sql(text)
+    at_client = error_of(described(caught.value))
+    assert type(at_client) is caught.type and isinstance(at_client, phantomdb.errors.UndefinedTable)
+    assert (at_client.code, at_client.sqlstate) == ("undefined_table", sqlstate)
+    with pytest.raises(phantomdb.errors.UndefinedTable) as caught:
+        db.sql(text.replace("gone", "public"))
+    assert type(error_of(described(caught.value))) is phantomdb.errors.UndefinedTable
 
 
 def test_the_classes_of_plug_ins_have_the_members_that_were_renamed(db: phantomdb.Database) -> None:

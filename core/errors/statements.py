@@ -82,6 +82,12 @@ class UndefinedSchema(QueryError):
     code, sqlstate = "undefined_schema", "3F000"
 
 
+class UndefinedSchemaOfTable(UndefinedTable, UndefinedSchema):
+    """The schema in a relation's name is missing. Releases have raised either class for it, so both catch it."""
+
+    lacks_schema = True  # travels to clients, since the code is that of UndefinedTable
+
+
 class UndefinedParameter(QueryError):
     code, sqlstate = "undefined_parameter", "42P02"
 

@@ -1,12 +1,18 @@
-"""The options that describe a file, as load() takes them, and which kinds of source they concern. An option is obeyed
-or refused, never ignored. detection/source.py has their meanings."""
+"""The options that describe a file, as load() takes them, and which kinds of source they concern. An option that could
+change the rows is never ignored in silence. detection/source.py has their meanings."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+import inspect
+import warnings
+from collections.abc import Callable, Iterable, Mapping
 from typing import TypedDict
 
 from phantomdb.core.errors import InvalidArgument
+
+
+class FileGuess(UserWarning):
+    """A guess about how to read a file, with the option that overrides it; or an option that was ignored."""
 
 
 class DialectArguments(TypedDict, total=False):
@@ -37,19 +43,34 @@ _OBEYED: Mapping[str, tuple[str, tuple[str, ...]]] = {
     "sql": ("a SQL script", ("encoding",)),
     "frame": ("a data frame or Arrow data", ()),
 }
-# These values hold for every source that has no use for the option.
-_ALWAYS_TRUE: Mapping[str, tuple[object, ...]] = {"header": (True,), "skip": (0,), "encoding": ("utf-8", "utf8")}
+# A source that has no use for one of these has the same rows whatever it says.
+_HARMLESS = ("kind", "delimiter", "encoding")
 
 
-def require_obeyed(kind: str, options: Mapping[str, object], spell: Callable[[str, str], str]) -> None:
-    """Raises InvalidArgument for an option that this kind of source would ignore. `spell` writes an option as the
-    caller does."""
+def check_options(kind: str, options: Mapping[str, object], spell: Callable[[str, str], str]) -> list[str]:
+    """Returns a note for each option that this kind of source ignores: programs give the same options to files of
+    every kind. Raises InvalidArgument if that is `skip`, since the unwanted rows would be stored. `spell` writes an
+    option as the caller does."""
     source, obeyed = _OBEYED[kind]
+    notes = []
     for name, value in options.items():
-        is_true_anyway = (value.lower() if isinstance(value, str) else value) in _ALWAYS_TRUE.get(name, ())
-        if value is not None and name not in obeyed and not is_true_anyway:
-            text = ("yes" if value else "no") if name == "header" else str(value)
-            raise InvalidArgument(f"{spell(name, text)} does not apply to {source}")
+        if value is None or name in (*obeyed, *_HARMLESS) or (name, value) in (("header", True), ("skip", 0)):
+            continue
+        text = ("yes" if value else "no") if name == "header" else str(value)
+        note = f"{spell(name, text)} does not apply to {source}"
+        if name == "skip":
+            raise InvalidArgument(note)
+        notes.append(f"{note}, and is ignored")
+    return notes
+
+
+def warn_of(notes: Iterable[str]) -> None:
+    """Makes each note a warning at the line that has called load()."""
+    level, frame = 1, inspect.currentframe()
+    while frame is not None and frame.f_globals.get("__name__", "").startswith("phantomdb."):
+        level, frame = level + 1, frame.f_back
+    for note in notes:
+        warnings.warn(note, FileGuess, stacklevel=level)
 
 
 def option_of_load(name: str, value: str) -> str:
@@ -62,7 +83,7 @@ def option_of_load(name: str, value: str) -> str:
 
 
 def check_load(columns: object, options: Mapping[str, object], *, is_file: bool) -> None:
-    """Raises InvalidArgument for arguments of load() that no source, or no frame, would obey."""
+    """Raises InvalidArgument for arguments of load() that no source would obey, and checks the options of a frame."""
     accepted = DialectArguments.__annotations__
     if unknown := options.keys() - accepted.keys():
         has = ", ".join(["columns", "schema", "create", *(accepted if is_file else ())])
@@ -70,4 +91,4 @@ def check_load(columns: object, options: Mapping[str, object], *, is_file: bool)
     if isinstance(columns, str):
         raise InvalidArgument(f"columns is a list of names: [{columns!r}]")
     if not is_file:
-        require_obeyed("frame", options, option_of_load)
+        warn_of(check_options("frame", options, option_of_load))

@@ -10,9 +10,7 @@ lower case, as SQL reads names without quotes.
 
 from __future__ import annotations
 
-import inspect
 import time
-import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
 from itertools import islice
@@ -40,7 +38,8 @@ from phantomdb.core.errors.statements import (
     UndefinedObject,
     UndefinedTable,
 )
-from phantomdb.core.files.arguments import check_load, require_obeyed
+from phantomdb.core.files.arguments import FileGuess as FileGuess  # noqa: PLC0414 - released under this name
+from phantomdb.core.files.arguments import check_load, check_options, warn_of
 from phantomdb.core.files.column_names import names_of_columns, unique_names
 from phantomdb.core.files.detection.source import OPTIONS, Dialect, SourceFile, opened_source
 from phantomdb.core.files.formats import json
@@ -49,6 +48,7 @@ from phantomdb.core.files.loading.replay import Rereading
 from phantomdb.core.files.names import Name, as_collection, find, find_table, name_of
 from phantomdb.core.files.values import Batch
 from phantomdb.core.functions.text.quoting import quote_ident
+from phantomdb.core.indexes.stems import import_warnings
 from phantomdb.core.support.stopping import check
 from phantomdb.core.values import JSON, TEXT, Type
 
@@ -135,10 +135,6 @@ class Done(Struct):
     shown: Sequence[Sequence[Any]] = ()  # of a dry run: names of columns, then the first rows
 
 
-class FileGuess(UserWarning):
-    """A guess about how to read a file, with the option that overrides it."""
-
-
 def load_job(
     table: str, path: str, columns: Sequence[str] | None, schema: str, create: bool, dialect: Mapping[str, Any]
 ) -> Import:
@@ -152,11 +148,7 @@ def load_job(
 
 def loaded_rows(done: Done) -> int:
     """What load() returns. It warns of what was guessed, at the line that has called load()."""
-    level, frame = 1, inspect.currentframe()
-    while frame is not None and frame.f_globals.get("__name__", "").startswith("phantomdb."):
-        level, frame = level + 1, frame.f_back
-    for note in done.notes:
-        warnings.warn(note, FileGuess, stacklevel=level)
+    warn_of(done.notes)
     return done.rows
 
 
@@ -217,6 +209,8 @@ class Importer:
                 if isinstance(error, PhantomError):
                     error.args = (self.explained(error, mode, progress.rows), *error.args[1:])
                 raise
+        if rows and not job.is_dry_run and (filled := self.find()) is not None:
+            self.notes += import_warnings(filled, self.targets)
         return Done(
             rows, size, time.perf_counter() - started, self.refused, self.created, [*source.notes, *self.notes], preview
         )
@@ -241,7 +235,7 @@ class Importer:
         if job.columns or job.types or job.primary_key:
             raise InvalidArgument("--columns, --type and --primary-key go with tables, and this is a collection")
         if source.kind == "jsonl":
-            require_obeyed("documents", asdict(job.form), source.option)
+            self.notes += check_options("documents", asdict(job.form), source.option)
             documents = json.documents(source.path, progress.set_bytes)
         else:
             names = unique_names([name or f"column{position}" for position, name in enumerate(source.names, 1)])

@@ -199,18 +199,18 @@ def _target(target: str, job: Import) -> str:
 def _run_script(db: phantomdb.Database | RemoteDatabase, job: Import, *, is_named: bool) -> int:
     """Run a SQL script, such as pg_dump writes; return the exit status."""
     from phantomdb.cli.shell import Shell, read_all
-    from phantomdb.core.files.arguments import require_obeyed
+    from phantomdb.core.files.arguments import check_options
     from phantomdb.core.files.detection.source import option_of_command
     from phantomdb.core.files.scripts import opened_script
 
-    require_obeyed("sql", asdict(job.form), option_of_command)
+    ignored = check_options("sql", asdict(job.form), option_of_command)
     if is_named or job.mode or job.columns or job.types or job.primary_key or job.batch_rows:
         raise InvalidArgument("a SQL script names its own tables: options for a table or for batches do not apply")
     if job.is_dry_run:
         print("This is a script of SQL: its statements are run one after the other.")
         return 0
     with opened_script(job.path, job.form.encoding) as (text, notes), open(os.devnull, "w", encoding="utf-8") as output:
-        for note in notes:
+        for note in (*ignored, *notes):
             print(f"note: {shown(note)}", file=sys.stderr)
         shell = Shell(db, output, sys.stderr, format_name="table")
         try:

@@ -152,7 +152,7 @@ def test_a_file_is_detected_and_read_anew_by_each_run(db, tmp_path, executor):
     [
         ("SELECT * FROM read_file('{}.missing')", errors.FileMissing),
         ("SELECT * FROM read_file('{}', colour => 1)", errors.UndefinedFunction),
-        ("SELECT * FROM read_file('{}', sheet => 'a')", errors.InvalidArgument),
+        ("SELECT * FROM read_file('{}', kind => 'text', skip => 1)", errors.InvalidArgument),
         ("SELECT * FROM item, read_file(name)", errors.FeatureNotSupported),
         ("CREATE VIEW v AS SELECT * FROM read_file('{}')", errors.FeatureNotSupported),
         ("CREATE MATERIALIZED VIEW v AS SELECT * FROM read_file('{}')", errors.FeatureNotSupported),

@@ -22,7 +22,7 @@ from msgspec.structs import asdict
 
 from phantomdb.core.errors.statements import AmbiguousFile, BadFileFormat, InvalidParameterValue
 from phantomdb.core.files import files
-from phantomdb.core.files.arguments import option_of_load, require_obeyed
+from phantomdb.core.files.arguments import check_options, option_of_load
 from phantomdb.core.files.column_names import names_of_columns
 from phantomdb.core.files.detection import layouts
 from phantomdb.core.files.detection.discovery import NULL_WORDS, Column
@@ -114,7 +114,6 @@ def opened_source(
     ):
         if detected.kind == "sql":
             raise BadFileFormat("this is a SQL script, not a table: `phantomdb import DIR FILE` runs it")
-        require_obeyed(detected.kind, asdict(dialect), option)
         yield _SOURCES[detected.kind](detected, dialect, option)
 
 
@@ -129,7 +128,7 @@ class SourceFile:
 
     def __init__(self, detected: Recognized, dialect: Dialect, option: Option) -> None:
         self.path, self.kind, self.dialect, self.option = detected.path, detected.kind, dialect, option
-        self.notes = list(detected.notes)
+        self.notes = [*detected.notes, *check_options(self.kind, asdict(dialect), option)]
         self.readings: list[Reading] = []
 
     @cached_property
@@ -344,7 +343,7 @@ class _Json(SourceFile):
         self.is_lines = detected.name.lower().endswith((".jsonl", ".ndjson"))  # then a single object is one row
         self.is_extended = json.is_extended(self.path)
         if self.is_lines:
-            require_obeyed("lines", asdict(dialect), option)
+            self.notes = [*detected.notes, *check_options("lines", asdict(dialect), option)]
 
     @cached_property
     def layout(self) -> Layout:

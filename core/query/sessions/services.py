@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from functools import partial
 from math import inf
 
@@ -12,8 +13,11 @@ from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.errors import OwnSessionNeeded, RetryableConflict
 from phantomdb.core.errors.statements import (
+    InvalidParameterValue,
     LockNotAvailable,
     NotInThatState,
+    UndefinedSchema,
+    UndefinedSchemaOfTable,
     UndefinedTable,
     WrongObjectType,
 )
@@ -22,6 +26,20 @@ from phantomdb.core.roles import Role
 from phantomdb.core.storage.locks import Mode, Owner, Target
 from phantomdb.core.storage.locks.table import is_timeout
 from phantomdb.core.tables.rows import RowTransaction
+
+
+def _missing(name: str) -> UndefinedTable:
+    """The error for a name that no relation has."""
+    from phantomdb.core.catalog.system.lookup import require_schema_of
+
+    try:
+        with suppress(InvalidParameterValue):
+            require_schema_of(name)
+    except UndefinedSchema as cause:
+        error = UndefinedSchemaOfTable(str(cause))
+        vars(error)["sqlstate"] = cause.sqlstate
+        return error
+    return UndefinedTable(f'relation "{name}" does not exist')
 
 
 class SessionSequences(Struct, eq=False):
@@ -49,7 +67,7 @@ class SessionSequences(Struct, eq=False):
         searched = *self.session.usable_path(catalog), *self.session.search_path  # a sequence needs no USAGE
         relation = None if database is None else relation_named(catalog, database.id, searched, name)
         if relation is None or database is None:
-            raise UndefinedTable(f'relation "{name}" does not exist')
+            raise _missing(name)
         if (definer := self.session.identity.definer) is not None and relation.owned_by not in ("", definer.role):
             # the caller's search path must not hide the definer's own sequence
             paths = ([schema] for schema in (*self.session.search_path, DEFAULT_SCHEMA))

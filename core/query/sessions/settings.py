@@ -62,6 +62,8 @@ def plpgsql_options(values: dict[str, str]) -> PlpgsqlOptions:
     )
 
 
+# In 0.2.0 a scope was the tuple of its first four fields.
+@old_members(**{name: f"_as_tuple.{name}" for name in ("__add__", "__getitem__", "__iter__", "__len__")})
 class Scope(Struct, frozen=True):
     """Everything in a session, beside the catalog, on which the plan of a text depends. Plan caches use it as a key.
     A session gets a new object with each change, so the fast paths compare scopes by identity."""
@@ -74,6 +76,10 @@ class Scope(Struct, frozen=True):
     role_id: int  # of a role of CREATE ROLE; else 0
     functions_generation: int  # of the Python functions
     plpgsql: PlpgsqlOptions = plpgsql_options({})
+
+    @property
+    def _as_tuple(self) -> tuple[tuple[str, ...], str, AnyRole, bool]:
+        return self.search_path, self.timezone, self.role, self.applies_policies
 
     def guard_key(self) -> tuple[AnyRole, bool, Styles | None, int, int]:
         """Returns the fields that still matter once a statement is bound, when core/access adds policies to it."""
@@ -96,17 +102,12 @@ class SettingsSnapshot(Struct, frozen=True):
 SettingsMark = tuple[SettingsSnapshot, SettingsSnapshot | None] | None
 
 
-# In earlier releases a session's `settings` was the dict that is now `values`.
-@old_members(
-    __contains__="values.__contains__",
-    __getitem__="values.__getitem__",
-    __iter__="values.__iter__",
-    __setitem__="values.__setitem__",
-    get="values.get",
-    items="values.items",
-    keys="values.keys",
-    pop="values.pop",
-)
+_OF_DICTS = """__contains__ __delitem__ __eq__ __getitem__ __iter__ __len__ __or__ __ror__ __setitem__ clear copy get
+    items keys pop popitem setdefault update""".split()
+
+
+# In 0.2.0 a session's `settings` was the dict that is now `values`.
+@old_members(**{name: f"values.{name}" for name in _OF_DICTS})
 class Settings(SettingsFields):
     """What SET and LISTEN change in a session. `lock_owner` holds the session's advisory locks and its lock timeout.
     `after_restore` is called when earlier settings are back, since the role and the scope follow from them."""

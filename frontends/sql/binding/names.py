@@ -29,6 +29,7 @@ from phantomdb.core.errors.statements import (
     SyntaxFailure,
     UndefinedObject,
     UndefinedSchema,
+    UndefinedSchemaOfTable,
     UndefinedTable,
     WrongObjectType,
 )
@@ -95,7 +96,9 @@ class Names:
         position, path = relation.get("location"), path_in(relation)
         schema = self.schema_in(path, position)
         if schema and schema not in SYSTEM_SCHEMAS and not self.has_schema(path):
-            raise UndefinedTable(f'relation "{schema}.{path[-1]}" does not exist', position=position, table=path[-1])
+            raise UndefinedSchemaOfTable(
+                f'relation "{schema}.{path[-1]}" does not exist', position=position, table=path[-1]
+            )
 
     def creation_schema(self, name: str = "", position: int | None = None) -> Schema:
         """Returns the schema of a new object: the named one, or the first of the search path that exists. That of

@@ -136,7 +136,7 @@ def test_exports_collections_and_changes_follow_schema_and_search_path(served: S
     assert [exported(name).split() for name in ("sale", "shop.sale", "public.sale")] == [[b"a"], [b"1"], []]
 
 
-@pytest.mark.parametrize("options", [{"replace": True}, {"shema": "shop"}, {"dates": "dmy"}, {"columns": "n"}])
+@pytest.mark.parametrize("options", [{"replace": True}, {"shema": "shop"}, {"skip": 1}, {"columns": "n"}])
 def test_a_frame_refuses_what_it_would_ignore(db: Any, options: dict[str, Any]) -> None:
     with pytest.raises(InvalidArgument, match=min(options)):
         db.load("fresh", FRAME, create=True, **options)
@@ -147,17 +147,11 @@ def test_a_frame_refuses_what_it_would_ignore(db: Any, options: dict[str, Any]) 
     ("name", "options", "error"),
     [
         ("a.parquet", {"skip": 1}, InvalidArgument),
-        ("a.parquet", {"header": False}, InvalidArgument),
-        ("a.parquet", {"null": "2"}, InvalidArgument),
-        ("a.csv", {"sheet": "first"}, InvalidArgument),
-        ("a.csv", {"kind": "text", "quote": "'"}, InvalidArgument),
         ("a.csv", {"delimiter": "||"}, InvalidParameterValue),
         ("a.csv", {"header": "infer"}, InvalidParameterValue),
         ("a.csv", {"null": ["NA"]}, InvalidParameterValue),
-        ("a.json", {"delimiter": ";"}, InvalidArgument),
         ("a.json", {"header": False}, BadFileFormat),
         ("a.json", {"sheet": "items"}, BadFileFormat),
-        ("a.jsonl", {"sheet": "items"}, InvalidArgument),
     ],
 )
 def test_a_file_refuses_what_it_would_ignore(load: Any, name: str, options: dict[str, Any], error: type) -> None:
@@ -165,6 +159,16 @@ def test_a_file_refuses_what_it_would_ignore(load: Any, name: str, options: dict
     content = {"a.parquet": parquet.getvalue(), "a.csv": "n\n2\n"}.get(name, '{"n": 1}\n{"n": 2}\n')
     with pytest.raises(error):
         load(content, name, **options)
+
+
+def test_one_call_with_the_options_of_csv_loads_every_kind_of_source(db: Any, tmp_path: Path) -> None:
+    pq.write_table(FRAME, tmp_path / "a.parquet")
+    (tmp_path / "a.jsonl").write_text('{"n": 1}\n')
+    for source in (FRAME, tmp_path / "a.parquet", tmp_path / "a.jsonl"):
+        assert db.load("sale", source, delimiter=";", encoding="latin-1") == 1
+        with pytest.warns(FileGuess, match="quote=.* does not apply to .*, and is ignored") as notes:
+            assert db.load("sale", source, quote="'") == 1
+        assert [note.filename for note in notes] == [__file__]
 
 
 def test_a_note_names_the_callers_line_and_an_option_that_works(db: Any, tmp_path: Path) -> None:

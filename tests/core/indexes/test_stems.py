@@ -70,6 +70,7 @@ def test_versions_that_report_one_number_are_told_apart(monkeypatch: pytest.Monk
 @pytest.mark.parametrize(
     ("file", "text"),
     [
+        ("page.csv", "title,words\nuniversity,'univers':1\n"),
         ("copy.sql", "COPY public.page (title, words) FROM stdin;\nuniversity\t'univers':1\n\\.\n"),
         ("inserts.sql", "-- data\nINSERT INTO public.page VALUES ('university', '''univers'':1', DEFAULT);\n" * 2),
     ],
