@@ -19,8 +19,7 @@ from phantomdb.core.functions.properties import Operation, Source
 from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjunction, conjuncts
-from phantomdb.core.plans.evaluate import is_immutable_cast
-from phantomdb.core.plans.facts import CONTEXT, ROUTINE, SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.facts import CONTEXT, ROUTINE, SUBQUERY, VOLATILE, facts, is_immutable_cast
 from phantomdb.core.plans.rewrite import substitute, transform, walk
 from phantomdb.core.query.changes.programs import over_row
 from phantomdb.core.query.planning.barriers import compares_only, is_safe_operand

@@ -33,7 +33,9 @@ def relation_texts(definition: object) -> set[str]:
 def named_by(part: object) -> tuple[str, str] | None:
     """(type such as regclass, constant) of a call that names a relation, a type or a function."""
     match part:
-        case plan.Call(name="regtype" | "regproc" | "regprocedure", arguments=(plan.Literal(value=str(name)),)):
+        case plan.Call(arguments=(plan.Literal(value=str(name)),)) if part.name == part.type.name and str(
+            part.type
+        ) in ("regtype", "regproc", "regprocedure"):  # a cast
             return part.name, name
     return None if (text := relation_text(part)) is None else ("regclass", text)
 

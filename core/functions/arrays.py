@@ -386,6 +386,7 @@ scalar(
     _subscript,
     _subscript_sql,
     "array[n]",
+    operation=Operation.SUBSCRIPT,
     is_internal=True,
     shown_as="{0}[{1}]",
 )
@@ -396,6 +397,7 @@ scalar(
     lambda items, low, high: _slice(items, 3, low, high),
     None,
     "array[m:n]",
+    operation=Operation.SUBSCRIPT,
     digits=Digits.OF_FIRST,
     is_internal=True,
     shown_as="{0}[{1}:{2}]",

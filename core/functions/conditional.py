@@ -193,6 +193,7 @@ register(
         (Like.ELEMENT, BOOL, TEXT),
         Like.ELEMENT,
         _under_condition,
+        operation=Operation.CHECKED_VALUE,
         is_strict=False,
         summary="the value, or an error where the condition is false",
         is_internal=True,

@@ -36,6 +36,7 @@ class Operation(StrEnum):
     FIRST_EQUAL = auto()  # the place of the first further argument that equals the first
     IS_TRUE = auto()
     IS_FALSE = auto()
+    CHECKED_VALUE = auto()  # its first argument, or an error
 
     # These evaluate only the arguments that they need.
     AND = auto()
@@ -67,6 +68,7 @@ class Operation(StrEnum):
     CONCATENATE = auto()
     ARRAY = auto()
     APPEND = auto()  # an element, or those of another array
+    SUBSCRIPT = auto()  # an element or a slice of an array
     SET_ELEMENT = auto()
     CONTAINS = auto()
     CONTAINED = auto()
@@ -102,6 +104,7 @@ class Operation(StrEnum):
     NEXT_VALUE = auto()
     TYPE_OF = auto()
     DISTANCE = auto()  # of two vectors
+    LEXIZE = auto()  # a word, by a dictionary
     TEXT_RANK = auto()  # ts_rank() and ts_rank_cd()
     SCORE = auto()  # `<@>`, whose value depends on an index
     CHECK_ROW_ADDRESS = auto()  # refuses a ctid of PostgreSQL's

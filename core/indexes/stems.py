@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.objects import Column, Index, Table
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Type
 
@@ -40,7 +41,7 @@ def _may_stem(definition: object) -> bool:
     """Whether a definition has a call that takes or gives lexemes, or looks a word up in a dictionary."""
     return any(
         isinstance(part, plan.Call)
-        and (part.name == "ts_lexize" or any(_has_lexemes(value.type) for value in (part, *part.arguments)))
+        and (part.operation is Operation.LEXIZE or any(_has_lexemes(value.type) for value in (part, *part.arguments)))
         for part in parts(definition)
     )
 

@@ -760,7 +760,8 @@ class Builder:
 def _writes_json(resolved: Resolved) -> bool:
     """Whether the function makes json or jsonb of values of any type."""
     return resolved.result.is_json and (
-        Like.ANY in resolved.declared.arguments or resolved.declared.name == "array_to_json"
+        Like.ANY in resolved.declared.arguments
+        or (resolved.declared.operation is Operation.WRITE_JSON and Like.ARRAY in resolved.declared.arguments)
     )
 
 

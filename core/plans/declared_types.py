@@ -153,7 +153,7 @@ def _sources(value: plan.Expression) -> Sequence[plan.Expression] | None:
             return value.arguments
         case plan.Call(operation=Operation.ROUTINE | Operation.WITHIN_DOMAINS):  # they are those of a domain
             return ()
-        case plan.Call(operation=Operation.NULL_IF) | plan.Call(name="subscript" | "slice" | "under condition"):
+        case plan.Call(operation=Operation.NULL_IF | Operation.SUBSCRIPT | Operation.CHECKED_VALUE):
             return value.arguments[:1]
         case plan.Case() if value.default != plan.Literal(value.type, None):
             return (*[result for _, result in value.branches], value.default)

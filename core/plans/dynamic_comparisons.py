@@ -22,8 +22,7 @@ from phantomdb.core.errors.statements import UndefinedFunction
 from phantomdb.core.functions.documents.comparisons import is_only_text
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.evaluate import is_dynamic_comparison
-from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts, is_dynamic_comparison
 from phantomdb.core.plans.rewrite import transform
 from phantomdb.core.values import ANY, BOOL, DOUBLE, TEXT, Kind, array
 from phantomdb.core.values.coercion import compared_type

@@ -44,8 +44,9 @@ from phantomdb.core._ext.rows.undecoded import DecodedMembers, DecodedValue, Und
 from phantomdb.core.context import running
 from phantomdb.core.errors.statements import CardinalityViolation, FeatureNotSupported, QueryError, StatementTooComplex
 from phantomdb.core.functions import registry
-from phantomdb.core.functions.properties import ARITHMETIC, COMPARISONS, EQUATING, Operation, Source
+from phantomdb.core.functions.properties import ARITHMETIC, COMPARISONS, Operation, Source
 from phantomdb.core.functions.registry import Volatility
+from phantomdb.core.plans.facts import DATETIME_KINDS, is_dynamic_comparison, is_immutable_cast
 from phantomdb.core.plans.plan import (
     TRUE,
     Call,
@@ -137,19 +138,6 @@ _COMPARISONS: dict[str, Callable[[Any, Any], bool]] = {
     ">=": operator.ge,
 }
 _EQUALITIES = ("=", "<>")
-_ORDERING = COMPARISONS - EQUATING
-_COMPARING = COMPARISONS | EQUATING | {Operation.NULL_IF, Operation.FIRST_EQUAL, Operation.EXTREME}
-
-
-def is_dynamic_comparison(part: Call | Subquery) -> bool:
-    """Whether it compares values whose types only the rows tell: see dynamic_comparisons.py. A field that is read as
-    jsonb may hold any value, too."""
-    if isinstance(part, Subquery):
-        return part.operator in _COMPARISONS and any(value.type.kind is Kind.ANY for value in part.left)
-    kind = part.arguments[0].type.kind if part.arguments else None
-    if kind is Kind.JSON and part.operation in _ORDERING:
-        return any(isinstance(argument, Field) for argument in part.arguments)
-    return kind is Kind.ANY and (part.operation in _COMPARING or bool(part.overload.any_of or part.overload.all_of))
 
 
 def comparison(name: str, left: Type, right: Type) -> Callable[[Any, Any], Any]:
@@ -338,7 +326,7 @@ class _Compiler:
             from phantomdb.core.plans.repeated_calls import once_for_each
 
             return once_for_each(function, [argument], [0], self.context, is_strict=True)
-        return self.once_per_run(compiled, [argument]) if cast.type.kind in _DATETIME_KINDS else compiled
+        return self.once_per_run(compiled, [argument]) if cast.type.kind in DATETIME_KINDS else compiled
 
     # ---- expressions that evaluate only the arguments they need
 
@@ -493,22 +481,7 @@ _SPECIAL: dict[Operation, Callable[[_Compiler, Call, int], RowExpression]] = {
 }
 
 
-_DATETIME_KINDS = frozenset({Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ})
 _STEADY = (Source.CLOCK, Source.TIME_ZONE, Source.LANGUAGE, Source.CATALOG)  # the same throughout a run
-
-
-def is_immutable_cast(source: Type, target: Type) -> bool:
-    """Whether a cast always gives the same result. It does not if it depends on the time zone, or reads a text that may
-    be "now"."""
-    source, target = source.innermost, target.innermost
-    if not (source.is_primitive and target.is_primitive) and source != target:
-        found = target.data_type.find_cast(source)
-        if found is not None and not found.is_immutable:
-            return False
-    kinds = [source.kind, target.kind]
-    if kinds[0] is Kind.TEXT and kinds[1] in _DATETIME_KINDS:
-        return False
-    return kinds[0] is kinds[1] or Kind.TIMESTAMPTZ not in kinds
 
 
 def _only_value(rows: Iterable[Row]) -> Value:

@@ -18,10 +18,9 @@ from typing import Any, NamedTuple, TypeGuard, cast
 from msgspec import Struct
 
 from phantomdb.core._ext.plans import gathering
-from phantomdb.core.functions.properties import Operation
+from phantomdb.core.functions.properties import COMPARISONS, EQUATING, Operation
 from phantomdb.core.functions.registry import PYTHON_PREFIX, Volatility
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.evaluate import is_dynamic_comparison, is_immutable_cast
 from phantomdb.core.plans.rewrite import creating_names, outputs, reading_names, walk
 from phantomdb.core.values import TEXT, Kind, Type
 
@@ -49,6 +48,35 @@ SCORES = 1 << 25  # it has `<@>`
 SCANS = 1 << 26  # it reads a table
 JOINS = 1 << 27  # it has a join, or a subquery that may become one
 DYNAMIC = 1 << 23  # it compares values of the type `any`
+
+_ORDERING = COMPARISONS - EQUATING
+_COMPARING = COMPARISONS | EQUATING | {Operation.NULL_IF, Operation.FIRST_EQUAL, Operation.EXTREME}
+DATETIME_KINDS = frozenset({Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ})
+
+
+def is_dynamic_comparison(part: plan.Call | plan.Subquery) -> bool:
+    """Whether it compares values whose types only the rows tell: see dynamic_comparisons.py. A field that is read as
+    jsonb may hold any value, too."""
+    if isinstance(part, plan.Subquery):
+        return part.operator in COMPARISONS and any(value.type.kind is Kind.ANY for value in part.left)
+    kind = part.arguments[0].type.kind if part.arguments else None
+    if kind is Kind.JSON and part.operation in _ORDERING:
+        return any(isinstance(argument, plan.Field) for argument in part.arguments)
+    return kind is Kind.ANY and (part.operation in _COMPARING or bool(part.overload.any_of or part.overload.all_of))
+
+
+def is_immutable_cast(source: Type, target: Type) -> bool:
+    """Whether a cast always gives the same result. It does not if it depends on the time zone, or reads a text that may
+    be "now"."""
+    source, target = source.innermost, target.innermost
+    if not (source.is_primitive and target.is_primitive) and source != target:
+        found = target.data_type.find_cast(source)
+        if found is not None and not found.is_immutable:
+            return False
+    kinds = [source.kind, target.kind]
+    if kinds[0] is Kind.TEXT and kinds[1] in DATETIME_KINDS:
+        return False
+    return kinds[0] is kinds[1] or Kind.TIMESTAMPTZ not in kinds
 
 
 class Facts(Struct, eq=False, gc=False):  # it holds only numbers, and a cached plan has dozens

@@ -9,11 +9,10 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from phantomdb.core import context
+from phantomdb.core.functions.properties import Source
 from phantomdb.core.plans import plan
 from phantomdb.core.types.index import NARROW, STORED_NAMES
 from phantomdb.core.values import OID, Kind, Type
-
-_NAMES = ("current_user", "session_user", "current_schema", "current_database")  # texts here, which always fit
 
 
 def narrowed(value: plan.Expression, target: Type) -> plan.Expression | None:
@@ -27,8 +26,8 @@ def narrowed(value: plan.Expression, target: Type) -> plan.Expression | None:
     if isinstance(value, plan.Literal):
         own = None if value.value is None else target.data_type.narrow(value.value, source)
         return None if is_number and own == value.value else plan.Literal(target, own)
-    if isinstance(value, plan.Call) and value.name in _NAMES and target.name == "name":
-        return None
+    if isinstance(value, plan.Call) and target.name == "name" and value.overload.depends_on is Source.USER:
+        return None  # a text here, which always fits
     if context.current().has_older_nodes:  # they lack the function
         return None
     return plan.Call(target, f"as {target.name}", (value,))

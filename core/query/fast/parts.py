@@ -17,7 +17,7 @@ from phantomdb.core.indexes.access import Access
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import type_of_value
 from phantomdb.core.plans.conditions import conjuncts
-from phantomdb.core.plans.evaluate import is_immutable_cast
+from phantomdb.core.plans.facts import is_immutable_cast
 from phantomdb.core.query.fast.statements import Operand
 from phantomdb.core.query.planning.access import choose
 from phantomdb.core.tables.layout import TableLayout

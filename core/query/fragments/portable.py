@@ -18,8 +18,7 @@ from phantomdb.core.functions.properties import Operation, Source
 from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts, filtered
-from phantomdb.core.plans.evaluate import is_immutable_cast
-from phantomdb.core.plans.facts import COMMON, CONTEXT, ROUTINE, SCORES, SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.facts import COMMON, CONTEXT, ROUTINE, SCORES, SUBQUERY, VOLATILE, facts, is_immutable_cast
 from phantomdb.core.plans.rewrite import outputs, walk, with_parts
 from phantomdb.core.query.planning.trips import is_for_one_group
 

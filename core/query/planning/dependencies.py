@@ -28,8 +28,8 @@ from phantomdb.core.functions import registry
 from phantomdb.core.functions.properties import Operation, Source
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjunction, conjuncts
-from phantomdb.core.plans.evaluate import compile_expression, is_immutable_cast
-from phantomdb.core.plans.facts import SCORES, facts
+from phantomdb.core.plans.evaluate import compile_expression
+from phantomdb.core.plans.facts import SCORES, facts, is_immutable_cast
 from phantomdb.core.plans.rewrite import columns_of, substitute, walk
 from phantomdb.core.query.planning.links import (
     Read,

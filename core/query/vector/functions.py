@@ -57,8 +57,7 @@ from phantomdb.core.functions.duckdb_casts import (
 from phantomdb.core.functions.numbers import arithmetic as numbers
 from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import FunctionKind, Resolved, Volatility
-from phantomdb.core.plans.evaluate import is_immutable_cast
-from phantomdb.core.plans.facts import writes_in_zone
+from phantomdb.core.plans.facts import is_immutable_cast, writes_in_zone
 from phantomdb.core.query.vector import zones as vector_zones
 from phantomdb.core.query.vector.arrow.values import (
     Convert,

@@ -15,7 +15,7 @@ from phantomdb.core import context
 from phantomdb.core._ext.text_search.analyzer import lower
 from phantomdb.core._ext.text_search.parser import tokens as split
 from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedObject
-from phantomdb.core.functions.properties import Source
+from phantomdb.core.functions.properties import Operation, Source
 from phantomdb.core.functions.registry import FunctionKind, Overload, Volatility, register, resolve, scalar
 from phantomdb.core.text_search import query_syntax, tokens
 from phantomdb.core.text_search.configurations import Configuration, bare_name, configuration, dictionary
@@ -231,7 +231,15 @@ def _table(name: str, arguments: tuple[Type, ...], rows: Callable[..., object], 
     )
 
 
-scalar("ts_lexize", (REGDICTIONARY, TEXT), array(TEXT), _lexize, None, "a word's lexeme; none for a stop word")
+scalar(
+    "ts_lexize",
+    (REGDICTIONARY, TEXT),
+    array(TEXT),
+    _lexize,
+    None,
+    "a word's lexeme; none for a stop word",
+    operation=Operation.LEXIZE,
+)
 for _type in (TEXT, OID):
     _table("ts_parse", (_type, TEXT), _parse, "a row for each token of a text", tokid=INT, token=TEXT)
     _table(

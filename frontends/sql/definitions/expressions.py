@@ -22,8 +22,8 @@ from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import is_untyped
-from phantomdb.core.plans.evaluate import compile_expression, is_immutable_cast
-from phantomdb.core.plans.facts import ROUTINE, facts
+from phantomdb.core.plans.evaluate import compile_expression
+from phantomdb.core.plans.facts import ROUTINE, facts, is_immutable_cast
 from phantomdb.core.plans.rewrite import transform, walk
 from phantomdb.core.values import ANY, NUMERIC, TEXT, Kind, Type, Value
 from phantomdb.core.values.coercion import without_parameters
