@@ -32,7 +32,7 @@ _KEYS = KeyCodec([(int(Kind.ANY), False, False)])
 
 
 def with_old_times(new: object, old: object) -> object:
-    """The new version of a document, with the old one's dates and timestamps where it has only their BSON form: in UTC
+    """The new version of a document, with the old one's timestamps where it has only their BSON form: in UTC
     and whole milliseconds. So a change of one field leaves what SQL has stored in the others."""
     known: dict[object, deque[object]] = {}
 
@@ -44,13 +44,13 @@ def with_old_times(new: object, old: object) -> object:
 
 
 def _map_times(value: object, path: tuple[str, ...], change: Callable[[object, object], object]) -> object:
-    """Calls `change` for each date and timestamp, with its path and millisecond. Elements share their array's path."""
+    """Calls `change` for each timestamp, with its path and millisecond. Elements share their array's path."""
     if isinstance(value, dict):
         return {name: _map_times(item, (*path, name), change) for name, item in value.items()}
     if isinstance(value, list):
         return [_map_times(item, path, change) for item in value]
-    if isinstance(value, datetime.date):
-        return change((path, value.timetuple()[:6], getattr(value, "microsecond", 0) // 1000), value)
+    if isinstance(value, datetime.datetime):
+        return change((path, value.timetuple()[:6], value.microsecond // 1000), value)
     return value
 
 

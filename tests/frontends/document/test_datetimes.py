@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from datetime import datetime
+from datetime import date, datetime
 from typing import Any
 
 import pytest
@@ -83,3 +83,11 @@ def test_a_planned_pipeline_compares_times_as_a_filter_does(db: phantomdb.Databa
         stages = [{"$match": condition}, {"$group": {"_id": None, "last": {"$max": "$n"}}}]
         assert "$plan" in str(db.collection("post").aggregate(stages).explain())
         assert list(db.collection("post").aggregate(stages)) == [{"_id": None, "last": 50000}]
+
+
+def test_a_date_and_its_midnight_replace_each_other() -> None:
+    day, midnight = date(2024, 5, 1), datetime(2024, 5, 1)
+    with phantomdb.open(":memory:") as db:
+        for values in ([day, midnight], [midnight, day], [midnight], [day]):
+            db["note"].update_one({"_id": 1}, {"$set": {"at": values}}, upsert=True)
+            assert db["note"].find_one(1)["at"] == values

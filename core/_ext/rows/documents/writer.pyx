@@ -14,7 +14,7 @@ from ...storage.platform cimport get_u64
 from ...storage.transactions.transaction cimport TransactionCore
 from ...values.document cimport (Container, MAX_DOCUMENT_DEPTH, container_open, container_piece, document_append,
                                  document_append_bson, document_append_fields, document_to_python)
-from ...values.scalars cimport (Buffer, VALUE_DATE, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, VALUE_JSON, VALUE_TIMESTAMP,
+from ...values.scalars cimport (Buffer, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT, VALUE_JSON, VALUE_TIMESTAMP,
                                 VALUE_TIMESTAMPTZ, fits_32, int_get, is_scalar)
 from .index cimport first_id
 from ..ahead.keys cimport add_checked_keys, is_sharded
@@ -30,7 +30,7 @@ cdef bytes ONE_FIELD = b"\x08"       # the first byte of a record of one field (
 
 
 cdef bint has_sql_times(const char *p, size_t size, int depth) noexcept:
-    """Whether a stored value holds a date or timestamp that BSON has no exact form for."""
+    """Whether a stored value holds a timestamp that BSON has no exact form for."""
     cdef Container container
     cdef const char *piece
     cdef size_t piece_size
@@ -40,7 +40,7 @@ cdef bint has_sql_times(const char *p, size_t size, int depth) noexcept:
     if kind == VALUE_TIMESTAMPTZ:
         return int_get(p + 1, size - 1, &moment) == 0 and moment % 1000 != 0
     if is_scalar(kind) or depth > MAX_DOCUMENT_DEPTH or container_open(p, size, &container) < 0:
-        return kind == VALUE_TIMESTAMP or kind == VALUE_DATE
+        return kind == VALUE_TIMESTAMP
     for i in range(container.piece_count):
         if container.kind == VALUE_JSON and i % 2 == 0:     # a name
             continue
