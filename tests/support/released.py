@@ -39,7 +39,8 @@ def built(commit: str) -> Release:
     return release
 
 
-def _build(commit: str, folder: Path) -> None:
+def unpack(commit: str, folder: Path, *paths: str) -> None:
+    """Writes a commit's files, or those below `paths`, to a new folder. Skips the test if git does not have it."""
     if (
         not shutil.which("git")
         or subprocess.run(
@@ -48,8 +49,12 @@ def _build(commit: str, folder: Path) -> None:
     ):
         pytest.skip(f"the released commit {commit} is only in a git clone with the whole history")
     folder.mkdir()
-    _run("git", "archive", "--output", folder / "source.tar", commit, cwd=ROOT)
+    _run("git", "archive", "--output", folder / "source.tar", commit, *paths, cwd=ROOT)
     _run("tar", "-xf", "source.tar", cwd=folder)
+
+
+def _build(commit: str, folder: Path) -> None:
+    unpack(commit, folder)
     # Without metadata of its own it would load the frontends that the present version's entry points name.
     _run(sys.executable, "setup.py", "-q", "egg_info", "build_ext", "--inplace", cwd=folder)
 
