@@ -110,7 +110,7 @@ def test_a_change_of_many_rows_is_shown_and_counted(db: phantomdb.Database) -> N
 
 
 def test_a_change_that_needs_the_session_is_shown_and_counted(db: phantomdb.Database) -> None:
-    text = "UPDATE ware SET name = set_config('a.b', 'c', false) WHERE id = 1"
+    text = "UPDATE ware SET name = pg_try_advisory_xact_lock(1)::text WHERE id = 1"
     assert ("Fast Path: change in the session",) in db.sql(f"EXPLAIN {text}").fetchall()
     assert missed(db, lambda: db.sql(text)) == {"sql_change_in_session": 1}
 

@@ -66,6 +66,7 @@ def set_checks(RowWriter writer not None, tuple checks not None):
 
 
 @cython.final
+@cython.internal
 cdef class Interleaved:
     """Source rows of which none may be computed before the previous one is written, not even to fetch its keys."""
 
