@@ -197,7 +197,7 @@ def _ids_in(node: Struct) -> Sequence[int | None]:
     if isinstance(node, (FunctionParameter, objects.Transition)):
         return (node.domain,)
     if isinstance(node, resolved.ObjectName):
-        return (node.object,)
+        return (node.object,) if node.object else ()
     if isinstance(node, resolved.Range):
         return (node.relation,)
     if isinstance(node, objects.Support):

@@ -21,7 +21,7 @@ from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.kinds.dependencies import BY_NAME, mentions
 from phantomdb.core.catalog.objects import CatalogObject, Function, SchemaObject, StoredExpression, View
 from phantomdb.core.catalog.relation_names import named_by, with_constants
-from phantomdb.core.catalog.resolved import ObjectConstant
+from phantomdb.core.catalog.resolved import ObjectConstant, Piece
 from phantomdb.core.catalog.resolved.holders import Holder, holders, with_holders
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.functions.text.quoting import parse_ident, quote_ident
@@ -58,13 +58,33 @@ def with_relations_qualified(
 ) -> Catalog:
     """Returns the catalog after a definition, in whose plans the constants of that statement have their schemas."""
     for item in list(map(after.get, after.objects.differences(before.objects))) if "'" in statement.text else ():
+        if not isinstance(item, SchemaObject):
+            continue
+        if (completed := with_holders(item, partial(_with_new_relations, after, item, search_path))) is not item:
+            item, after = completed, after.with_object(completed)
         pieces = [piece for holder in holders(item) for piece in parts(holder.resolved)]
         meant = {one.object for one in pieces if isinstance(one, ObjectConstant) and one.written in statement.text}
-        if meant and isinstance(item, SchemaObject):
+        if meant:
             found = _constants(after, item, search_path)
             names = {key: _whole_name(after, one) + rest for key, one, rest in found if one.id in meant}
             after = _with_names(after, item, names)
     return after
+
+
+def _with_new_relations(catalog: Catalog, user: SchemaObject, search_path: Sequence[str], holder: Holder) -> Holder:
+    """Resolves the constants that named nothing before the statement, such as the sequence of its own serial column."""
+
+    def completed(piece: str | Piece) -> str | Piece:
+        if not isinstance(piece, ObjectConstant) or piece.object:
+            return piece
+        schema = catalog.schema_by_id(user.schema)
+        if (found := relation_named(catalog, schema.database, search_path, piece.path[-1])) is None:
+            return piece.written
+        return replace(piece, object=found.id, path=(catalog.schema_by_id(found.schema).name, found.name))
+
+    if holder.resolved is None or (pieces := tuple(map(completed, holder.resolved.pieces))) == holder.resolved.pieces:
+        return holder
+    return replace(holder, resolved=replace(holder.resolved, pieces=pieces))
 
 
 def with_relations_renamed(before: Catalog, after: Catalog, search_path: Sequence[str]) -> Catalog:

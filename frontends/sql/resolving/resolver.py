@@ -331,6 +331,10 @@ class Resolver:
             self.edits.replace(
                 *span, r.ObjectConstant(self.edits.written(*span), item.id, path_of(names.catalog, item), suffix)
             )
+        elif kind == "regclass":  # the statement may create it: see with_relations_qualified()
+            self.edits.replace(
+                *span, r.ObjectConstant(self.edits.written(*span), 0, ("", body["sval"].get("sval", "")))
+            )
 
     # ---------------------------------------------------------------- functions, operators, types
 
