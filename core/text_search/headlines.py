@@ -99,6 +99,12 @@ class _Span(NamedTuple):
     last: int
 
 
+class _Fragment(NamedTuple):
+    span: _Span
+    hits: int
+    uncounted: int  # as in PostgreSQL, a word right behind the cut makes it count as one word shorter
+
+
 class _Text:
     """The tokens of a text, and its hits."""
 
@@ -199,22 +205,23 @@ class _Text:
 
     # ---------------------------------------------------------------- fragments
 
-    def _fragments(self, cover: _Span) -> Iterator[_Span]:
+    def _fragments(self, cover: _Span) -> Iterator[_Fragment]:
         """Cuts a cover into pieces of at most MaxWords that begin and end with hits."""
         first = cover.first
         while first <= cover.last:
             while first < cover.last and not self._tokens[first].is_hit:
                 first += 1
-            last = min(self._end_after(first, self._options.max_words, cover.last) + 1, cover.last)
+            cut = self._end_after(first, self._options.max_words, cover.last)
+            last = min(cut + 1, cover.last)
+            uncounted = self._words(cut + 1, last)
             if last < cover.last:
                 while last > first and not self._tokens[last].is_hit:
                     last -= 1
-            yield _Span(first, last)
+            yield _Fragment(_Span(first, last), self._hits(first, cut), uncounted)
             first = last + 1
 
-    def _widened(self, fragment: _Span) -> _Span:
-        """Adds words on both sides, up to MaxWords and up to what is shown already."""
-        most = self._options.max_words
+    def _widened(self, fragment: _Span, most: int) -> _Span:
+        """Adds words on both sides, up to `most` and up to what is shown already."""
         first, last = fragment
         to_the_left = (most - self._words(first, last)) // 2
         while first and self._words(first, fragment.first - 1) < to_the_left and not self._is_shown[first - 1]:
@@ -230,14 +237,14 @@ class _Text:
     def _show_fragments(self) -> None:
         """Chooses the fragments to show. Those with most hits in fewest words come first."""
         fragments = [fragment for cover in self._covers() for fragment in self._fragments(cover)]
-        fragments.sort(key=lambda fragment: (-self._hits(*fragment), self._words(*fragment)))
+        fragments.sort(key=lambda fragment: (-fragment.hits, self._words(*fragment.span) - fragment.uncounted))
         shown: list[_Span] = []
-        for fragment in fragments:
+        for fragment, _, uncounted in fragments:
             if len(shown) >= self._options.max_fragments:
                 break
             self._check()
             if all(fragment.last < other.first or other.last < fragment.first for other in shown):
-                shown.append(self._widened(fragment))
+                shown.append(self._widened(fragment, self._options.max_words + uncounted))
                 self._show(shown[-1])
         if not shown:
             self._show(self._beginning())

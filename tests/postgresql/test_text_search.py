@@ -118,3 +118,10 @@ def test_random_calls_give_postgresqls_answers(
             if what := complaint(expected, found, True):
                 wrong.append(f"{what}: {case}\n  PostgreSQL: {expected}\n  PhantomDB:  {found}")
     assert not wrong, f"{len(wrong)} differ\n" + "\n".join(sorted(wrong, key=len)[:8])
+
+
+def test_a_fragment_that_is_cut_at_a_repeated_term_counts_as_shorter(session: SqlSession) -> None:
+    text = "(name, type, None, None, precision, scale, None) of each column; None for a statement without rows."
+    query, options = "none <-> none <-> precis | without", HEADLINES[3]
+    ((headline,),) = ours(session, f"SELECT ts_headline('{text}', '{query}'::tsquery, '{options}')").rows
+    assert headline.split(" ... ")[1] == "<b>None</b>) of each column; <b>None</b>"
