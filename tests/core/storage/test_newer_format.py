@@ -48,10 +48,8 @@ def test_every_class_and_field_is_released_or_known_to_be_newer() -> None:
     released["Sequence"].add("restart_counter")  # it is stored in a row of its own, never in the object
     released["Database"].add("usages")  # likewise
     released["Function"].add("is_revoked")  # likewise
-    assert (
-        set(codec._tags().values()) - released.keys() - {"Usage"}
-        == newer._CLASSES | newer._CLASSES_5 | newer._CLASSES_6
-    )
+    apart = {"Usage", *(tag for tag in codec._tags().values() if tag.startswith("resolved."))}  # likewise
+    assert set(codec._tags().values()) - released.keys() - apart == newer._CLASSES | newer._CLASSES_5 | newer._CLASSES_6
     none = frozenset[str]()
     assert {tag: added for tag, names in released.items() if (added := codec._shape(tag).checks.keys() - names)} == {
         tag: newer._FIELDS.get(tag, none) | newer._FIELDS_5.get(tag, none) | newer._FIELDS_6.get(tag, none)
