@@ -122,13 +122,13 @@ def test_statements_give_postgresqls_answers(both: Both, case: str) -> None:
 
 def test_a_view_with_computed_fields_is_dumped_after_a_rename(both: Both) -> None:
     changes = """CREATE VIEW shouted AS SELECT 'é' AS e, p.loud FROM person p WHERE p . "loud" > 'B';
+        CREATE VIEW other AS SELECT (p).loud FROM person p WHERE (p).loud > 'B';
         ALTER FUNCTION loud(person) RENAME TO louder;"""
     source, copy = both.database(PEOPLE + changes), both.database()
     both.theirs.psql(copy, both.ours.run("pg_dump", source))
     with both.theirs.connect(copy) as connection:
         assert connection.execute("SELECT loud FROM shouted").fetchall() == [("BOB",)]
-    with both.ours.connect(source) as connection, pytest.raises(psycopg.errors.FeatureNotSupported, match="loud"):
-        connection.execute("CREATE VIEW other AS SELECT (p).louder FROM person p")
+        assert connection.execute("SELECT loud FROM other").fetchall() == [("BOB",)]
 
 
 def test_definitions_that_only_earlier_releases_allow_still_run(both: Both) -> None:
