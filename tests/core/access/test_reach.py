@@ -55,7 +55,10 @@ def test_a_statement_succeeds_exactly_if_the_report_lists_its_privilege(seed: in
             session = db.session(role=role)
             listed = {one.name: one for one in reach_of(session.catalog, role_named(role)).objects}
             for text, name, privileges, column in (one for schema in SCHEMAS for one in attempts(schema)):
-                assert is_allowed(session, text) == is_listed(listed.get(name), privileges, column), (role, text)
+                expected = is_listed(listed.get(name), privileges, column)
+                if name.endswith(".s"):  # a default reaches a sequence anyway; naming it also takes its schema
+                    expected &= is_listed(listed.get(name.removesuffix(".s")), ("usage",), None)
+                assert is_allowed(session, text) == expected, (role, text)
 
 
 def test_the_report_says_where_rights_come_from_and_what_passes_them() -> None:
