@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from phantomdb.core.catalog.dependencies import parts, with_parts_replaced
 from phantomdb.core.plans import plan
+from phantomdb.core.types.index import NAMING_TYPES
 
 T = TypeVar("T")
 
@@ -33,9 +34,8 @@ def relation_texts(definition: object) -> set[str]:
 def named_by(part: object) -> tuple[str, str] | None:
     """(type such as regclass, constant) of a call that names a relation, a type or a function."""
     match part:
-        case plan.Call(arguments=(plan.Literal(value=str(name)),)) if part.name == part.type.name:  # a cast
-            if str(part.type) in ("regtype", "regproc", "regprocedure"):
-                return part.name, name
+        case plan.Call(arguments=(plan.Literal(value=str(name)),)) if part.name in NAMING_TYPES:  # a cast
+            return part.name, name
     return None if (text := relation_text(part)) is None else ("regclass", text)
 
 

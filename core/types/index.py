@@ -75,3 +75,7 @@ RESERVED = frozenset(
     timestamptz interval json jsonb regproc regprocedure regclass regtype regnamespace regrole bit varbit timetz inet
     cidr macaddr money jsonpath""".split()
 )
+
+
+# The types whose constants name a type or a function. A cast to one is a call of its name.
+NAMING_TYPES = frozenset({"regtype", "regproc", "regprocedure"})
