@@ -120,7 +120,7 @@ def _groups_due(
             if group.number not in empty
         )
         raise InvalidArgument(
-            f"rows of spread tables are not in this folder: {places}. Name folders of these nodes "
+            f"rows of sharded tables are not in this folder: {places}. Name folders of these nodes "
             "with --with. If none is left, restore a backup, or give the rows up with --empty"
         )
     if not due and not is_alone:

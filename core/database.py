@@ -167,6 +167,7 @@ class Database(Resource):
         if claims is not None:
             session.settings.values[CLAIMS] = claims_text(claims)
             session.backend.is_user = True
+        session.take_stored_settings()
         return session
 
     def sql(self, text: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> Result:
@@ -233,6 +234,7 @@ class Database(Resource):
         if session is None:
             self.store.check_usable()
             session = self._instance.session()
+            session.take_stored_settings()
             session.is_implicit = True
             with self._mutex:
                 self._sessions.add(session)
@@ -254,8 +256,8 @@ class Database(Resource):
 
         `data` is a list of dicts, a pandas or polars frame, an Arrow table or reader, or anything else with
         __arrow_c_stream__. Columns are matched by name, or taken in the order of `columns`; missing ones get their
-        defaults, but a key that only some dicts lack is NULL there. With `create`, a table that does not exist is
-        created with the columns of the data. Raises the errors of INSERT, and LimitExceeded.
+        defaults, as does a key that only some dicts lack. With `create`, a table that does not exist is created with
+        the columns of the data. Raises the errors of INSERT, and LimitExceeded.
 
         `data` may also be the path of a file. Its format is detected, or set with the options of `phantomdb import`:
         load("sale", "sale.csv.gz", dates="dmy"). A guess, and an option that does not apply to the data, are reported

@@ -23,7 +23,8 @@ when to change which.
   stores nothing. `phantomdb stats` shows them. On a running node, `level_count` and the options of value files take
   effect at its next start.
 - Budgets whose default is "less with little memory" together take at most half of the memory of the machine, or of the
-  container. Queries use as many threads as the container has processors.
+  container. They [do not bound all memory](../operations/storage.md#memory). Queries use as many threads as the
+  container has processors.
 - The others hold for one opening.
 
 {Options.table()}

@@ -104,8 +104,9 @@ def connect(target: str | os.PathLike[str], *, key: str = "", attach: bool = Fal
     or the address of a server: `phantomdb://[KEY@]host[:port][/name]`. Raises DatabaseLocked when a program has opened
     the folder exclusively, ConnectionLost when no server answers.
 
-    With `attach`, for a folder, statements run in this process on the server's memory and files, and only commits
-    travel. The result is then a Database as of open(), which raises DatabaseClosed once the server has ended.
+    With `attach`, for a folder, statements run in this process and read the server's memory and files directly; only
+    commits and locks are sent to the server. The result is then a Database like that of open(), which raises
+    DatabaseClosed once the server has ended.
     """
     if attach:
         from phantomdb.client.attaching import attached

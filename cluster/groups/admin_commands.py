@@ -92,10 +92,10 @@ def balance(group_map: GroupMap, _view: View, is_paused: bool | None, replace_af
 def _require_groups(group_map: GroupMap) -> None:
     if not group_map.groups:
         raise InvalidArgument(
-            "this cluster has no groups, and every node holds everything: see phantomdb cluster spread"
+            "this cluster has no groups, and every node holds everything: see phantomdb cluster shard"
         )
     if group_map.phase == "founding":
-        raise InvalidArgument("the groups are just being made: wait for phantomdb cluster spread")
+        raise InvalidArgument("the groups are just being made: wait for phantomdb cluster shard")
 
 
 def _group(group_map: GroupMap, number: int) -> Group:

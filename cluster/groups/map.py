@@ -66,7 +66,7 @@ class Group(Struct, frozen=True):
 
 
 class GroupMap(Struct, frozen=True, dict=True):
-    """All groups of a cluster, and the balancer's settings. It has no groups until `cluster spread`.
+    """All groups of a cluster, and the balancer's settings. It has no groups until `cluster shard`.
 
     In the phase "founding" the groups elect their first leaders. In "rewriting" the tables that were declared before
     move into the groups. In "spread" all that is done."""

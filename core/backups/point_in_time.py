@@ -39,7 +39,7 @@ def restore_as_of(source: Database, path: str | os.PathLike[str], as_of: AsOf) -
     Raises SnapshotTooOld if those versions are gone, and InvalidArgument if `as_of` is later than the newest commit."""
     moment, target = timestamp_of(as_of), os.path.abspath(os.fspath(path))
     if source.store.engine.has_rules:
-        raise InvalidArgument("a node has only a share of the spread tables: restore a backup of the running cluster")
+        raise InvalidArgument("a node has only a share of the sharded tables: restore a backup of the running cluster")
     if moment > source.timestamp and not isinstance(as_of, int):
         raise InvalidArgument(
             f"the newest commit there is from {moment_of(source.timestamp):%Y-%m-%d %H:%M:%S} UTC; "

@@ -31,7 +31,7 @@ def require_cappable(table: Table) -> None:
     """Raises FeatureNotSupported if a capped collection has a feature that would move or remove documents without its
     log knowing."""
     for is_used, what in (
-        (table.spread_by, "be spread"),
+        (table.spread_by, "be sharded"),
         (table.foreign_keys, "have a foreign key"),
         (any(index.ttl_s is not None for index in table.indexes), "have an index with a time to live"),
     ):

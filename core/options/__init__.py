@@ -165,7 +165,8 @@ class Options(Declared):
             16 * _MIB,
             64 * _TIB,
             "bytes",
-            "memory of all running queries for joins, sorts and groups together; beyond it they use temporary files",
+            "memory of the vector executor's joins, sorts and groups together; beyond it they use temporary files. "
+            "It does not bound results, changes or the row executor",
         )
     )
     query_temporary_bytes: int = number(16 << 30, 0, 64 * _TIB, "bytes", "what queries may use of temporary files")

@@ -84,7 +84,7 @@ class LocalStore(StoreFiles):
 
             if self.engine.has_rules and not options.read_only:
                 raise NodeFolder(
-                    "this folder has only a share of its cluster's spread tables, and cannot leave it: "
+                    "this folder has only a share of its cluster's sharded tables, and cannot leave it: "
                     "put the file NODE back, and make a backup of the running cluster",
                     path=self.home,
                 )

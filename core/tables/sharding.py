@@ -1,4 +1,4 @@
-"""Rows that move between the root and the groups: for ALTER TABLE, and for `cluster spread`."""
+"""Rows that move between the root and the groups: for ALTER TABLE, and for `cluster shard`."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def _stoppable(pairs: Iterator[tuple[bytes, bytes]]) -> Iterator[tuple[bytes, by
         yield pair
 
 
-# -------------------------------------------------------------------- cluster spread
+# -------------------------------------------------------------------- cluster shard
 
 
 def shard_tables(tables: TableStore, note: Callable[[str, int, int], object] = lambda *_: None) -> None:
@@ -94,6 +94,6 @@ def _shard_table(tables: TableStore, number: int, transaction: KeyTransaction) -
     write_rules(keys, rules_of(rows.layout(number), tables.store.allowed_format()))
     move_rows(rows, number)
     if not transaction.validate_and_lock():
-        raise RetryableConflict(f'table "{table.name}" was changed while it was spread')
+        raise RetryableConflict(f'table "{table.name}" was changed while it was sharded')
     transaction.core.renew()
     _renew_catalog(tables, tables.rows(transaction))

@@ -1,4 +1,4 @@
-"""Five servers with the sample data of serve.py, and the flights spread over them. One is killed in the middle of
+"""Five servers with the sample data of serve.py, and the flights sharded over them. One is killed in the middle of
 transfers between groups, and comes back.
 
     python docs/examples/cluster.py [FOLDER] [--port N] [--ends]
@@ -139,7 +139,7 @@ def main() -> None:
             for index in range(1, NODES)
         ]
         wait_for_all(servers[0])
-        command("cluster", "spread", servers[0].address)
+        command("cluster", "shard", servers[0].address)
         kill_a_node(servers)
         command("cluster", "status", servers[0].address)
         urls = "\n".join(f"  http://127.0.0.1:{server.port}   phantomdb://{server.address}" for server in servers)

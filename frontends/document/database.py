@@ -69,7 +69,7 @@ class DocumentDatabase:
         **options: object,
     ) -> Collection:
         """Creates a collection. `validator`: a filter, mostly {"$jsonSchema": ...}, that all documents written from
-        then on must match. `shard_key`: {"field": "hashed"} spreads it over the groups of a cluster. `collation`: of
+        then on must match. `shard_key`: {"field": "hashed"} shards it over the groups of a cluster. `collation`: of
         its _id, and of all indexes and calls that name none. The other options are MongoDB's: validationLevel and
         validationAction; capped, size and max; viewOn and pipeline, which make it a view. NamespaceExists, a
         CollectionInvalid: the name is taken; without `check_exists` only if the options differ."""

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 PAUSE_S = 0.1
 nodes = typer.Typer(
-    help="Look at a cluster's nodes, spread tables over them, move their data, take one out.", no_args_is_help=True
+    help="Look at a cluster's nodes, shard tables over them, move their data, take one out.", no_args_is_help=True
 )
 Url = Annotated[str, typer.Argument(metavar="URL", help="Any node: phantomdb://[KEY@]HOST:PORT, or HOST:PORT.")]
 Node = Annotated[int, typer.Argument(metavar="NODE", help="Its number, as status shows it.")]
@@ -44,7 +44,7 @@ FAULTS = {
 REPLICA_MARKS = {"leader": "leads", "follower": "holds", "joining": "joins", "leaving": "leaves"}
 REPLICA_PROBLEMS = {"silent": "silent", "catching_up": "catches up", "lost": "lost", "differs": "differs"}
 OTHER = "something else"
-PATIENCE_S = 60.0  # for a leader, while tables are spread or move
+PATIENCE_S = 60.0  # for a leader, while tables are sharded or move
 
 
 @nodes.command()
@@ -195,17 +195,17 @@ def _split_text(split: SplitStatus) -> str:
 def _sharding_verdict(sharding: ShardingStatus) -> str:
     survives = sharding["survives"]
     if sharding["phase"] != "spread":
-        return "The tables are being spread: phantomdb cluster spread shows how far that is."
+        return "The tables are being sharded: phantomdb cluster shard shows how far that is."
     if stopped := [str(group["group"]) for group in sharding["groups"] if group["leader"] is None]:
         return (
             f"No leader in group{'s' if len(stopped) > 1 else ''} {', '.join(stopped)}: the rows there are out of "
             "reach until most of their nodes answer. All other rows go on."
         )
     if survives is None or survives < 0:
-        return "Commits to spread tables wait."
+        return "Commits to sharded tables wait."
     if survives == 0:
-        return "Spread tables survive no further failure."
-    return f"Spread tables have {sharding['copies']} replicas, and survive the failure of {_nodes(survives)}."
+        return "Sharded tables survive no further failure."
+    return f"Sharded tables have {sharding['copies']} replicas, and survive the failure of {_nodes(survives)}."
 
 
 def _nodes(count: int) -> str:
@@ -240,8 +240,9 @@ def _verdict(cluster: ClusterStatus) -> str:
     return "Survives no further failure: start the nodes that do not answer, or replace them."
 
 
+@nodes.command("spread", help="The earlier name of shard.")
 @nodes.command()
-def spread(
+def shard(
     url: Url,
     replicas: Annotated[
         int | None,
@@ -271,7 +272,7 @@ def spread(
                 typer.echo(f"It waits, and tries again: {problem}", err=True)
             time.sleep(PAUSE_S)
     typer.echo(
-        f"tables with PARTITION BY HASH are spread over {progress['groups']} groups of {progress['copies']} replicas"
+        f"tables with PARTITION BY HASH are sharded over {progress['groups']} groups of {progress['copies']} replicas"
     )
 
 
@@ -281,7 +282,7 @@ def drain(
     node: Node,
     cancel: Annotated[bool, typer.Option("--cancel", help="Let the node take its share again.")] = False,
 ) -> None:
-    """Move a node's groups of spread tables to the others, so that it can be removed.
+    """Move a node's groups of sharded tables to the others, so that it can be removed.
 
     The cluster finishes by itself, also if this command is interrupted; run it again to see how far it is."""
 
@@ -445,7 +446,7 @@ def transfer(
     group: Annotated[
         int | None,
         typer.Option(
-            "--group", metavar="GROUP", help="Lead this group of spread tables, not the root.", show_default=False
+            "--group", metavar="GROUP", help="Lead this group of sharded tables, not the root.", show_default=False
         ),
     ] = None,
 ) -> None:
@@ -555,7 +556,7 @@ def recover(
         typer.Option(
             "--with",
             metavar="DIR",
-            help="The folder of another survivor, or a copy of it, for its groups of spread tables. May be repeated.",
+            help="The folder of another survivor, or a copy of it, for its groups of sharded tables. May be repeated.",
             exists=True,
             file_okay=False,
             show_default=False,

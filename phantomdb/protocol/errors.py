@@ -106,7 +106,7 @@ class NodeRemoved(PhantomError):
     code = "node_removed"
     advice = (
         "this node was removed from its cluster, for good: a new, empty folder can join. Unless "
-        "tables were spread, the folder is a database of its own without its file NODE"
+        "tables were sharded, the folder is a database of its own without its file NODE"
     )
 
 

@@ -108,7 +108,7 @@ class ServerOptions(Declared):
     lease_reads: bool = flag(
         True, "whether a cluster's leader trusts its clock when it answers reads; turn it off on machines that suspend"
     )
-    zone: str | None = text("name", "a node's rack or site; the replicas of spread tables are kept in different zones")
+    zone: str | None = text("name", "a node's rack or site; the replicas of sharded tables are kept in different zones")
 
     graphql_depth: int = number(15, 1, 1000, "", "depth of nested fields in a GraphQL request")
     graphql_fields: int = number(1000, 1, 100_000, "", "fields of a request")

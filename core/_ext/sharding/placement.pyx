@@ -46,7 +46,7 @@ cdef class Rule:
         if (len(data) % 3 or len(data) > 3 * MAX_COLUMNS or not places or len(starts) > 1
                 or sorted(places) != list(range(1, len(places) + 1))
                 or not VALUE_BOOL <= min(data[::3]) <= max(data[::3]) <= VALUE_ANY):
-            checked(fail(CORRUPTION, "the rule of a spread table cannot be read", NULL, <uint64_t> NO_OFFSET))
+            checked(fail(CORRUPTION, "the rule of a sharded table cannot be read", NULL, <uint64_t> NO_OFFSET))
         self.count, self.hashed_count = len(data) // 3, len(places)
         for i in range(self.count):
             self.columns[i].kind = <uint8_t> data[3 * i]

@@ -26,7 +26,7 @@ def copy_rows(store: LocalStore, files: FileSystem, target: str, as_of_ts: int |
     is the timestamp of an earlier snapshot to copy."""
     if store.engine.routing is None:
         raise InvalidArgument(
-            "this folder is a node's, and has only a share of the spread tables: back up the running cluster by its URL"
+            "a node's folder has only a share of the sharded tables: back up the running cluster by its URL"
         )
     options = Options(partitions=store.options.partitions, file_system=files, block_cache_bytes=0)
     stored = store.stored if as_of_ts is None else store.stored.at(as_of_ts)

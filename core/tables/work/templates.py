@@ -22,7 +22,7 @@ def copy_rows(rows: RowTransaction, item: CopyRows) -> None:
     """Records and index entries do not contain the id of their table, so they are copied as they are."""
     original, copy = rows.catalog.table(item.table), rows.catalog.table(item.target)
     if original.spread_by and rows.transaction.core.engine.has_rules:
-        raise FeatureNotSupported(f'a template with the spread table "{original.name}"; phantomdb copy takes it')
+        raise FeatureNotSupported(f'a template with the sharded table "{original.name}"; phantomdb copy takes it')
     rows.fence(original.id)
     for source, target in zip(original.stored_ids, copy.stored_ids, strict=True):
         _copy_keys(rows, source, target)

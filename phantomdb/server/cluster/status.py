@@ -44,7 +44,7 @@ class Node(msgspec.Struct):
 
 class Status(msgspec.Struct):
     """`survives`: how many more nodes may fail; null: nobody leads. A server that stands alone has no nodes.
-    `spread`: null until `phantomdb cluster spread`."""
+    `spread`: null until `phantomdb cluster shard`."""
 
     cluster: str | None
     term: int

@@ -32,8 +32,9 @@ def test_groups_are_made_shown_and_found_again_after_a_restart(three: Cluster) -
     with three.connect() as db:
         db.sql("CREATE TABLE account (id int PRIMARY KEY, money int) PARTITION BY HASH (id)")
         db.sql("INSERT INTO account SELECT n, 100 FROM generate_series(1, 40) n")
-    assert "4 groups of 3 replicas" in CliRunner().invoke(app, ["cluster", "spread", three.any.address]).output
-    with pytest.raises(InvalidArgument, match="spread already"):
+    for command in ("shard", "spread"):
+        assert "4 groups of 3 replicas" in CliRunner().invoke(app, ["cluster", command, three.any.address]).output
+    with pytest.raises(InvalidArgument, match="sharded already"):
         ask(nodes_at(three.any.address), "spread", 5)
     eventually(three.leaders_are_as_mapped)
     eventually(three.is_whole)

@@ -67,7 +67,7 @@ def test_a_node_without_room_leads_nothing_until_it_has_room(cluster: Cluster, m
         said = CliRunner().invoke(app, ["cluster", "status", cluster.any.address], catch_exceptions=False).output
         assert "Node 3 has a disk that is full" in said
         assert "Survives no further failure until all disks can take more" in said
-        assert "Spread tables survive no further failure" in said
+        assert "Sharded tables survive no further failure" in said
         figures = {metric.name: metric for metric in ClusterMetrics(cluster.nodes[3].host.member).collect()}
         assert [one.labels["fault"] for one in figures["phantomdb_cluster_fault"].samples if one.value] == ["disk_full"]
         with pytest.raises(InvalidArgument, match="node 3 should not lead now: its disk is full"):

@@ -56,7 +56,7 @@ def test_groups_are_shown_by_node(browser: Browser) -> None:
     assert browser.run("return document.querySelector('.nodes').scrollWidth") <= 320
     browser.servers[2].process.kill()  # type: ignore[attr-defined]
     browser.wait("a silent node", lambda: browser.run("return document.querySelectorAll('.troubled').length") == 4)
-    browser.wait("the warning", lambda: "Spread tables survive no further failure." in browser.text())
+    browser.wait("the warning", lambda: "Sharded tables survive no further failure." in browser.text())
     browser.wait("the reason", lambda: "Held up: node 3 does not answer; after 300 s its replicas" in browser.text())
     browser.run("""void import("/console/groups.js").then(({GroupsView}) => fetch("/cluster").then(async answer => {
         const view = new GroupsView(), cluster = await answer.json()

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 def metrics_of_groups(spread: Spread, node: int) -> Iterator[Metric]:
     yield GaugeMetricFamily(
         "phantomdb_spread_survives",
-        "How many more nodes may fail before rows of spread tables stop; -1: some have",
+        "How many more nodes may fail before rows of sharded tables stop; -1: some have",
         -1 if spread.survives is None else max(-1, spread.survives),
     )
     yield GaugeMetricFamily(

@@ -61,7 +61,7 @@ class Restoring:
 
     def _load(self, database: Database, backup: Database, prepare: Callable[[], None]) -> None:
         if backup.store.engine.has_rules:
-            raise InvalidArgument(f"{backup.store.home} is a node's folder, and has only a share of the spread tables")
+            raise InvalidArgument(f"{backup.store.home} is a node's folder, and has only a share of the sharded tables")
         self.done, self.total = 0, sum(table.raw_bytes for table in backup.store.tree.tables())
         commit = partial(
             run, partial(KeyTransaction, database.store, CATALOG_PREFIX, "serializable"), timeout_s=TIMEOUT_S

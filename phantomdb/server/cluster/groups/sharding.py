@@ -1,4 +1,4 @@
-"""`cluster spread`. The command only commits the first map. Whoever leads the root does the rest, by the map's phase.
+"""`cluster shard`. The command only commits the first map. Whoever leads the root does the rest, by the map's phase.
 
 founding      the nodes make their replicas, and these elect the leaders that the map names
 rewriting     the tables that were declared with PARTITION BY HASH before move into the groups
@@ -42,7 +42,7 @@ class Progress(Struct):
 
 
 class Sharding:
-    """Takes the cluster through the phases of `cluster spread`.
+    """Takes the cluster through the phases of `cluster shard`.
 
     `rewrite` moves the declared tables that are still in the root. Before each table it calls its argument with the
     table's name, how many are done, and how many there are. It may be called again after any interruption."""
@@ -62,7 +62,7 @@ class Sharding:
                 self._groups.change(self._first_map(placement.COPIES[0] if copies is None else copies))
             group_map = self._groups.refresh()
         if copies not in (None, group_map.copies):
-            raise InvalidArgument(f"this cluster is spread already, with {group_map.copies} replicas of each group")
+            raise InvalidArgument(f"this cluster is sharded already, with {group_map.copies} replicas of each group")
         progress = Progress(group_map.phase, len(group_map.groups), group_map.copies, problem=self._problem)
         if group_map.phase == "founding":
             progress.done, progress.total = self._founded(group_map), len(group_map.groups)

@@ -131,7 +131,7 @@ def require_dispensable(groups: GroupManager, node: int) -> None:
         ):
             others = ", ".join(str(other) for other in group.nodes if other != node) or "no other"
             raise InvalidArgument(
-                f"without it group {group.number} of the spread tables would have no majority (its other nodes: "
+                f"without it group {group.number} of the sharded tables would have no majority (its other nodes: "
                 f"{others}). Start those that are down, let another node join, or wait until the group has its copies; "
                 "if its majority is lost for good, see phantomdb cluster recover"
             )

@@ -1,4 +1,4 @@
-// The groups of spread tables: a row for each group, a column for each node, and what each node has in all.
+// The groups of sharded tables: a row for each group, a column for each node, and what each node has in all.
 
 import {element} from "./dom.js"
 
@@ -17,15 +17,15 @@ const count = number => Math.round(number).toLocaleString("en")
 /** What the table means, and whether it calls for action. */
 export function verdict({phase, copies, survives, groups}) {
     const stopped = groups.filter(group => group.leader === null).map(group => group.group)
-    if (phase !== "spread") return ["The tables are being spread.", false]
+    if (phase !== "spread") return ["The tables are being sharded.", false]
     if (stopped.length) {
         return [`No leader in ${stopped.length > 1 ? "groups" : "group"} ${stopped.join(", ")}: the rows there are out `
             + "of reach until most of their nodes answer. All other rows go on.", true]
     }
-    if (survives === null || survives < 0) return ["Commits to spread tables wait.", true]
-    if (survives === 0) return ["Spread tables survive no further failure.", true]
+    if (survives === null || survives < 0) return ["Commits to sharded tables wait.", true]
+    if (survives === 0) return ["Sharded tables survive no further failure.", true]
     const nodes = survives > 1 ? "nodes" : "node"
-    return [`Spread tables have ${copies} replicas, and survive the failure of ${survives} ${nodes}.`, false]
+    return [`Sharded tables have ${copies} replicas, and survive the failure of ${survives} ${nodes}.`, false]
 }
 
 /** Cells with a figure, and a bar that compares it with the largest. */
@@ -75,7 +75,7 @@ export class GroupsView {
         this.verdict = element("p", {class: "verdict", role: "status"})
         this.moves = element("ul", {class: "moves", "aria-label": "Moves"})
         this.table = element("table")
-        this.element = element("div", {class: "groups"}, element("h2", {}, "Spread tables"), this.verdict, this.moves,
+        this.element = element("div", {class: "groups"}, element("h2", {}, "Sharded tables"), this.verdict, this.moves,
             element("div", {class: "wide", tabindex: "0", role: "region", "aria-label": "Groups by node"}, this.table))
         this.element.hidden = true
     }
