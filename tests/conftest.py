@@ -14,13 +14,16 @@ from typing import Any
 # everything anew.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 sys.dont_write_bytecode = False
+os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # its threads spin in each process that imports NumPy
 
 import pytest  # noqa: E402
 from hypothesis import HealthCheck, settings  # noqa: E402
 
 import phantomdb  # noqa: E402
+from tests.support.needs import need  # noqa: E402
 from tests.support.released import COMMITS, Release, built  # noqa: E402
 
+pytest_plugins = ["tests.soak.units", "tests.support.seeds", "tests.support.tiers"]
 pytest.register_assert_rewrite("tests.support.lock_schedules")
 
 # Timings never decide a test: a slow machine is not a bug. `make test` draws the same examples every time; other runs
@@ -77,11 +80,20 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         skip_what_needs_the_root(items)
 
 
+def pytest_collection() -> None:
+    gc.set_threshold(10_000, 5, 5)  # as in a server
+
+
 def pytest_collection_finish() -> None:
     """Keeps the collected tests out of garbage collections. Looking at them all stops the process for so long that
     nodes of a cluster in it may lose their leader."""
     gc.collect()
     gc.freeze()
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    for marker in item.iter_markers("needs"):
+        need(*marker.args)
 
 
 @pytest.fixture(scope="session", params=COMMITS)

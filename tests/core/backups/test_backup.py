@@ -19,15 +19,16 @@ from phantomdb.core.backups.point_in_time import restore_as_of
 from phantomdb.core.errors import FileAlreadyExists, InvalidArgument, SnapshotTooOld
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 
-MEMORY_DISK = Path("/dev/shm")
+DISKS = Path("/dev/shm"), Path("/var/tmp")
 
 
 @pytest.fixture
 def other_disk(tmp_path: Path) -> Iterator[Path]:
     """Where hard links do not reach."""
-    if not MEMORY_DISK.exists() or MEMORY_DISK.stat().st_dev == tmp_path.stat().st_dev:
+    others = [disk for disk in DISKS if disk.exists() and disk.stat().st_dev != tmp_path.stat().st_dev]
+    if not others:
         pytest.skip("all is on one disk")
-    with tempfile.TemporaryDirectory(dir=MEMORY_DISK, prefix="phantomdb-") as folder:
+    with tempfile.TemporaryDirectory(dir=others[0], prefix="phantomdb-") as folder:
         yield Path(folder)
 
 

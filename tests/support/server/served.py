@@ -62,7 +62,8 @@ def served(setup: str = ITEMS, below: str = "", **options: Any) -> Iterator[Clie
         thread = threading.Thread(target=server.run, args=([at],))
         thread.start()
         try:
-            with Client(base_url=f"http://127.0.0.1:{at.getsockname()[1]}{below}", timeout=30) as client:
+            # Nothing is encrypted, and to load the certificate authorities takes longer than most tests.
+            with Client(base_url=f"http://127.0.0.1:{at.getsockname()[1]}{below}", timeout=30, verify=False) as client:
                 client.service = app.state.service
                 yield client
         finally:

@@ -1,0 +1,56 @@
+"""The plug-in that divides tests into units. A unit is what one process of the soak runs, named `VARIANT:TESTS`."""
+
+from __future__ import annotations
+
+import json
+from collections import defaultdict
+from collections.abc import Iterator
+from pathlib import Path, PurePath
+
+import pytest
+
+from tests.soak.variants import VARIANTS
+from tests.support import needs
+
+BEYOND_CI = "needs what CI lacks:"
+
+
+def units_of(item: pytest.Item) -> Iterator[str]:
+    file, marker = PurePath(item.nodeid.partition("::")[0]), item.get_closest_marker
+    if marker("lint"):
+        return
+    if marker("seeds") or getattr(item.obj, "is_hypothesis_test", False):
+        yield f"seeds:{file}"
+    if long := marker("long"):
+        yield f"long:{item.nodeid if long.kwargs.get('split') else file}"
+        return
+    named = {name for one in item.iter_markers("variants") for name in one.args}
+    if unknown := named - VARIANTS.keys():
+        raise pytest.UsageError(f"{file} names {unknown}, but the variants are {', '.join(VARIANTS)}")
+    for name, variant in VARIANTS.items():
+        folders = tuple(f"tests/{folder}/".replace("./", "") for folder in variant.folders.split())
+        is_chosen = name in named or (item.nodeid.startswith(folders) and (variant.has_slow or not marker("slow")))
+        if is_chosen and not ("--attached" in variant.options and marker("own_store")):
+            # CI's rotation needs small units. It runs no variant with a build, where a folder saves many starts.
+            yield f"{name}:{file.parent if variant.target else file}"
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--unit", help="run only the tests of this unit of the soak")
+    parser.addoption("--write-units", metavar="FILE", help="write the tests of each unit there, as JSON")
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if unit := config.getoption("--unit"):
+        items[:] = [item for item in items if unit in units_of(item)]
+    if path := config.getoption("--write-units"):
+        tests = defaultdict(list)
+        for item in items:
+            for unit in units_of(item):
+                tests[unit].append(item.nodeid)
+        Path(path).write_text(json.dumps(tests))
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
+    if config.getoption("--unit") and needs.beyond_ci:
+        terminalreporter.write_line(f"{BEYOND_CI} {', '.join(sorted(needs.beyond_ci))}")
