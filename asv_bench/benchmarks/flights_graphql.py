@@ -1,18 +1,13 @@
 """A list of 100 flights with airline and two airports, in process: our GraphQL frontend, and graphql-core over the same
 store with resolvers that gather their keys and ask once for all (DataLoader's way). Both give the response as JSON.
-
-    python asv_bench/benchmarks/flights_graphql.py [--runs N]        both in turns, and how many times as fast we are
 """
 
 from __future__ import annotations
 
-import argparse
 import asyncio
 import csv
 import importlib.util
 import io
-import statistics
-import time
 import zipfile
 from collections.abc import Callable, Iterator
 from itertools import cycle, islice
@@ -174,31 +169,3 @@ class Texts:
 
     def time_value_as_variable(self) -> None:
         _ = self.db.graphql("query ($id: Int!) { flightById(id: $id) { number } }", {"id": next(self.ids)}).json
-
-
-def main() -> None:
-    arguments = argparse.ArgumentParser(description=__doc__)
-    arguments.add_argument("--runs", type=int, default=15)
-    runs = arguments.parse_args().runs
-    flights = Flights()
-    flights.setup()
-    times: dict[str, list[float]] = {"phantomdb": [], "graphql-core": []}
-    for _ in range(runs):
-        for name, call, count in (
-            ("phantomdb", flights.time_phantomdb, 60),
-            ("graphql-core", flights.time_graphql_core_with_loaders, 3),
-        ):
-            began = time.process_time()  # other programs on the machine do not count
-            for _ in range(count):
-                call()
-            times[name].append((time.process_time() - began) / count * 1e6)
-    medians = {name: statistics.median(values) for name, values in times.items()}
-    print(
-        ", ".join(f"{name} {median:.0f} µs" for name, median in medians.items()),
-        f": {medians['graphql-core'] / medians['phantomdb']:.1f} times as fast",
-    )
-    flights.teardown()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,19 +1,20 @@
-"""Writes real embeddings for `search_peers.py vectors --vectors FILE`.
+"""Writes real embeddings for `search.py vectors --vectors FILE`.
 
     pip install onnxruntime "tokenizers<0.23" huggingface_hub
-    python asv_bench/peers/embeddings.py build/embeddings.npy
+    python -m asv_bench.peers.embeddings build/embeddings.npy
 
 The texts are the beginnings of the dictionary's entries. The model is all-MiniLM-L6-v2, in its export to ONNX.
 """
 
-import argparse
 import sys
 
 import numpy as np
 import onnxruntime
 from huggingface_hub import hf_hub_download
-from search_peers import CORPUS, dictionary
 from tokenizers import Tokenizer
+
+from asv_bench.peers.search import CORPUS, dictionary
+from asv_bench.support.options import Parser
 
 MODEL = "Xenova/all-MiniLM-L6-v2"
 TOKENS, BATCH = 20, 100
@@ -38,7 +39,7 @@ def embeddings(texts):
 
 
 if __name__ == "__main__":
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser = Parser(__doc__, tiny="--count 10")
     parser.add_argument("file")
     parser.add_argument("--count", type=int, default=100_600, help="the rows, and three for each query")
     parser.add_argument("--corpus", default=CORPUS)

@@ -15,6 +15,8 @@ import sys
 import tempfile
 import time
 
+from asv_bench.support.options import Parser, this_script
+
 ENGINES = {}
 
 
@@ -143,7 +145,7 @@ class Phase:
 def spawn(engine, phase, path, *more):
     """This script again, with the same options, for one phase of one engine."""
     return subprocess.Popen(
-        [sys.executable, *sys.argv, "--engines", engine, "--child", phase, "--path", path, *more],
+        [*this_script(), *sys.argv[1:], "--engines", engine, "--child", phase, "--path", path, *more],
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         text=True,
@@ -187,17 +189,22 @@ def human(x):
     return f"{x:.0f}" if x >= 10 else f"{x:.2f}"
 
 
-def table(title, names, engines, data, fmt):
-    lines = [f"| {title} | " + " | ".join(engines) + " |", "|---" * (len(engines) + 1) + "|"]
+def table(title, names, engines, data, fmt, has_ratio=False):
+    """The ratio is PhantomDB's median divided by the highest of the others."""
+    columns = [title, *engines, *["ratio"] * has_ratio]
+    lines = [f"| {' | '.join(columns)} |", "|---" * len(columns) + "|"]
     for name in names:
-        cells = []
+        cells, medians = [], {}
         for e in engines:
             v = data[e].get(name)
             if not v:
                 cells.append("-")
                 continue
-            m = statistics.median(v)
+            m = medians[e] = statistics.median(v)
             cells.append(fmt(m) + (f" ±{(max(v) - min(v)) / 2 / m * 100:.0f}%" if len(v) > 1 and m else ""))
+        if has_ratio:
+            ours = medians.pop("phantomdb", None)
+            cells.append(f"{ours / max(medians.values()):.2f}" if ours and medians else "-")
         lines.append(f"| {name} | " + " | ".join(cells) + " |")
     return "\n".join(lines)
 
@@ -205,7 +212,7 @@ def table(title, names, engines, data, fmt):
 def compare(args, run, order):
     """Runs the engines in turns and prints the medians. data[engine][name] has a value for each run; names that begin
     with # are no rates."""
-    engines, data, versions = args.engines.split(","), {}, {}
+    engines, data, versions, failed = args.engines.split(","), {}, {}, set()
     if args.json and os.path.exists(args.json):
         with open(args.json) as f:
             saved = json.load(f)
@@ -214,6 +221,8 @@ def compare(args, run, order):
         for phase in args.phases.split(","):
             for engine in engines:
                 out = least_disturbed(args, run, engine, phase, f"run {number}")
+                if "error" in out:
+                    failed.add(engine)
                 if out.get("version"):
                     versions[engine] = out["version"]
                 info = {
@@ -232,13 +241,18 @@ def compare(args, run, order):
     print(f"- disk: {statistics.median(data['disk']['fdatasync']):.0f} fdatasync/s\n")
     measured = dict.fromkeys(name for e in engines for name in data[e])
     names = [name for name in dict.fromkeys([*order, *measured]) if name in measured]
-    print(table("per second", [name for name in names if name[0] != "#"], engines, data, human), end="\n\n")
+    print(
+        table("per second", [name for name in names if name[0] != "#"], engines, data, human, has_ratio=True),
+        end="\n\n",
+    )
     print(table("other", sorted(name for name in names if name[0] == "#"), engines, data, lambda x: f"{x:.1f}"))
+    if failed:
+        sys.exit(f"failed: {', '.join(sorted(failed))}")
 
 
-def options(doc, phases, budget):
+def options(doc, phases, budget, tiny=""):
     """The options that all scripts have."""
-    ap = argparse.ArgumentParser(description=doc.splitlines()[0])
+    ap = Parser(doc, tiny=f"--runs 1 --scale 0.002 --wait 0 --max-foreign inf {tiny}")
     ap.add_argument("--engines", default=",".join(ENGINES))
     ap.add_argument("--phases", default=",".join(phases))
     ap.add_argument("--runs", type=int, default=3)

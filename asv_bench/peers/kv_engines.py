@@ -1,9 +1,9 @@
-"""The stores that kv_peers.py compares. Each binds its own C methods, so that no adapter is measured."""
+"""The stores that kv.py compares. Each binds its own C methods, so that no adapter is measured."""
 
 import contextlib
 import itertools
 
-from harness import register
+from asv_bench.peers.harness import register
 
 BLOCK_CACHE = 512 << 20
 MEMTABLE = 64 << 20

@@ -12,7 +12,7 @@ from phantomdb.protocol._ext.arenas import manage_arenas
 from phantomdb.protocol._ext.turn_taking import SwitchInterval
 
 # With a thousand clients a full garbage collection stops everything for 0.1 s and finds next to nothing. Python's own
-# thresholds cause 7 of them while the clients connect, these cause 1 (docs/reference/benchmarks.md, Subscriptions).
+# thresholds cause 7 of them while the clients connect, these cause 1 (asv_bench/graphql/subscriptions.py).
 GARBAGE_THRESHOLDS = 10_000, 5, 5
 
 switch_interval = SwitchInterval()

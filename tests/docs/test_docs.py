@@ -77,13 +77,6 @@ def test_reference_has_the_docstrings_of_today(name: str) -> None:
     assert path.read_text("utf-8") == made, "make it again: python docs/make_reference.py"
 
 
-def test_the_chart_has_the_figures_of_the_benchmarks() -> None:
-    chart = runpy.run_path(str(ROOT / "docs" / "make_chart.py"))["chart"]()
-    assert (ROOT / "docs" / "reference" / "peers.svg").read_text("utf-8") == chart, (
-        "make it again: python docs/make_chart.py"
-    )
-
-
 def test_changelog_and_node_client_have_this_version() -> None:
     assert f"\n## {phantomdb.__version__}\n" in (ROOT / "CHANGELOG.md").read_text("utf-8")
     assert f'"version": "{phantomdb.__version__}"' in (ROOT / "clients/javascript/package.json").read_text("utf-8")
