@@ -18,7 +18,7 @@ import pytest
 from tests.support.installing import BUILD, locked
 from tests.support.paths import ROOT
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.needs("installation")]
 
 WORKLOAD = ROOT / "tests" / "support" / "storage" / "workload.py"
 

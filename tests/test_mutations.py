@@ -27,15 +27,23 @@ def test_each_mutation_names_code_and_a_test_that_exist() -> None:
         assert is_defined or function in SCHEDULES, f"its test is gone: {name}"
 
 
-@pytest.mark.long
+@pytest.mark.long(split=True)
 @pytest.mark.parametrize("name", MUTATIONS)
 def test_a_mutation_makes_its_test_fail(name: str, tmp_path: Path) -> None:
     mutation, copy = MUTATIONS[name], tmp_path / "phantomdb"
     shutil.copytree(PACKAGE, copy, copy_function=lambda source, target: Path(target).symlink_to(source))
+    unchanged = run(mutation.test, tmp_path)
+    assert unchanged.returncode == pytest.ExitCode.OK and " passed" in unchanged.stdout, "it must pass without it"
     source = (copy / mutation.file).read_text("utf-8").replace(mutation.right, mutation.wrong)
     compile(source, mutation.file, "exec")  # or any test would fail
     (copy / mutation.file).unlink()  # a link: writing would change the real file
     (copy / mutation.file).write_text(source, "utf-8")
+    done = run(mutation.test, tmp_path)
+    assert done.returncode == pytest.ExitCode.TESTS_FAILED and " 1 failed" in f" {done.stdout.splitlines()[-1]}"
+
+
+def run(test: str, folder: Path) -> subprocess.CompletedProcess[str]:
+    """Runs a test with the package in `folder`."""
     command = [
         sys.executable,
         "-m",
@@ -46,17 +54,17 @@ def test_a_mutation_makes_its_test_fail(name: str, tmp_path: Path) -> None:
         "no:cacheprovider",
         "-m",
         "long or not long",
-        f"--basetemp={tmp_path / 'files'}",
-        f"{ROOT}/{mutation.test}",
+        f"--basetemp={folder / 'files'}",
+        f"{ROOT}/{test}",
     ]
     done = subprocess.run(
         command,
-        cwd=tmp_path,
-        env=environment(tmp_path) | {"HYPOTHESIS_PROFILE": "ci"},
+        cwd=folder,
+        env=environment(folder) | {"HYPOTHESIS_PROFILE": "ci"},
         capture_output=True,
         text=True,
         timeout=1800,
         check=False,
     )
     print(done.stdout[-3000:], done.stderr[-3000:])
-    assert done.returncode == pytest.ExitCode.TESTS_FAILED and " 1 failed" in f" {done.stdout.splitlines()[-1]}"
+    return done

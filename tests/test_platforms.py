@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
 import sys
 import sysconfig
@@ -16,7 +15,7 @@ from phantomdb.protocol import sockets
 from tests.support import kernels
 from tests.support.paths import ROOT
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.needs("installation")]
 
 GENERATED = ROOT / "build" / "release" / "cython"
 HEADERS = [ROOT / "core" / "_ext" / folder for folder in ("storage", "search")]
@@ -98,23 +97,21 @@ def test_arm64_gets_its_crc_instructions(target: str, tmp_path: Path) -> None:
     assert "crc32cx" in assembly and "crc32cb" in assembly
 
 
-@pytest.mark.skipif(not shutil.which("qemu-aarch64"), reason="needs qemu-aarch64 (Debian: qemu-user)")
+@pytest.mark.needs("qemu")
 def test_arm64_computes_the_same_checksum(tmp_path: Path) -> None:
     program = compiled(ARM, written(tmp_path, CHECKSUM), tmp_path / "program", "-O2")
     subprocess.run(["qemu-aarch64", program], check=True)
 
 
-@pytest.mark.skipif(not shutil.which("qemu-aarch64"), reason="needs qemu-aarch64 (Debian: qemu-user)")
+@pytest.mark.needs("qemu")
 def test_arm64_computes_the_same_distances(tmp_path: Path) -> None:
     program = compiled(ARM, written(tmp_path, kernels.PROGRAM), tmp_path / "program", *kernels.OPTIONS)
     printed = subprocess.check_output(["qemu-aarch64", program], text=True)
     assert printed.split() == ["plain", kernels.DIGEST, "neon", kernels.DIGEST]
 
 
-@pytest.mark.skipif(
-    os.uname().machine != "x86_64" or not shutil.which("qemu-x86_64"),
-    reason="needs x86-64, and qemu-x86_64 (Debian: qemu-user)",
-)
+@pytest.mark.needs("qemu")
+@pytest.mark.skipif(os.uname().machine != "x86_64", reason="only for x86-64")
 def test_one_build_chooses_its_kernels_by_the_processor(tmp_path: Path) -> None:
     """By this machine's compiler: a program of zig's finds no AVX2 on any processor."""
     subprocess.run(["cc", *kernels.OPTIONS, written(tmp_path, kernels.PROGRAM), "-o", tmp_path / "program"], check=True)

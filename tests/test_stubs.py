@@ -15,6 +15,8 @@ from types import ModuleType
 
 import pytest
 
+pytestmark = pytest.mark.lint
+
 SOURCES = Path(__file__).resolve().parent.parent / "phantomdb"
 
 

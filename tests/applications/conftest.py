@@ -7,9 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.applications import Program, need
+from tests.support.applications import Program
 from tests.support.cluster.servers import Server, are_equal, eventually, spread
-from tests.support.postgresql.server import PostgresServer, folder_of_programs, folder_with_pgvector
+from tests.support.needs import missing
+from tests.support.postgresql.server import PostgresServer, folder_with_pgvector, needed_programs
 
 
 @pytest.fixture
@@ -39,8 +40,9 @@ def cluster_url(tmp_path: Path) -> Iterator[str]:
 
 @pytest.fixture
 def postgresql_url(program: Program) -> Iterator[str]:
-    folder = folder_with_pgvector() if program.has_vectors else folder_of_programs()
-    need(folder is not None, "micromamba, to install pgvector" if program.has_vectors else "PostgreSQL")
+    folder = folder_with_pgvector() if program.has_vectors else needed_programs()
+    if folder is None:
+        missing("micromamba, to install pgvector")
     server = PostgresServer(folder, has_port=True, superuser="postgres", settings={"max_connections": "100"})
     try:
         yield f"postgresql://postgres@127.0.0.1:{server.port}/postgres"

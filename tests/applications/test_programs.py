@@ -24,7 +24,7 @@ FIRST_KEY_COLUMNS = """
     WHERE contype = 'p' AND NOT relispartition AND relnamespace::regnamespace::text !~ '^(pg_|information_schema)'"""
 
 
-@pytest.mark.long
+@pytest.mark.long(split=True)
 @pytest.mark.parametrize("server", ["url", "postgresql_url"], ids=["phantomdb", "postgresql"])
 @pytest.mark.parametrize("program", programs(), ids=lambda program: program.name)
 def test_two_workers_do_the_work_of_a_day(
@@ -38,7 +38,7 @@ def test_two_workers_do_the_work_of_a_day(
     application.day()
 
 
-@pytest.mark.long
+@pytest.mark.long(split=True)
 @pytest.mark.parametrize("server", ["url", "postgresql_url"], ids=["phantomdb", "postgresql"])
 @pytest.mark.parametrize(
     ("program", "setup"),
@@ -63,7 +63,7 @@ def test_a_program_runs_as_an_ordinary_user(
         assert admin.execute(owners).fetchall() == [("app",)]
 
 
-@pytest.mark.long
+@pytest.mark.long(split=True)
 @pytest.mark.parametrize("program", [one for one in programs() if one.name in SHARDED], ids=lambda one: one.name)
 def test_a_program_runs_with_all_its_tables_sharded(program: Program, cluster_url: str, tmp_path: Path) -> None:
     application = Application(installed(program.script, program.packages), cluster_url, tmp_path)

@@ -17,6 +17,8 @@ import phantomdb
 from phantomdb import cli
 from phantomdb.cli.output import size, text_of, time_of
 
+pytestmark = pytest.mark.variants("lowest", "newest")
+
 
 class Result:
     def __init__(self, status: int, output: str, errors: str) -> None:

@@ -28,6 +28,8 @@ from phantomdb.core.values import Interval
 from tests.support.paths import environment
 from tests.support.server.served import shared_database
 
+pytestmark = pytest.mark.variants("lowest", "newest")
+
 Row = Sequence[Any]
 
 

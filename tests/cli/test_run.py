@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import pty
-import shutil
 import signal
 import subprocess
 import sys
@@ -44,7 +43,7 @@ def run(folder: Path, *command: str, **variables: str) -> subprocess.CompletedPr
     )
 
 
-@pytest.mark.skipif(shutil.which("psql") is None, reason="needs psql")
+@pytest.mark.needs("postgresql")
 def test_psql_needs_no_arguments_whatever_was_set_for_other_servers(folder: Path) -> None:
     script = 'psql -XAtc "SELECT id FROM item" && psql -XAtc "SELECT id + 1 FROM item" "$DATABASE_URL"'
     done = run(folder, "sh", "-c", script, PGSERVICE="production", PGSSLMODE="require", PGDATABASE="shop")
@@ -52,7 +51,7 @@ def test_psql_needs_no_arguments_whatever_was_set_for_other_servers(folder: Path
 
 
 @pytest.mark.long
-@pytest.mark.skipif(shutil.which("javac") is None or not JDBC_DRIVER.exists(), reason="needs Java and its driver")
+@pytest.mark.needs("java", "jdbc")
 def test_jdbc_takes_its_variable(folder: Path, tmp_path: Path) -> None:
     (tmp_path / "Ask.java").write_text("""
         public class Ask { public static void main(String[] words) throws Exception {

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
 import sys
 
@@ -16,7 +15,7 @@ pytestmark = pytest.mark.slow
 CLIENT = ROOT / "clients" / "javascript"
 
 
-@pytest.mark.skipif(not shutil.which("npm") and not os.environ.get("CI"), reason="needs Node and npm")
+@pytest.mark.needs("node")
 def test_the_javascript_client_passes_its_test_suite() -> None:
     installed, wanted = CLIENT / "node_modules" / ".package-lock.json", CLIENT / "package-lock.json"
     if not installed.exists() or installed.stat().st_mtime < wanted.stat().st_mtime:

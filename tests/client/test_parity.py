@@ -24,6 +24,8 @@ from phantomdb.frontends.document.cursor import Cursor
 from phantomdb.frontends.document.database import DocumentDatabase
 from phantomdb.frontends.document.watching import ChangeStream
 
+pytestmark = pytest.mark.variants("no-shortcuts")
+
 # Methods without an underscore that other modules of the engine call, not programs; and what is set in __init__.
 OF_THE_ENGINE = {
     Database: "at_close path kv",

@@ -26,6 +26,8 @@ from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.paths import ROOT
 from tests.support.waiting import lock_waiters, until
 
+pytestmark = pytest.mark.variants("sharded")
+
 ONE = "SELECT value FROM test WHERE id = 1"
 TWO = "SELECT value FROM test WHERE id = 2"
 BOTH = "SELECT id, value FROM test WHERE id >= 1 AND id <= 2 ORDER BY id"

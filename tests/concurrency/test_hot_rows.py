@@ -14,6 +14,8 @@ from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.waiting import lock_waiters, until
 
+pytestmark = pytest.mark.variants("compacting")
+
 Queue = Callable[..., Future[object]]
 ADD = "UPDATE t SET n = n + 1 WHERE id = 1"
 

@@ -16,6 +16,8 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.filesystems import MemoryFileSystem
 from tests.support.workers import SMALL, and_then, run_together, until
 
+pytestmark = pytest.mark.variants("compacting")
+
 ACCOUNTS = 40
 BALANCE = 1000
 

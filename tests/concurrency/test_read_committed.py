@@ -19,6 +19,8 @@ from phantomdb.dbapi.errors import sqlstate_of
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.waiting import granting_table, lock_waiters, until
 
+pytestmark = pytest.mark.variants("sharded")
+
 SETUP = """
 CREATE TABLE item (id integer PRIMARY KEY, n integer NOT NULL, grp integer, code integer UNIQUE);
 CREATE INDEX ON item (grp);

@@ -18,6 +18,8 @@ from phantomdb.core.errors import RetryableConflict
 from tests.support.storage.serializability import Elements, Transaction, check_history, check_timestamps, find_cycle
 from tests.support.workers import SMALL, and_then, run_together, until
 
+pytestmark = pytest.mark.variants("compacting")
+
 # ---------------------------------------------------------------- the checker can fail
 
 

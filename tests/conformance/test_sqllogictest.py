@@ -23,7 +23,7 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.suites import suite_folder
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.variants("sharded")]
 
 SCRIPTS = sorted(suite_folder("sqllogictest").glob("*.test.xz"))
 DIALECT = "postgresql"

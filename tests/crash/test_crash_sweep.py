@@ -33,7 +33,7 @@ def test_sampled_crashes_lose_nothing(scenario: Scenario) -> None:
     sweep(scenario, stride=stride, first=stride // 2, torn_seeds=2)
 
 
-@pytest.mark.long
+@pytest.mark.long(split=True)
 @pytest.mark.parametrize("seed", [1, 2, 3])
 @pytest.mark.parametrize("scenario", ALL)
 def test_a_crash_at_every_step_loses_nothing(scenario: Scenario, seed: int) -> None:
@@ -64,7 +64,7 @@ def test_a_crash_during_recovery_loses_nothing(scenario: Scenario) -> None:
     sweep(scenario, stride=stride, first=stride - 7, torn_seeds=1, check=check_recovery)
 
 
-@pytest.mark.long
+@pytest.mark.long(split=True)
 @pytest.mark.parametrize("scenario", ALL)
 def test_many_crashes_during_recovery_lose_nothing(scenario: Scenario) -> None:
     sweep(scenario, stride=9, first=4, torn_seeds=2, check=functools.partial(check_recovery, stride=2))
@@ -186,7 +186,7 @@ def test_a_sync_claims_no_record_whose_value_came_later(mode: Literal["lost", "k
         )
 
 
-@pytest.mark.long
+@pytest.mark.long(split=True)
 @pytest.mark.parametrize("durability", ["commit", "interval", "none"])
 def test_a_crash_at_every_step_of_concurrent_commits_keeps_their_order(durability: str) -> None:
     Threads(durability, 6, 60).run(stride=1)

@@ -181,10 +181,9 @@ def test_a_power_cut_leaves_one_history(seed: int) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("first", range(100, 1100, 100))
-def test_many_power_cuts_leave_one_history(first: int) -> None:
-    for seed in range(first, first + 100):
-        test_a_power_cut_leaves_one_history(seed)
+@pytest.mark.seeds(50, first=100)
+def test_many_power_cuts_leave_one_history(seed: int) -> None:
+    test_a_power_cut_leaves_one_history(seed)
 
 
 def test_a_flipped_bit_is_harmless_or_raises_an_error_that_names_the_file() -> None:

@@ -20,6 +20,8 @@ from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.core.values import Interval
 from tests.support.waiting import repeating
 
+pytestmark = pytest.mark.variants("no-shortcuts")
+
 
 @pytest.fixture
 def connection(tmp_path: Path) -> Iterator[dbapi.Connection]:

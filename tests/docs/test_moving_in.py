@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import datetime
-import shutil
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing
@@ -16,7 +15,7 @@ from tests.support.documents.programs import mongodb
 from tests.support.installing import program
 from tests.support.pages import Terminal, blocks, commands, is_as_shown
 from tests.support.paths import ROOT
-from tests.support.postgresql.server import PostgresServer, folder_of_programs
+from tests.support.postgresql.server import PostgresServer, needed_programs
 from tests.support.server.served import serving
 
 pytestmark = pytest.mark.long
@@ -71,7 +70,7 @@ def terminal(tmp_path: Path) -> Iterator[Terminal]:
 
 
 def test_moving_in_from_postgresql(terminal: Terminal, request: pytest.FixtureRequest) -> None:
-    programs = folder_of_programs() or pytest.skip("no PostgreSQL here: apt-get install postgresql")
+    programs = needed_programs()
     server = PostgresServer(programs, superuser="postgres")
     request.addfinalizer(server.stop)
     terminal.run(f"PATH=$PATH:{programs} OLD='postgresql://postgres@/postgres?host={server.folder}'")
@@ -85,7 +84,7 @@ def test_moving_in_from_postgresql(terminal: Terminal, request: pytest.FixtureRe
     assert "orders|500" in terminal.run('psql -qAt "$OLD" -f checksums.sql | sort | diff - new.txt')
 
 
-@pytest.mark.skipif(not shutil.which("sqlite3"), reason="no shell of SQLite here: apt-get install sqlite3")
+@pytest.mark.needs("sqlite3")
 def test_moving_in_from_sqlite(terminal: Terminal) -> None:
     with closing(sqlite3.connect(terminal.folder / "old.db")) as old:
         old.executescript(SQLITE)

@@ -24,6 +24,7 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.roles import Role
 from phantomdb.server import keys
 from tests.support.frontends import installed
+from tests.support.needs import need
 from tests.support.paths import ROOT, environment
 
 EXAMPLE = ROOT / "docs" / "examples" / "redis"
@@ -206,8 +207,8 @@ def test_requests_are_parsed_in_any_pieces(port: int, sent: bytes, answer: bytes
 @pytest.mark.long
 @pytest.mark.sample
 def test_redis_cli_gets_the_expected_replies(port: int) -> None:
+    need("redis-cli")
     program = shutil.which("redis-cli")
-    assert program, "apt-get install redis-tools"
 
     def cli(text: str) -> list[str]:
         command = [str(program), "-p", str(port)]

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import random
+import subprocess
+import sys
 from collections.abc import Iterator
 
 import pytest
 
 from tests.fuzz.targets import TARGETS, database
+from tests.support.paths import ROOT
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -28,3 +31,9 @@ def test_damaged_input_is_read_or_refused_in_good_order(name: str) -> None:
         at = chance.randrange(len(data))
         data[at : at + chance.choice([0, 1, 1, len(data)])] = [chance.choice([*data, 0, 0x7F, 0x80, 0xFF])]
         run(bytes(data))
+
+
+@pytest.mark.long
+@pytest.mark.needs("clang", "installation")
+def test_the_fuzzer_finds_nothing_in_half_a_minute_for_each_target() -> None:
+    subprocess.run([sys.executable, "-m", "tests.fuzz", "30"], cwd=ROOT, check=True)

@@ -44,7 +44,7 @@ def as_user(run: Run, role: str, claims: str, text: str, *settings: str) -> list
     return found
 
 
-@pytest.mark.parametrize("seed", [*range(4), *(pytest.param(seed, marks=pytest.mark.long) for seed in range(4, 150))])
+@pytest.mark.seeds(4)
 def test_random_rules_give_postgresqls_rows_and_errors(postgresql: PostgresServer, seed: int) -> None:
     random, seen = Random(seed), Counter[str]()
     with postgresql.connect() as connection, phantomdb.open(":memory:") as db:

@@ -20,7 +20,7 @@ from tests.support.postgresql.random_statements import Queries
 from tests.support.postgresql.sample_tables import TABLES, definitions
 from tests.support.postgresql.server import PostgresServer
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.variants("sharded")]
 
 QUERIES, CHANGES = 120, 40  # of a seed
 
@@ -101,7 +101,7 @@ def test_random_statements_give_postgresqls_answers(postgresql: PostgresServer, 
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", range(1000, 1200))
+@pytest.mark.seeds(2, first=1000)
 def test_many_random_statements_give_postgresqls_answers(
     postgresql: PostgresServer, session: SqlSession, seed: int
 ) -> None:

@@ -14,6 +14,8 @@ from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.postgresql.answers import Answer, Refusal, difference, ours
 from tests.support.suites import suite_folder
 
+pytestmark = pytest.mark.variants("sharded")
+
 SAMPLE = 5  # one of so many scripts, in the slow tier
 SCRIPTS: dict[str, list[list[Any]]] = {
     f"{path.name.split('.')[0]}/{name}": statements

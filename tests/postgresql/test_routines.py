@@ -63,6 +63,6 @@ def test_random_routines_behave_as_in_postgresql(postgresql: PostgresServer, see
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", range(1000, 1600))
+@pytest.mark.seeds(30, first=1000)
 def test_many_random_routines_behave_as_in_postgresql(postgresql: PostgresServer, seed: int) -> None:
     compare(postgresql, seed, LEVELS[seed % 3])

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -15,6 +14,7 @@ from tests.postgresql.suites.known import OTHER, WORST, Known
 from tests.postgresql.suites.link import Answer
 from tests.postgresql.suites.runner import Runner
 from tests.postgresql.suites.scripts import expanded, statements
+from tests.support.needs import missing
 
 KNOWN = known.load()
 RUNS = 3  # in each of which a new difference must show
@@ -25,7 +25,7 @@ def tests() -> Path:
     try:
         return sources.fetched()
     except sources.Unavailable as reason:
-        (pytest.fail if os.environ.get("CI") else pytest.skip)(str(reason))
+        missing(f"another machine: {reason}")
 
 
 @pytest.fixture(scope="module")

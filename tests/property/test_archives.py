@@ -130,7 +130,7 @@ def outcome(place: Folder, moment: int | None, history: str | None = None) -> St
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 20))])
+@pytest.mark.seeds(1)
 def test_a_restore_is_exact_or_fails(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(writing, "FILE_BYTES", 500)
     monkeypatch.setattr("phantomdb.core.backups.places._sync", lambda _path: None)

@@ -344,6 +344,6 @@ def test_answers_do_not_depend_on_what_was_asked_before(seed: int) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", range(100, 120))
+@pytest.mark.seeds(2, first=100)
 def test_answers_do_not_depend_on_earlier_queries_in_long_runs(seed: int) -> None:
     compare(seed, 50_000, 20)

@@ -91,10 +91,9 @@ def test_random_histories_equal_the_model(first: int) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("first", range(1000, 5000, 100))
-def test_many_random_histories_equal_the_model(first: int) -> None:
-    for seed in range(first, first + 100):
-        require_right_answers(seed)
+@pytest.mark.seeds(100, first=1000)
+def test_many_random_histories_equal_the_model(seed: int) -> None:
+    require_right_answers(seed)
 
 
 def require_equal_histories(operations: list[Operation]) -> None:

@@ -170,7 +170,7 @@ def results_of_bodies(sql: SqlSession) -> object:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [*range(4), *[pytest.param(seed, marks=pytest.mark.long) for seed in range(4, 40)]])
+@pytest.mark.seeds(4)
 def test_the_printed_text_binds_to_the_stored_plan(seed: int) -> None:
     chance = random.Random(seed)
     with phantomdb.open(":memory:") as db:

@@ -15,7 +15,7 @@ import pytest
 import phantomdb
 from phantomdb.core.types import registry
 from phantomdb.frontends.sql.frontend import SqlSession
-from tests.support.postgresql.server import folder_of_programs
+from tests.support.postgresql.server import needed_programs
 from tests.support.postgresql.wire import SYNC, Wire, bind, execute, parse, served
 from tests.support.server.served import shared_database
 from tests.support.type_samples import SAMPLES, SETUP, STORED_AS_OID
@@ -187,9 +187,7 @@ def test_a_client_gets_the_values_of_an_embedded_program_and_can_send_them(db: p
 
 @pytest.mark.long
 def test_a_dump_keeps_all_values(db: phantomdb.Database, port: int) -> None:
-    programs = folder_of_programs()
-    if programs is None:
-        pytest.skip("no PostgreSQL here: apt-get install postgresql")
+    programs = needed_programs()
     with ExitStack() as stack:
         copy = stack.enter_context(phantomdb.open(":memory:"))
         source, target = (

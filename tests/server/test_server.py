@@ -19,6 +19,8 @@ from phantomdb.server.logs import JsonLines
 from tests.support.server.served import Client, served, serving
 from tests.support.waiting import PATIENCE_S, until
 
+pytestmark = pytest.mark.variants("lowest", "newest")
+
 ENDLESS = "SELECT count(*) FROM generate_series(1, 100000000000)"
 
 

@@ -41,7 +41,7 @@ OTHERWISE = {
 }
 KNOWN = {name for names in OTHERWISE.values() for name in names}
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.long(split=True)
 
 
 @pytest.fixture(scope="module")

@@ -30,9 +30,9 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import psycopg
-import pytest
 
 from tests.support import installing
+from tests.support.needs import missing, need
 from tests.support.paths import TESTS
 
 ENVIRONMENTS = installing.BUILD / "applications"
@@ -83,13 +83,16 @@ def programs() -> list[Program]:
 def installed(script: str, packages: Sequence[str]) -> list[str | Path]:
     """The command that runs the script with these packages: of npm for JavaScript, of pip for Python, of the system for
     Ruby. An environment is kept for later runs with the same packages."""
+    need("installation")
     source = PROGRAMS / script
     if source.suffix == ".rb":
-        need(_has_gems(packages), f"Ruby with {', '.join(packages)} (Debian 12: ruby-activerecord, ruby-pg)")
+        if not _has_gems(packages):
+            missing(f"Ruby with {', '.join(packages)} (Debian 12: ruby-activerecord, ruby-pg)")
         return ["ruby", source]
     digest = hashlib.sha256(" ".join([sys.version, *packages]).encode()).hexdigest()[:12]
     folder, is_python = ENVIRONMENTS / f"{source.stem}-{digest}", source.suffix == ".py"
-    need(is_python or shutil.which("npm") is not None, "Node and npm")
+    if not is_python:
+        need("node")
 
     def install(folder: Path) -> None:
         folder.mkdir()
@@ -102,11 +105,6 @@ def installed(script: str, packages: Sequence[str]) -> list[str | Path]:
     with installing.locked(folder):
         shutil.copy(PROGRAMS / "common.mjs", folder)
         return ["node", shutil.copy(source, folder)]  # Node looks for packages beside the script
-
-
-def need(is_there: bool, what: str) -> None:
-    if not is_there:
-        (pytest.fail if os.environ.get("CI") else pytest.skip)(f"needs {what}")
 
 
 def _has_gems(packages: Sequence[str]) -> bool:

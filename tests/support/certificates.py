@@ -6,11 +6,13 @@ import shutil
 import subprocess
 from pathlib import Path
 
+from tests.support.needs import need
+
 
 def certificate_in(folder: Path, *more: str) -> tuple[Path, Path]:
     """(certificate, its key), for this machine; `more`: arguments of openssl."""
+    need("openssl")
     program = shutil.which("openssl")
-    assert program, "apt-get install openssl"
     certificate, key = folder / "certificate.pem", folder / "key.pem"
     subprocess.run(
         [

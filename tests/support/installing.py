@@ -9,8 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-import pytest
-
+from tests.support.needs import missing, need
 from tests.support.paths import ROOT
 
 BUILD = ROOT / "build"
@@ -37,6 +36,7 @@ def installed(folder: Path, install: Callable[[Path], object]) -> Path:
 
 def from_conda_forge(name: str, *packages: str) -> Path | None:
     """The folder with the programs of these packages. None: they are not installed, and micromamba is missing."""
+    need("installation")
     prefix = BUILD / "conda" / name
     if not (prefix / "complete").exists() and not shutil.which("micromamba"):
         return None
@@ -52,5 +52,5 @@ def program(name: str, package: str, version: str = "") -> str:
         return path
     folder = from_conda_forge(package.partition("=")[0], package)
     if folder is None:
-        pytest.skip(f"needs {name} {version} on PATH, or micromamba to install it")
+        missing(f"{name} {version} on PATH, or micromamba to install it")
     return str(folder / name)

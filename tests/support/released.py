@@ -1,7 +1,7 @@
 """Released versions beside the present one, for tests of what was promised. conftest.py has the fixture `released`.
 
 A release is taken from git's history and compiled into build/released/ once, which takes minutes: such tests are long.
-It runs with this interpreter and its packages.
+It runs with this interpreter and its packages. It is not optimized, so it is no baseline for benchmarks.
 """
 
 from __future__ import annotations
@@ -12,9 +12,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
-
 from tests.support.installing import BUILD, installed
+from tests.support.needs import missing, need
 from tests.support.paths import ROOT
 
 BEFORE_GROUPS = "799e944"
@@ -33,6 +32,7 @@ class Release:
 
 def built(commit: str) -> Release:
     """Skips the test if git's history does not have the commit."""
+    need("installation")
     release = Release(installed(BUILD / "released" / commit, lambda folder: _build(commit, folder)))
     found = _run(*release.python, "-c", "import phantomdb; print(phantomdb.__file__)", cwd=ROOT)
     assert Path(found.strip()).is_relative_to(release.folder), found
@@ -47,7 +47,7 @@ def unpack(commit: str, folder: Path, *paths: str) -> None:
             ["git", "cat-file", "-e", f"{commit}^{{commit}}"], cwd=ROOT, capture_output=True, check=False
         ).returncode
     ):
-        pytest.skip(f"the released commit {commit} is only in a git clone with the whole history")
+        missing(f"the released commit {commit}, from a git clone with the whole history")
     folder.mkdir()
     _run("git", "archive", "--output", folder / "source.tar", commit, *paths, cwd=ROOT)
     _run("tar", "-xf", "source.tar", cwd=folder)
@@ -55,8 +55,10 @@ def unpack(commit: str, folder: Path, *paths: str) -> None:
 
 def _build(commit: str, folder: Path) -> None:
     unpack(commit, folder)
+    # Tests need no speed of it, and the last -O counts.
+    compiler = f"""CC=sh -c 'exec {os.environ.get("CC", "cc")} "$@" -O0' cc"""
     # Without metadata of its own it would load the frontends that the present version's entry points name.
-    _run(sys.executable, "setup.py", "-q", "egg_info", "build_ext", "--inplace", cwd=folder)
+    _run("env", compiler, sys.executable, "setup.py", "-q", "egg_info", "build_ext", "--inplace", cwd=folder)
 
 
 def _run(*command: str | Path, cwd: Path) -> str:

@@ -1,7 +1,7 @@
-"""Gives the argument `seed` to each test with the marker `seeds(count, failed=[...])`.
+"""Gives the argument `seed` to each test with the marker `seeds(count, first=0, failed=[...])`.
 
-An ordinary run takes the seeds below `count`, and those that have failed once. All but seed 0 are slow. The soak
-draws new seeds for a budget of time, so that no test has a long list of its own.
+An ordinary run takes `count` seeds from `first`, and those that have failed once. All but the first are slow. The
+soak draws new seeds for a budget of time, so that no test has a long list of its own.
 """
 
 from __future__ import annotations
@@ -32,8 +32,11 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         metafunc.parametrize("seed", metafunc.config.getoption("--seeds") or _fixed(*marker.args, **marker.kwargs))
 
 
-def _fixed(count: int, failed: Sequence[int] = ()) -> list[object]:
-    return [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (*range(1, count), *failed))]
+def _fixed(count: int, first: int = 0, failed: Sequence[int] = ()) -> list[object]:
+    return [
+        first,
+        *(pytest.param(seed, marks=pytest.mark.slow) for seed in (*range(first + 1, first + count), *failed)),
+    ]
 
 
 @pytest.hookimpl(wrapper=True)

@@ -219,10 +219,9 @@ def test_the_balancer_converges_and_keeps_every_majority() -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("first", range(8, 208, 50))
-def test_the_balancer_converges_for_many_seeds(first: int) -> None:
-    for seed in range(first, first + 50):
-        simulate(seed)
+@pytest.mark.seeds(20, first=8)
+def test_the_balancer_converges_for_many_seeds(seed: int) -> None:
+    simulate(seed)
 
 
 @pytest.mark.parametrize(

@@ -25,7 +25,7 @@ from tests.support.cluster.bank import ACCOUNTS, OPENING, Bank
 from tests.support.cluster.isolation_checker import Workload
 from tests.support.cluster.servers import Server, are_equal, eventually, is_whole, spread
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.long(split=True)
 
 STEPS = ("joins", "leaves")  # the new replica does not vote yet; it does, and the old one is still there
 VICTIMS = ("target", "source", "leader of the group", "leader of the root")

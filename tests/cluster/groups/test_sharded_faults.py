@@ -17,7 +17,7 @@ from tests.support.cluster.hosts import Host, Network, inside
 from tests.support.cluster.isolation_checker import Workload
 from tests.support.cluster.servers import eventually, is_whole
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.long(split=True)
 
 FAULTS: list[Callable[[Host], None]] = [
     Host.kill,

@@ -29,7 +29,6 @@ def test_a_seed_gives_the_same_run_each_time(seed: int) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("first", range(10_000, 16_000, 500))
-def test_long_simulations_break_no_invariant(first: int) -> None:
-    for seed in range(first, first + 500):
-        Simulation(seed).run(20.0)
+@pytest.mark.seeds(100, first=10000)
+def test_long_simulations_break_no_invariant(seed: int) -> None:
+    Simulation(seed).run(20.0)

@@ -36,10 +36,9 @@ def test_simulated_faults_break_no_invariant_of_the_real_log(seed: int) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("first", range(1000, 3000, 100))
-def test_long_simulations_break_no_invariant_of_the_real_log(first: int) -> None:
-    for seed in range(first, first + 100):
-        run(seed, 5.0)
+@pytest.mark.seeds(30, first=1000)
+def test_long_simulations_break_no_invariant_of_the_real_log(seed: int) -> None:
+    run(seed, 5.0)
 
 
 def test_saved_states_make_no_entry_safe() -> None:

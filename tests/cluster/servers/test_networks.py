@@ -26,7 +26,7 @@ from tests.support.cluster.faults import (
 from tests.support.cluster.hosts import Host, Network, inside
 from tests.support.cluster.isolation_checker import Workload
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.long(split=True)
 
 
 FAULTS: list[Callable[[Host], None]] = [

@@ -23,7 +23,7 @@ from tests.support.cluster.servers import Server, are_equal, eventually, groups_
 from tests.support.indexes import column, plan_of
 from tests.support.released import BEFORE_GROUPS, NEWEST, WITH_GROUPS, Release, built
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.long(split=True)
 
 
 @pytest.fixture

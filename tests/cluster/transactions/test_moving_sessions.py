@@ -15,6 +15,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+import asyncpg
 import msgspec
 import psycopg
 import pymongo
@@ -216,7 +217,6 @@ def test_a_transaction_may_go_on_with_the_rows_of_other_nodes(link: Connection, 
 
 
 def test_asyncpg_follows_its_rows(nodes: list[Nearby], orgs: list[int]) -> None:
-    asyncpg = pytest.importorskip("asyncpg")
 
     async def work() -> list[int]:
         connection = await asyncpg.connect(f"postgresql://any@{nodes[0].address}/main")

@@ -43,14 +43,12 @@ def test_a_seed_gives_the_same_run_each_time() -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("first", range(1000, 2000, 100))
-def test_long_simulations_break_no_promise(first: int) -> None:
-    for seed in range(first, first + 100):
-        TransactionSimulation(seed).run(15.0)
+@pytest.mark.seeds(20, first=1000)
+def test_long_simulations_break_no_promise(seed: int) -> None:
+    TransactionSimulation(seed).run(15.0)
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("first", range(2000, 2300, 100))
-def test_long_simulations_with_splits_break_no_promise(first: int) -> None:
-    for seed in range(first, first + 100):
-        TransactionSimulation(seed, has_splits=True).run(10.0)
+@pytest.mark.seeds(20, first=2000)
+def test_long_simulations_with_splits_break_no_promise(seed: int) -> None:
+    TransactionSimulation(seed, has_splits=True).run(10.0)

@@ -15,6 +15,8 @@ from phantomdb.core.query.live.hub import ChangeStream
 from tests.support.server.served import shared_database
 from tests.support.tables.notes import SUB, ids, user
 
+pytestmark = pytest.mark.variants("workers")
+
 TASKS = f"""
     CREATE ROLE member REPLICATION; CREATE ROLE staff;
     CREATE TABLE membership (org integer, person text, PRIMARY KEY (org, person));

@@ -8,6 +8,8 @@ import pytest
 
 from tests.support.tables.notes import SHARING, ids, state_of, user
 
+pytestmark = pytest.mark.variants("workers")
+
 VIEWS = """CREATE VIEW titles AS SELECT id, title FROM note;
     CREATE VIEW own_titles WITH (security_invoker) AS SELECT id, title FROM note;
     CREATE VIEW readers AS SELECT note.id, reader FROM note JOIN share ON share.note = note.id;

@@ -47,7 +47,7 @@ def is_allowed(session: Any, text: str) -> bool:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [*range(6), *(pytest.param(seed, marks=pytest.mark.long) for seed in range(6, 40))])
+@pytest.mark.seeds(6)
 def test_a_statement_succeeds_exactly_if_the_report_lists_its_privilege(seed: int) -> None:
     with phantomdb.open(":memory:") as db:
         db.sql(OBJECTS + random_grants(Random(seed)))

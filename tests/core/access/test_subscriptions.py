@@ -10,6 +10,8 @@ import pytest
 from phantomdb.core.errors.statements import InsufficientPrivilege
 from tests.support.tables.notes import SHARING, SUB, error_of, user
 
+pytestmark = pytest.mark.variants("workers")
+
 WAIT_S = 60
 QUERIES = (
     "SELECT id, title FROM note ORDER BY id",

@@ -13,6 +13,8 @@ from phantomdb.core.errors.statements import QueryError
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
 
+pytestmark = pytest.mark.variants("sharded", "workers")
+
 TABLES = """
 CREATE TABLE town (id integer PRIMARY KEY, zip text UNIQUE, name text, boss integer REFERENCES town);
 CREATE COLLECTION people;

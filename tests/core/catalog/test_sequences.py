@@ -22,6 +22,8 @@ from phantomdb.core.errors.statements import NumericValueOutOfRange, SequenceLim
 from phantomdb.core.filesystems import MemoryFileSystem
 from tests.support.storage import disks
 
+pytestmark = pytest.mark.variants("workers")
+
 Opener = Callable[..., phantomdb.Database]
 
 PLAIN = Sequence(7, 2, "s")

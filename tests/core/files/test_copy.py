@@ -31,6 +31,8 @@ from phantomdb.core.files.loading import load as loading
 from phantomdb.core.files.loading.runs import SortedRuns
 from phantomdb.core.tables.agreement import check_tables
 
+pytestmark = pytest.mark.variants("sharded")
+
 
 @pytest.fixture
 def database(tmp_path: Path) -> Iterator[phantomdb.Database]:

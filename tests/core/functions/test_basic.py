@@ -15,6 +15,8 @@ from phantomdb.core.functions import registry
 from phantomdb.core.values import BIGINT, BOOL, INT, JSON, REAL, SMALLINT, TEXT, Interval, array, char, decimal
 from tests.support.query.function_calls import call, state_of
 
+pytestmark = pytest.mark.variants("lowest", "newest")
+
 D = Decimal
 
 

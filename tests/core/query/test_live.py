@@ -26,6 +26,8 @@ from phantomdb.core.query.planning.dependencies import dependencies_of
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.variants("sharded", "workers")
+
 QUERIES = {
     "by key": "SELECT * FROM item WHERE id = 3",
     "all": "SELECT id, a FROM item ORDER BY id",

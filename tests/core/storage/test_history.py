@@ -18,6 +18,8 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.feed import Batch, Change
 from phantomdb.core.storage.timestamps import moment_of, timestamp_of
 
+pytestmark = pytest.mark.variants("sharded")
+
 Opener = Callable[..., phantomdb.Database]
 
 

@@ -14,6 +14,8 @@ from phantomdb.core.database import Database
 from phantomdb.core.errors import RetryableConflict, StorageError
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
 
+pytestmark = pytest.mark.variants("workers")
+
 SMALL: dict[str, Any] = {
     "memtable_bytes": 256 << 10,
     "table_bytes": 64 << 10,

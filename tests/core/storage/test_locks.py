@@ -12,6 +12,8 @@ from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConfli
 from phantomdb.core.storage.locks import LockTable, Mode, Owner
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.variants("workers")
+
 LONG_S = 120.0  # never reached unless something is broken
 
 

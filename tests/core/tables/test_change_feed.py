@@ -14,6 +14,8 @@ import phantomdb
 from phantomdb.core.errors import FeedLost
 from phantomdb.core.errors.statements import UndefinedTable
 
+pytestmark = pytest.mark.variants("workers", "compacting")
+
 
 @pytest.fixture
 def kept(opened: Any) -> phantomdb.Database:

@@ -22,6 +22,8 @@ from phantomdb.frontends.document.paths import get
 from phantomdb.frontends.document.storage.documents import RowDocuments
 from tests.support.waiting import PATIENCE_S
 
+pytestmark = pytest.mark.variants("sharded", "compacting")
+
 
 @pytest.fixture
 def db() -> Iterator[phantomdb.Database]:

@@ -13,6 +13,8 @@ import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.document.pipelines import Aggregation
 
+pytestmark = pytest.mark.variants("compacting")
+
 COUNT = 700
 DAY = datetime.datetime(2024, 1, 1)
 MIXED = [None, "7", "x", 5.5, float("nan"), {"a": 1}, [], [1, 900], [[1, 900]], True, DAY]

@@ -14,6 +14,8 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.document.planning import plans
 from tests.support.documents.comparison import are_same
 
+pytestmark = pytest.mark.variants("no-shortcuts")
+
 LONGS = {"_id": Int64(1), "n": Int64(5), "zero": Int64(0), "at": {"ns": [Int64(-1), 2]}, "int": 5}
 
 

@@ -45,6 +45,8 @@ from phantomdb.server.node.mongo.node import WireNode
 from phantomdb.server.run import tls_context
 from tests.support.waiting import repeating, until
 
+pytestmark = pytest.mark.variants("no-shortcuts")
+
 SERVERS: dict[str, NodeServer] = {}  # by their addresses
 
 

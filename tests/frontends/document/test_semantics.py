@@ -11,6 +11,8 @@ from pymongo.errors import OperationFailure
 
 from tests.support.documents.comparison import are_same
 
+pytestmark = pytest.mark.variants("no-shortcuts", "sharded", "compacting")
+
 DAY = datetime.datetime(2020, 1, 1)
 
 

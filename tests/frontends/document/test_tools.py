@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import datetime
-import shutil
 import subprocess
 import uuid
 from collections.abc import Iterator
@@ -155,10 +154,7 @@ def test_mongoimport_reads_what_mongoexport_wrote(client: Any, url: str, tmp_pat
 
 
 @pytest.mark.long
-@pytest.mark.skipif(
-    not (shutil.which("javac") and all(map(Path.exists, DRIVER))),
-    reason="needs Debian's default-jdk-headless and libmongodb-java",
-)
+@pytest.mark.needs("java", "mongodb-java")
 def test_javas_driver_runs_its_program(client: Any, url: str) -> None:
     done = subprocess.run(
         ["java", "-cp", ":".join(map(str, DRIVER)), Path(__file__).with_name("Shop.java"), f"{url}/?retryWrites=true"],

@@ -21,6 +21,8 @@ from phantomdb.frontends.document.updates.operators import UPDATE_OPERATORS
 from phantomdb.frontends.document.values import MISSING
 from tests.support.documents.values import BSON_LEAVES, NAMES, documents
 
+pytestmark = pytest.mark.variants("sharded")
+
 CASES: list[tuple[dict[str, Any], Any, dict[str, Any]]] = [
     # fields
     ({"a": 1}, {"$set": {"a": 2, "b.c": 3, "d.0": 4}}, {"a": 2, "b": {"c": 3}, "d": {"0": 4}}),

@@ -15,6 +15,8 @@ from phantomdb.frontends.graphql.planning import compiler
 from phantomdb.frontends.graphql.schema.field_types import MANY_DOCUMENTS
 from tests.support.graphql import data_of, graphql_database
 
+pytestmark = pytest.mark.variants("lowest", "newest")
+
 QUERY = """query ($age: BigInt, $id: BigInt!) {
     person(where: {age: {gt: $age}}, orderBy: [{age: ASC}]) { _id name age tags }
     personById(_id: $id) { name } }"""

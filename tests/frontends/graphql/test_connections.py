@@ -9,6 +9,8 @@ import pytest
 
 from tests.support.graphql import codes_of, data_of, graphql_database
 
+pytestmark = pytest.mark.variants("lowest", "newest")
+
 ROWS = 60
 ORDERS = [
     "[]",

@@ -10,6 +10,8 @@ from graphql import print_schema
 import phantomdb
 from tests.support.graphql import Example, data_of, examples, graphql_database
 
+pytestmark = pytest.mark.variants("sharded")
+
 SETUP = """
 CREATE TYPE priority AS ENUM ('low', 'medium', 'high');
 CREATE TYPE state AS ENUM ('new', 'in progress');

@@ -11,6 +11,8 @@ import phantomdb
 from phantomdb.frontends.graphql.limits import Limits
 from tests.support.graphql import Example, codes_of, data_of, examples, graphql_database
 
+pytestmark = pytest.mark.variants("sharded")
+
 SETUP = """
 CREATE TYPE mood AS ENUM ('sad', 'glad');
 CREATE TYPE span AS (low integer, high integer);

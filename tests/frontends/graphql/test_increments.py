@@ -10,6 +10,8 @@ import pytest
 import phantomdb
 from tests.support.graphql import Example, codes_of, data_of, examples, graphql_database
 
+pytestmark = pytest.mark.variants("sharded")
+
 SETUP = """
 CREATE TABLE shop (id integer PRIMARY KEY);
 CREATE TABLE item (id integer PRIMARY KEY, shop_id integer REFERENCES shop, name text, stock smallint

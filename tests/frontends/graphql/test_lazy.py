@@ -11,6 +11,8 @@ from graphql import GraphQLObjectType, GraphQLSchema, print_schema, validate_sch
 import phantomdb
 from phantomdb import Database
 
+pytestmark = pytest.mark.variants("lowest", "newest")
+
 COUNT = 12
 
 

@@ -15,6 +15,8 @@ from phantomdb.frontends.graphql.limits import Limits
 from phantomdb.frontends.graphql.planning.compiler import Compiler
 from tests.support.graphql import FLIGHTS, data_of, graphql_database
 
+pytestmark = pytest.mark.variants("lowest", "newest")
+
 MORE = """
 ALTER TABLE flight ADD COLUMN note jsonb;
 CREATE TABLE task (id integer PRIMARY KEY, state text, tags text[], at timestamptz, share double precision,

@@ -10,6 +10,8 @@ import pytest
 import phantomdb
 from tests.support.graphql import Example, codes_of, data_of, examples, graphql_database
 
+pytestmark = pytest.mark.variants("no-shortcuts", "sharded", "compacting", "lowest", "newest")
+
 SCRIPT = """
 mutation { insertAirport(rows: [{code: "ORD", name: "O'Hare"}, {code: "BOS", name: "Logan", heightFt: 20}]) {
     code heightFt } }

@@ -12,6 +12,8 @@ import phantomdb
 from phantomdb.frontends.graphql.schema.names import field_name, spelled, type_name
 from tests.support.graphql import data_of, graphql_database
 
+pytestmark = pytest.mark.variants("lowest", "newest")
+
 
 @pytest.mark.parametrize(
     ("name", "expected"),

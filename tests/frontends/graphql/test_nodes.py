@@ -5,11 +5,14 @@ from __future__ import annotations
 import datetime
 from typing import Any
 
+import pytest
 from bson import ObjectId
 
 import phantomdb
 from phantomdb.frontends.graphql.planning.slots import pack
 from tests.support.graphql import codes_of, data_of, graphql_database
+
+pytestmark = pytest.mark.variants("lowest", "newest")
 
 NODE = "query ($id: ID!) { node(id: $id) { __typename _nodeId ...Thing } } fragment Thing on %s { %s }"
 

@@ -12,6 +12,8 @@ from graphql import print_type
 import phantomdb
 from tests.support.graphql import Example, data_of, examples, graphql_database
 
+pytestmark = pytest.mark.variants("lowest", "newest")
+
 ADDRESS = {
     "bsonType": "object",
     "properties": {

@@ -14,6 +14,8 @@ import phantomdb
 from phantomdb.core.storage.timestamps import moment_of
 from tests.support.graphql import Example, codes_of, data_of, examples, graphql_database
 
+pytestmark = pytest.mark.variants("no-shortcuts", "sharded", "compacting", "lowest", "newest")
+
 SCRIPT = """
 { airline { code name } }
 -> {"airline": [{"code": "AA", "name": "American"}, {"code": "UA", "name": "United"},

@@ -9,6 +9,8 @@ import pytest
 import phantomdb
 from tests.support.graphql import codes_of, data_of, graphql_database
 
+pytestmark = pytest.mark.variants("sharded", "lowest", "newest")
+
 SHOP = """
 CREATE TABLE region (id integer PRIMARY KEY, name text);
 CREATE TABLE customer (id integer PRIMARY KEY, name text, region_id integer REFERENCES region);

@@ -18,6 +18,8 @@ from phantomdb.frontends.graphql.fields.resolvers import Context
 from phantomdb.frontends.graphql.limits import Limits
 from tests.support.graphql import Example, codes_of, data_of, examples, graphql_database
 
+pytestmark = pytest.mark.variants("lowest", "newest")
+
 ERRORS = """
 { flight { id }
 ! GRAPHQL_PARSE_FAILED []

@@ -12,6 +12,8 @@ from graphql import get_introspection_query, print_schema, validate_schema
 import phantomdb
 from tests.support.graphql import Example, data_of, examples, graphql_database
 
+pytestmark = pytest.mark.variants("sharded")
+
 SETUP = """
 CREATE ROLE member; CREATE ROLE nobody;
 CREATE FUNCTION me() RETURNS text LANGUAGE sql STABLE

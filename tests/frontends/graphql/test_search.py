@@ -14,7 +14,7 @@ import phantomdb
 from phantomdb.frontends.graphql.limits import Limits
 from tests.support.graphql import Example, codes_of, data_of, examples, graphql_database
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.variants("sharded")]
 
 TABLES = """
 CREATE EXTENSION vector;

@@ -12,6 +12,8 @@ import pytest
 from phantomdb.core.errors.statements import QueryError
 from tests.support.graphql import data_of, graphql_database
 
+pytestmark = pytest.mark.variants("sharded", "compacting", "lowest", "newest")
+
 LISTS = {
     "where": "(where: {miles: {gt: 1000}}, orderBy: [{miles: DESC}], limit: 3) { id miles }",
     "nested": '(where: {airlineByAirlineCode: {name: {ne: "American"}}}) { id airlineByAirlineCode { name }'

@@ -9,6 +9,8 @@ import pytest
 import phantomdb
 from tests.support.graphql import FLIGHTS, Example, data_of, examples, graphql_database
 
+pytestmark = pytest.mark.variants("sharded")
+
 VIEWS = """
 CREATE VIEW long_flight AS SELECT id, airline_code AS carrier_id, miles FROM flight WHERE miles > 2000;
 CREATE VIEW seats AS SELECT flight_id, count(*)::integer AS taken FROM booking GROUP BY flight_id;

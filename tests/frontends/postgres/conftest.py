@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
 from pathlib import Path
@@ -13,7 +12,7 @@ import pytest
 
 import phantomdb
 from phantomdb.server.admission.admission import Admission
-from tests.support.postgresql.server import PostgresServer, folder_of_programs
+from tests.support.postgresql.server import PostgresServer, needed_programs
 from tests.support.postgresql.wire import Wire, query, served
 
 
@@ -72,11 +71,7 @@ def wire(port: int) -> Iterator[Wire]:
 @pytest.fixture(scope="session")
 def programs() -> Path:
     """The folder of psql and pgbench."""
-    folder = folder_of_programs()
-    if folder is None:
-        (pytest.fail if os.environ.get("CI") else pytest.skip)("no PostgreSQL here: apt-get install postgresql")
-    assert folder is not None
-    return folder
+    return needed_programs()
 
 
 @pytest.fixture(scope="session")

@@ -34,6 +34,8 @@ from tests.support.postgresql.wire import (
 )
 from tests.support.waiting import PATIENCE_S, until
 
+pytestmark = pytest.mark.variants("workers")
+
 Connect = Callable[..., psycopg.Connection[Any]]
 SETUP = "CREATE TABLE t (id integer PRIMARY KEY, n integer CHECK (n < 1000)); INSERT INTO t VALUES (1, 0), (2, 0)"
 READ, ADD = "SELECT n FROM t WHERE id = {}", "UPDATE t SET n = n + {} WHERE id = {}"

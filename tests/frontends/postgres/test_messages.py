@@ -26,6 +26,8 @@ from tests.support.postgresql.wire import (
     texts,
 )
 
+pytestmark = pytest.mark.variants("workers")
+
 SETUP = """CREATE TABLE t (id integer PRIMARY KEY, name text, price numeric(6, 2));
            INSERT INTO t VALUES (1, 'one', 1.5), (2, 'two', NULL), (3, 'drei ü', 3)"""
 ALL, COUNT, BEGIN = "SELECT id FROM t ORDER BY id", query("SELECT count(*) FROM t"), query("BEGIN")

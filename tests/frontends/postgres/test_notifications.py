@@ -22,6 +22,8 @@ from phantomdb.server.listening import listen
 from phantomdb.server.node.loop import NodeServer
 from tests.support.waiting import PATIENCE_S
 
+pytestmark = pytest.mark.variants("workers")
+
 Connect = Callable[..., psycopg.Connection[Any]]
 
 

@@ -23,6 +23,7 @@ COMMANDS = {
 
 
 @pytest.mark.long
+@pytest.mark.needs("node")
 @pytest.mark.sample
 def test_the_example_of_each_client_runs(db: phantomdb.Database, port: int, programs: Path, tmp_path: Path) -> None:
     subprocess.run(

@@ -45,7 +45,6 @@ connection.creation.destroy_test_db("shop", verbosity=0)
 
 @pytest.mark.slow
 def test_django_migrates_as_its_user(db: phantomdb.Database, port: int) -> None:
-    pytest.importorskip("django")
     db.sql(TUTORIAL)
     subprocess.run([sys.executable, "-c", DJANGO, str(port)], check=True)
     owners = db.session("shop").sql("SELECT DISTINCT tableowner FROM pg_tables WHERE schemaname = 'public'")

@@ -35,7 +35,7 @@ OF_ASYNCPG = [
 ]
 Run = Callable[..., int]
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.long(split=True)
 
 
 @pytest.fixture(scope="module")

@@ -17,6 +17,8 @@ from phantomdb.server.node.mongo.peer import WirePeer
 from tests.support.postgresql.wire import SYNC, Wire, bind, execute, letters, message, parse, query, served
 from tests.support.waiting import PATIENCE_S, until
 
+pytestmark = pytest.mark.variants("workers")
+
 Connect = Callable[..., psycopg.Connection[Any]]
 
 

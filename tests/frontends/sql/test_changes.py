@@ -20,6 +20,8 @@ from phantomdb.core.errors.statements import (
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
 
+pytestmark = pytest.mark.variants("no-shortcuts", "sharded", "compacting")
+
 
 @pytest.fixture
 def sql() -> Iterator[SqlSession]:

@@ -13,6 +13,8 @@ from phantomdb.core.errors.statements import QueryError
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
 
+pytestmark = pytest.mark.variants("no-shortcuts", "sharded")
+
 PEOPLE = """
 CREATE COLLECTION people;
 CREATE INDEX people_age ON people (age);

@@ -15,6 +15,8 @@ from phantomdb.core.access.rows import GuardedRows
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import UndefinedColumn
 
+pytestmark = pytest.mark.variants("sharded")
+
 
 @pytest.fixture
 def db() -> Iterator[phantomdb.Database]:

@@ -16,6 +16,8 @@ from phantomdb.core import context
 from phantomdb.core.query.fast.attempts import QueryAttempt
 from phantomdb.core.query.sessions.session import Session
 
+pytestmark = pytest.mark.variants("sharded")
+
 FUNCTION = "CREATE OR REPLACE FUNCTION f(x integer) RETURNS integer LANGUAGE plpgsql AS $$ BEGIN {}; END $$"
 
 

@@ -11,6 +11,8 @@ from phantomdb.core.errors.statements import ForeignKeyViolation, UniqueViolatio
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.fast.control import Control
 
+pytestmark = pytest.mark.variants("sharded")
+
 
 def test_fast_control_statements_give_the_same_tags_notices_and_errors() -> None:
     with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:

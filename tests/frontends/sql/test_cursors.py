@@ -12,6 +12,8 @@ from phantomdb.core.query.result import stored
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
 
+pytestmark = pytest.mark.variants("compacting")
+
 
 @pytest.fixture
 def sql() -> Iterator[SqlSession]:

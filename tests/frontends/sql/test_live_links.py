@@ -11,6 +11,8 @@ import phantomdb
 from phantomdb.core.query.live.queries import LiveResult
 from phantomdb.core.query.planning import links
 
+pytestmark = pytest.mark.variants("sharded")
+
 SETUP = """
 CREATE TABLE person (id integer PRIMARY KEY, name text);
 CREATE TABLE note (id integer PRIMARY KEY, owner integer, editor bigint, title text);

@@ -17,6 +17,8 @@ from phantomdb.core.storage.transactions import Isolation
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
 
+pytestmark = pytest.mark.variants("sharded", "compacting")
+
 SETUP = """
 CREATE TABLE job (id integer PRIMARY KEY, state text);
 CREATE TABLE part (id integer PRIMARY KEY, job integer, weight integer);

@@ -8,6 +8,8 @@ import pytest
 
 import phantomdb
 
+pytestmark = pytest.mark.variants("sharded")
+
 ORDERS = [f"n {direction} NULLS {end}" for direction in ("ASC", "DESC") for end in ("FIRST", "LAST")]
 
 

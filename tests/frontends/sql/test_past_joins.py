@@ -8,6 +8,8 @@ import pytest
 
 import phantomdb
 
+pytestmark = pytest.mark.variants("sharded")
+
 
 @pytest.fixture
 def db() -> Iterator[phantomdb.Database]:

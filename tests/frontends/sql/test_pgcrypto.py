@@ -10,6 +10,8 @@ import pytest
 
 import phantomdb
 
+pytestmark = pytest.mark.variants("sharded")
+
 
 @pytest.fixture(scope="module")
 def db() -> Iterator[phantomdb.Database]:

@@ -14,6 +14,8 @@ from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
 from tests.support.sql.queries import QUERIES
 
+pytestmark = pytest.mark.variants("sharded", "lowest", "newest")
+
 
 @pytest.fixture(scope="module")
 def sql() -> Iterator[SqlSession]:

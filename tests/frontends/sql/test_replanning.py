@@ -12,6 +12,8 @@ from phantomdb.core.query.fast.queries import FastQuery
 from phantomdb.core.query.planning import statistics
 from phantomdb.frontends.sql.frontend import SqlSession
 
+pytestmark = pytest.mark.variants("sharded")
+
 
 @pytest.fixture
 def sql() -> Iterator[SqlSession]:

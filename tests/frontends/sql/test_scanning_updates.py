@@ -10,7 +10,7 @@ import phantomdb
 from phantomdb.core.errors.statements import CheckViolation, DivisionByZero, NotNullViolation
 from phantomdb.core.query.sessions.methods import ProgramSession
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.variants("sharded")]
 
 
 @pytest.fixture(params=[40, 6000], ids=["fast", "general"])

@@ -9,6 +9,8 @@ import pytest
 
 import phantomdb
 
+pytestmark = pytest.mark.variants("sharded")
+
 FULL, EMPTY = {"a": 1, "b": "x"}, {"a": None, "b": None}
 NUMBERS, ON = "generate_series(1, 3) i", "ON coalesce(n.a, 2) = i"
 

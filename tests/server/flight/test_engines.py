@@ -9,7 +9,7 @@ import pytest
 from tests.support.server.flight import ACCOUNTS, ROOT, SPARK_JOB, TOTAL, run, transfers
 from tests.support.server.protocols import Server
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.long(split=True)
 in_ci = pytest.mark.sample
 
 

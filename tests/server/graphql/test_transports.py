@@ -26,6 +26,8 @@ from tests.support.graphql import FLIGHTS
 from tests.support.server.served import Client, served
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.variants("lowest", "newest")
+
 JSON, RESPONSE = "application/json", "application/graphql-response+json"
 INIT = {"type": "connection_init"}
 

@@ -22,7 +22,7 @@ from schemathesis.specs.openapi.checks import content_type_conformance, response
 
 from tests.support.server.served import ITEMS, Client, served
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.long(split=True)
 
 REFUSED_FOR_NOW = {503, 504}  # too much work, or too long: right answers to some statements
 CHECKS = [content_type_conformance, response_schema_conformance]

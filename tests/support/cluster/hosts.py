@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
 import signal
 import subprocess
 import sys
@@ -17,12 +16,11 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-import pytest
-
 from phantomdb.core.roles import Role
 from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.server.keys import add
 from tests.support.cluster.servers import eventually
+from tests.support.needs import missing, need
 from tests.support.paths import environment
 
 UNSHARE = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
@@ -34,16 +32,14 @@ _SHAPE = "root tbf rate {} burst 32k latency {}"
 
 def inside(scenario: Callable[..., None], folder: Path, *arguments: object) -> None:
     """Call scenario(folder, *arguments) in new namespaces, or skip the test where there are none."""
-    for program in ("unshare", "nsenter", "ip", "tc", "nft"):
-        if not shutil.which(program):
-            pytest.skip(f"it needs {program}; on Debian: apt-get install util-linux iproute2 nftables")
+    need("namespaces")
     needs = (
         "ip link add name switch type bridge; ip link add type veth; "
         f"tc qdisc add dev switch {_SHAPE.format('1mbit', '1ms')}; nft '{_FILTER}'"
     )
     probe = subprocess.run([*UNSHARE, "sh", "-ec", needs], capture_output=True, text=True, check=False)
     if probe.returncode:
-        pytest.skip(f"this machine makes no network of namespaces: {probe.stderr.strip()}")
+        missing(f"the right to make a network of namespaces: {probe.stderr.strip()}")
     program = (
         f"import pathlib, {scenario.__module__} as module\n"
         f"module.{scenario.__name__}(pathlib.Path({str(folder)!r}), *{arguments!r})"

@@ -14,6 +14,7 @@ from typing import Any
 import psycopg
 
 from tests.support.installing import from_conda_forge
+from tests.support.needs import missing, need
 
 _DEBIAN = Path("/usr/lib/postgresql")
 # texts are sorted by code point, as ours are, and have upper and lower case beyond ASCII
@@ -36,6 +37,12 @@ def folder_of_programs() -> Path | None:
     if found := shutil.which("initdb"):
         folders.append(Path(found).resolve().parent)
     return next((folder for folder in folders if (folder / "initdb").exists() and (folder / "postgres").exists()), None)
+
+
+def needed_programs() -> Path:
+    """folder_of_programs() for a test."""
+    need("postgresql")
+    return folder_of_programs() or missing("PostgreSQL's server beside its initdb")
 
 
 def folder_with_pgvector() -> Path | None:

@@ -9,6 +9,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from tests.support.needs import need
+
 BAD = "<img src=x onerror=document.title='hit'>"
 SETUP = f"""
 CREATE TABLE airline (carrier text PRIMARY KEY, name text NOT NULL);
@@ -31,8 +33,8 @@ class Browser:
         from selenium import webdriver
         from selenium.webdriver.common.keys import Keys
 
+        need("chromium")
         chromium, driver = shutil.which("chromium"), shutil.which("chromedriver")
-        assert chromium and driver, "apt-get install chromium chromium-driver"
         options = webdriver.ChromeOptions()
         options.binary_location = chromium
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})

@@ -15,6 +15,7 @@ from typing import Any
 
 from adbc_driver_flightsql import dbapi
 
+from tests.support.needs import missing, need
 from tests.support.paths import ROOT
 from tests.support.waiting import PATIENCE_S, until
 
@@ -74,7 +75,9 @@ def run(program: Path, *arguments: str, engine: str = "", **variables: str) -> s
     """What it prints. `engine`: a package of `make engines` that it needs."""
     if engine:
         folder = Path(os.environ.get("PHANTOMDB_ENGINES", ROOT / "build" / "engines"), engine)
-        assert folder.is_dir(), "make engines"
+        need("installation")
+        if not folder.is_dir():
+            missing("what `make engines` installs")
         variables["PYTHONPATH"] = os.pathsep.join(filter(None, [str(folder), os.environ.get("PYTHONPATH")]))
     done = subprocess.run(
         [sys.executable, program, *arguments],

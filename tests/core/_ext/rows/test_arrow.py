@@ -32,7 +32,7 @@ from phantomdb.core.errors import CorruptionError, InvalidArgument, RetryableCon
 from phantomdb.core.values import Interval, Kind
 from tests.support.tables.values import SCALARS, TEXTS
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.variants("lowest", "newest")]
 
 UTC = datetime.UTC
 PREFIX = b"t\0\0\0\1"

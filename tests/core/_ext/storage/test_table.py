@@ -24,6 +24,8 @@ from phantomdb.core._ext.storage.sstable.file import TableFile
 from phantomdb.core._ext.storage.sstable.table import TableCacheHandle, TableHandle
 from phantomdb.core._ext.storage.sstable.writer import write_table
 
+pytestmark = pytest.mark.variants("lowest", "newest")
+
 PUT, DELETE, POINTER = 0, 1, 2
 NEWEST = 2**64 - 1
 Entry = tuple[bytes, int, int, bytes]

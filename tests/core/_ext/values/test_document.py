@@ -18,6 +18,8 @@ from phantomdb.core.errors import CorruptionError, LimitExceeded
 from phantomdb.core.values import Interval
 from tests.support.tables.values import DECIMALS, DOCUMENTS, INTERVALS, TEXTS, same
 
+pytestmark = pytest.mark.variants("no-shortcuts", "sharded", "lowest", "newest")
+
 JSON_VALUES = st.recursive(
     st.none()
     | st.booleans()

@@ -267,7 +267,7 @@ def checked_history(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
 
 
 @pytest.mark.usefixtures("eager")
-@pytest.mark.parametrize("seed", [*range(6), *(pytest.param(seed, marks=pytest.mark.long) for seed in range(6, 100))])
+@pytest.mark.seeds(6)
 def test_any_history_gives_the_answers_of_the_row_executor(
     seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -278,7 +278,7 @@ def test_any_history_gives_the_answers_of_the_row_executor(
 
 
 @pytest.mark.usefixtures("eager")
-@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 20))])
+@pytest.mark.seeds(1, first=1)
 def test_any_history_of_a_spread_table_gives_the_answers_of_the_row_executor(
     seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -303,7 +303,7 @@ BY_STATISTICS = (
 
 
 @pytest.mark.usefixtures("eager")
-@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 20))])
+@pytest.mark.seeds(1)
 @pytest.mark.own_store("counts the versions of a copy that outlives a close")
 def test_statistics_of_row_groups_give_no_stale_answer(
     seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

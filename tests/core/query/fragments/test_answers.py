@@ -14,10 +14,9 @@ from tests.support.postgresql.random_statements import Queries
 from tests.support.query.fragments import TenantQueries, Twins, twins_of
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("eager")]
-SEEDS = [0, *[pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 5)]]
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.seeds(1)
 def test_joins_and_subqueries_by_the_tenant_and_beside_it(shop: Twins, seed: int) -> None:
     queries, in_groups = TenantQueries(random.Random(seed)), 0
     for _ in range(400 if seed else 60):
@@ -31,7 +30,7 @@ def test_joins_and_subqueries_by_the_tenant_and_beside_it(shop: Twins, seed: int
 
 
 @pytest.mark.parametrize("is_for_vector", [False, True])
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.seeds(1)
 def test_values_of_all_types_and_errors(seed: int, is_for_vector: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     if is_for_vector:
         monkeypatch.setattr(executor, "MOST_COST", 0.0)

@@ -116,7 +116,7 @@ def test_a_serializable_report_conflicts_with_a_new_child(
         small.sharded.session().sql("INSERT INTO item VALUES (-1, ?, 7)", [tenant])
 
 
-@pytest.mark.parametrize("seed", [0, *[pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 3)]])
+@pytest.mark.seeds(1)
 def test_random_queries_answer_as_on_tables_that_are_not_sharded(small: Twins, seed: int) -> None:
     queries = TenantQueries(random.Random(seed))
     for _ in range(400 if seed else 60):

@@ -18,7 +18,10 @@ CHILDREN = "ARRAY(SELECT id FROM job WHERE parents @> ARRAY[j.id])"
 PAGE = f"SELECT id, {CHILDREN}, count(*) OVER () FROM job j ORDER BY id DESC LIMIT 2"
 RANKS = "SELECT id, (SELECT count(*) FROM job WHERE n < j.n) AS rank FROM job j ORDER BY -n LIMIT 3 OFFSET 1"
 
-pytestmark = pytest.mark.one_worker("looks at the plans of tables that are not sharded")
+pytestmark = [
+    pytest.mark.one_worker("looks at the plans of tables that are not sharded"),
+    pytest.mark.variants("sharded"),
+]
 
 
 @pytest.fixture(scope="module")

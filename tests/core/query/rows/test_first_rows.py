@@ -9,6 +9,8 @@ import pytest
 import phantomdb
 from phantomdb.core.query.rows import scans
 
+pytestmark = pytest.mark.variants("sharded")
+
 TABLES = """
 CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
 CREATE TABLE author (id int PRIMARY KEY, name text, land int);

@@ -8,6 +8,8 @@ import pytest
 import phantomdb
 from phantomdb.core.query.fast import prepared
 
+pytestmark = pytest.mark.variants("sharded")
+
 TABLES = """
 CREATE TYPE state AS ENUM ('new', 'retry', 'active', 'done');
 CREATE TABLE job (id int PRIMARY KEY, state state, queue text, priority int, due float8, is_visible bool, note text);

@@ -66,6 +66,8 @@ from tests.support.query.plans import (
     values,
 )
 
+pytestmark = pytest.mark.variants("lowest", "newest")
+
 
 @pytest.fixture
 def executor() -> Iterator[VectorExecutor]:

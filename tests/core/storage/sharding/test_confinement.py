@@ -324,7 +324,7 @@ def answers(db: phantomdb.Database, isolation: str, texts: list[str]) -> Iterato
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [*range(2), *[pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 24)]])
+@pytest.mark.seeds(2)
 def test_random_histories_answer_as_on_tables_that_are_not_sharded(db: phantomdb.Database, seed: int) -> None:
     rng = random.Random(seed)
     action = [DEFERRED, "ON DELETE CASCADE ON UPDATE CASCADE", "", "ON DELETE SET NULL " + DEFERRED][seed % 4]

@@ -283,6 +283,6 @@ def walk(stack: ExitStack, seed: int, steps: int) -> None:
         node.db.verify()
 
 
-@pytest.mark.parametrize("seed", [*range(4), *(pytest.param(seed, marks=pytest.mark.long) for seed in range(4, 200))])
+@pytest.mark.seeds(4)
 def test_any_order_of_events_keeps_late_versions_right(stack: ExitStack, seed: int) -> None:
     walk(stack, seed, 120)

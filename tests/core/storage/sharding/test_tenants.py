@@ -254,7 +254,7 @@ EVERYTHING = ["TABLE task", "TABLE remark", "TABLE log"]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [*range(3), *[pytest.param(seed, marks=pytest.mark.long) for seed in range(3, 45)]])
+@pytest.mark.seeds(3)
 def test_random_statements_answer_as_on_tables_that_are_not_sharded(
     db: phantomdb.Database, reference: phantomdb.Database, seed: int
 ) -> None:

@@ -14,6 +14,8 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.document import pipelines
 from phantomdb.frontends.document.planning import plans
 
+pytestmark = pytest.mark.variants("sharded")
+
 MATCH = {"$match": {"amount": {"$gte": 3}}}
 JOIN: list[dict[str, Any]] = [
     {"$lookup": {"from": "town", "localField": "town", "foreignField": "_id", "as": "town"}},

@@ -19,6 +19,8 @@ from phantomdb.frontends.document.stages.accumulators import ACCUMULATORS, UNSUP
 from phantomdb.frontends.document.stages.compiler import STAGES, UNSUPPORTED, Context, compile_pipeline, leading_filter
 from tests.support.documents.values import BSON_LEAVES, documents
 
+pytestmark = pytest.mark.variants("sharded")
+
 SALES: list[dict[str, Any]] = [
     {"_id": 1, "item": "abc", "price": 10, "quantity": 2, "date": datetime.datetime(2014, 1, 1, 8), "tags": ["x", "y"]},
     {"_id": 2, "item": "jkl", "price": 20, "quantity": 1, "date": datetime.datetime(2014, 2, 3, 9), "tags": []},

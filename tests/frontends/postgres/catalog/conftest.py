@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -10,19 +9,13 @@ import pytest
 
 import phantomdb
 from tests.support.postgresql.both_servers import Both, Server
-from tests.support.postgresql.server import PostgresServer, folder_of_programs
+from tests.support.postgresql.server import PostgresServer, needed_programs
 from tests.support.postgresql.wire import served
 
 
 @pytest.fixture(scope="session")
 def programs() -> Path:
-    folder = folder_of_programs()
-    if folder is None:
-        (pytest.fail if os.environ.get("CI") else pytest.skip)(
-            "no PostgreSQL here (on Debian: apt-get install postgresql)"
-        )
-    assert folder is not None
-    return folder
+    return needed_programs()
 
 
 @pytest.fixture(scope="package")

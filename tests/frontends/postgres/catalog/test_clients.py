@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
-import shutil
 import subprocess
 from pathlib import Path
 from xml.etree import ElementTree
@@ -13,6 +11,7 @@ import asyncpg
 import pytest
 import yaml
 
+from tests.support.needs import need
 from tests.support.paths import ROOT
 from tests.support.postgresql.both_servers import SCRIPTS, Both, Server, script
 
@@ -42,8 +41,7 @@ def test_psql_prints_what_it_prints_for_postgresql(both: Both, name: str) -> Non
 
 
 def java(source: Path, *arguments: str) -> list[str]:
-    if not (DRIVER.exists() and shutil.which("javac")):
-        (pytest.fail if os.environ.get("CI") else pytest.skip)("needs default-jdk-headless, libpostgresql-jdbc-java")
+    need("java", "jdbc")
     return subprocess.run(
         ["java", "-XX:TieredStopAtLevel=1", "-cp", DRIVER, source, *arguments],
         capture_output=True,

@@ -73,7 +73,7 @@ def test_a_django_project_migrates_and_runs(port: int) -> None:
     assert done.returncode == 0, done.stderr
 
 
-@pytest.mark.long
+@pytest.mark.long(split=True)
 @pytest.mark.parametrize(
     "labels, least",
     [

@@ -12,6 +12,8 @@ from phantomdb.core.errors import statements as e
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
 
+pytestmark = pytest.mark.variants("sharded")
+
 SETUP = """
 CREATE TABLE parent (id integer PRIMARY KEY, name varchar(5) NOT NULL UNIQUE DEFAULT 'x',
                      price numeric(5,2) CHECK (price > 0), number serial, twice integer);

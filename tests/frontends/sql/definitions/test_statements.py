@@ -21,6 +21,8 @@ from phantomdb.frontends.sql.definitions.steps import Clear, Restart
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.definitions import Sql
 
+pytestmark = pytest.mark.variants("sharded")
+
 
 def state_of(sql: Sql, text: str) -> str:
     """The SQLSTATE of the error."""

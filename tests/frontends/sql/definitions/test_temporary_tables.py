@@ -17,6 +17,8 @@ from phantomdb.core.errors import statements as e
 from phantomdb.core.roles import Role
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.variants("compacting")
+
 
 @pytest.fixture
 def db(tmp_path: Path) -> Iterator[phantomdb.Database]:

@@ -14,6 +14,8 @@ from phantomdb.core.errors.statements import CheckViolation, FeatureNotSupported
 from phantomdb.core.tables import work
 from tests.support.paths import TESTS
 
+pytestmark = pytest.mark.variants("sharded")
+
 NOTES = """
     CREATE TYPE priority AS ENUM ('low', 'medium', 'high');
     CREATE FUNCTION token(n int) RETURNS text IMMUTABLE LANGUAGE plpgsql AS $$ DECLARE t text := ''; BEGIN

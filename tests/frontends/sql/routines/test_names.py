@@ -7,6 +7,8 @@ import pytest
 import phantomdb
 from phantomdb.core.errors.statements import AmbiguousColumn
 
+pytestmark = pytest.mark.variants("sharded")
+
 ACCOUNTS = "CREATE TABLE account (id int PRIMARY KEY, balance int); INSERT INTO account VALUES (1, 10), (2, 30)"
 
 

@@ -16,6 +16,8 @@ from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.waiting import lock_waiters, until
 
+pytestmark = pytest.mark.variants("no-shortcuts", "sharded")
+
 LEVELS = ("read committed", "repeatable read", "serializable")
 BOOKINGS = """
     CREATE TABLE show (id int PRIMARY KEY, seats int); INSERT INTO show VALUES (1, 1);

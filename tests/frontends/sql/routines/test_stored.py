@@ -12,6 +12,8 @@ import phantomdb
 from phantomdb.core.errors.statements import CheckViolation
 from tests.support.paths import TESTS
 
+pytestmark = pytest.mark.variants("sharded")
+
 SAMPLE = TESTS / "samples" / "routines-799e944.tar.xz"
 
 

@@ -14,6 +14,8 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.plans import plan
 from phantomdb.core.values import BOOL, INT
 
+pytestmark = pytest.mark.variants("no-shortcuts", "sharded", "compacting")
+
 FUNCTION = "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN {} END $$"
 TRIGGER = "CREATE TRIGGER x {} ON t FOR EACH ROW EXECUTE FUNCTION f()"
 STORED = (

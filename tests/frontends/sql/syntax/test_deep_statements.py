@@ -11,6 +11,8 @@ import pytest
 import phantomdb
 from phantomdb.core._ext.text.deep_calls import call_on_stack
 
+pytestmark = pytest.mark.variants("sharded")
+
 # A crash must not end the tests, so a child runs the statements: in a thread, whose small stack shows it sooner.
 PROGRAM = """
 import threading, phantomdb

@@ -1,4 +1,4 @@
-"""100,000 damaged statements, the same in each run: see tests/support/sql/statements.py."""
+"""Thousands of damaged statements for each seed: see tests/support/sql/statements.py."""
 
 from __future__ import annotations
 
@@ -10,12 +10,10 @@ from tests.support.sql.statements import Target, fuzz
 
 pytestmark = pytest.mark.long
 
-RUNS, STATEMENTS_PER_RUN = 20, 5000
+STATEMENTS_PER_RUN = 5000
 
 
-@pytest.mark.parametrize(
-    "seed", [pytest.param(seed, marks=[pytest.mark.sample] if seed == 2 else []) for seed in range(2, RUNS + 2)]
-)
+@pytest.mark.seeds(3, first=2)
 def test_many_damaged_statements_do_no_harm(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     target = Target()

@@ -11,6 +11,8 @@ import phantomdb
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import FeatureNotSupported, ProgramLimitExceeded, QueryError, UndefinedColumn
 
+pytestmark = pytest.mark.variants("sharded")
+
 
 @pytest.fixture
 def db() -> Iterator[phantomdb.Database]:
