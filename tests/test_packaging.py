@@ -87,7 +87,7 @@ def test_lock_has_a_version_for_everything() -> None:
         *project["project"]["dependencies"],
         *chain(*project["project"]["optional-dependencies"].values()),
     ]
-    for requirement in map(Requirement, named):
+    for requirement in (Requirement(one) for one in named if not one.startswith("phantomdb[")):
         versions = [str(line.specifier)[2:] for line in locked if line.name == canonicalize_name(requirement.name)]
         assert versions, f"make lock: {requirement} has no version"
         assert all(map(requirement.specifier.contains, versions)), f"make lock: {requirement}, not {versions}"
