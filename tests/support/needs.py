@@ -38,8 +38,13 @@ NEEDS = {
     "redis-cli": Need("redis-cli", "redis-tools"),
     "sqlite3": Need("sqlite3", "sqlite3"),
     "clang": Need("clang", "clang", is_in_ci=False),
+    "dictionary": Need("/usr/share/dictd/gcide.dict.dz", "dict-gcide", is_in_ci=False),
+    "etcd": Need(
+        "etcd go /usr/share/gocode/src/go.etcd.io", "etcd-server golang-go golang-etcd-server-dev", is_in_ci=False
+    ),
     "qemu": Need("qemu-aarch64 qemu-x86_64", "qemu-user", is_in_ci=False),
     "ruby": Need("ruby", "ruby ruby-activerecord ruby-pg", is_in_ci=False),
+    "valgrind": Need("valgrind", "valgrind", is_in_ci=False),
     # What a fresh clone must first compile for minutes, or install without a lock file, or only `make soak` installs.
     "installation": Need(is_in_ci=False),
 }
