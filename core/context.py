@@ -116,6 +116,9 @@ class Configuration(Protocol):
         """Changes a setting, or with None resets it, and returns its new value. May raise UndefinedObject,
         InvalidParameterValue or FeatureNotSupported."""
 
+    def start_with(self, stored: Mapping[str, str]) -> None:
+        """Takes the settings of ALTER DATABASE and ALTER ROLE, in place of any that it has started with before."""
+
     def listed(self, table: str) -> Iterable[Mapping[str, object]]:
         """The rows of pg_cursors or pg_prepared_statements."""
 
@@ -181,6 +184,12 @@ def caller() -> tuple[Any, Any] | None:
     if not isinstance(context, StatementContext):
         raise GiveUp
     return context.caller
+
+
+def warn(text: str) -> None:
+    """Adds a warning to the notices of the running statement, once. A fast statement has none, and gives up."""
+    if (running := caller()) is not None:
+        running[0].warn(text)
 
 
 def whole() -> StatementContext:

@@ -62,18 +62,19 @@ class Transaction(KeyTransaction):
     def commit(self) -> int:
         """Applies all writes at once and returns the commit timestamp. Raises RetryableConflict after a conflict, and
         IntegrityViolation if a deferred constraint is violated; the transaction is then rolled back."""
-        session, self._session = self._session, None
+        session, self._session, is_committed = self._session, None, False
         try:
             if session is not None:
                 session.check_deferred()
             timestamp = self.holder.commit()
+            is_committed = True
         except BaseException:
             self.core.rollback()
             raise
         finally:
             self.term.locks.release_all(self.holder)
             if session is not None:
-                later = self._leave(session)
+                later = self._leave(session, is_committed)
         if session is not None:
             session.build(later)
         self._use = None
@@ -88,9 +89,9 @@ class Transaction(KeyTransaction):
             self._session = None
         self._use = None
 
-    def _leave(self, session: Session) -> list[BuildIndex]:
+    def _leave(self, session: Session, is_committed: bool = False) -> list[BuildIndex]:
         try:
-            return session.leave()
+            return session.leave(is_committed)
         finally:
             if self._ended is not None:
                 session.transaction_state.end_for_good(self._ended)
@@ -138,6 +139,7 @@ class Transaction(KeyTransaction):
         self.core.check_open()
         if self._session is None:
             session = self._instance.session()
+            session.take_stored_settings()
             self._ended = session.ended_transaction()
             self.holder.thread = get_ident()
             self.use(session)

@@ -138,36 +138,13 @@ class Statements:
 
     def start_with(self, defaults: Mapping[str, str], chosen: Mapping[str, str] | None = None) -> None:
         """Sets the values that RESET returns to, for a client that converts text to its `encoding`: the `defaults` of
-        its protocol, then those of ALTER DATABASE and ALTER ROLE, then those that it has `chosen`. A stored one that
-        fails gives a warning, since nobody could log in to mend it."""
+        its protocol, then those of ALTER DATABASE and ALTER ROLE, then those that it has `chosen`."""
         self._sql.configuration.converts_text = True
-        for name, value in defaults.items():
-            self._start_with(name, value)
-        for name, value in self._stored_settings().items():
-            before = dict(self._sql.configuration.defaults)
-            self._sql.configuration.defaults[name] = value  # whoever has stored it had the right to
-            try:
-                self._start_with(name, None)
-            except QueryError as error:
-                self._sql.configuration.defaults = before
-                self.session.notices.append(warning(f'the stored setting "{name}" is left out: {error}'))
-        for name, value in (chosen or {}).items():
-            self._start_with(name, value)
-
-    def _start_with(self, name: str, value: str | None) -> None:
-        settings.set_value(self.session, name.lower(), value)
-        self._sql.configuration.defaults[name.lower()] = settings.value_of(self.session, name.lower())
-
-    def _stored_settings(self) -> dict[str, str]:
-        """Returns the settings of ALTER ROLE and ALTER DATABASE. The role's for this database win over its own for all,
-        and these over the database's."""
-        catalog = self.session.catalog
-        if (database := catalog.database(self.session.name)) is None:
-            return {}
-        role = catalog.role(str(self.session.identity.role))
-        own = () if role is None else role.settings
-        of_role = {one.name: one.value for where in (0, database.id) for one in own if one.database == where}
-        return dict(database.settings) | of_role
+        self.session.take_stored_settings(self.session.catalog)
+        unset = [(name, value) for name, value in defaults.items() if name.lower() not in self.defaults]
+        for name, value in (*unset, *(chosen or {}).items()):
+            settings.set_value(self.session, name.lower(), value)
+            self.defaults[name.lower()] = self.setting(name)
 
     @property
     def defaults(self) -> dict[str, str]:

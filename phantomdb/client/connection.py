@@ -216,6 +216,7 @@ class Connection:
                 "resumes": resumes or self._is_in_doubt,
                 "resends_query": resumes and is_query and not self._is_in_doubt,
                 "borrowed": self.is_borrowed,
+                "one_session": self._dialer.target.is_session,
             },
         )
         self.transport, self.version, self.can_lend = transport, self._welcome.version, self._welcome.can_lend

@@ -21,7 +21,6 @@ from phantomdb.client.servers import target_of
 from phantomdb.client.statements import Parameters
 from phantomdb.client.streams import LiveFeed, NotificationFeed, RemoteSubscription, keys_feed, rows_feed
 from phantomdb.client.threads import Threads
-from phantomdb.client.transactions import Transaction
 from phantomdb.client.turns import RUN_TIMEOUT_S, Attempts
 from phantomdb.client.upkeep import EmbeddedOnly, value_of
 from phantomdb.core.errors import RetryableConflict
@@ -78,7 +77,7 @@ class RemoteTransaction(api.TransactionMethods, _Collections):
         is_repeated: bool = False,
     ) -> None:
         self._pool, self.isolation = pool, isolation
-        self._source = Transaction(pool.take_idle() or BLOCKING.finish(pool.take()), pool.give_back)
+        self._source = threads.transaction()
         BLOCKING.finish(self._source.begin(isolation, turn, holds, threads.current, is_repeated=is_repeated))
 
     def _connection(self) -> Connection:
@@ -125,7 +124,10 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         self._pool = Pool(target, BLOCKING)
         self._source = Threads(self._pool)
         self.kv = RemoteKeyValue(self._source, self._pool)
-        self._connection()  # errors are raised here
+        if target.is_session:  # another thread may be the one that uses it
+            self._pool.give_back(BLOCKING.finish(self._pool.take()))
+        else:
+            self._connection()  # errors are raised here
 
     def _connection(self) -> Connection:
         return self._source.connection()
@@ -169,21 +171,21 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
 
     def live(self, text: str, parameters: Parameters = ()) -> RemoteSubscription[LiveUpdate]:
         """The result of a SQL query, kept up to date, like Database.live()."""
-        return RemoteSubscription(self._pool, LiveFeed(text, parameters))
+        return RemoteSubscription(self._pool, LiveFeed(text, parameters).of(self._source))
 
     def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> RemoteSubscription[Batch]:
         """Committed batches of keys and values, in commit order, like Database.watch()."""
-        return RemoteSubscription(self._pool, keys_feed(from_ts, timeout_s))
+        return RemoteSubscription(self._pool, keys_feed(from_ts, timeout_s).of(self._source))
 
     def changes(
         self, tables: Iterable[str] | None = None, since: int | None = None, *, timeout_s: float | None = None
     ) -> RemoteSubscription[RowBatch]:
         """Commits that changed rows of tables, decoded, like Database.changes()."""
-        return RemoteSubscription(self._pool, rows_feed(tables, since, timeout_s))
+        return RemoteSubscription(self._pool, rows_feed(tables, since, timeout_s).of(self._source))
 
     def listen(self, *channels: str, timeout_s: float | None = None) -> RemoteSubscription[Notification]:
         """The notifications of these channels from now on, like Database.listen()."""
-        return RemoteSubscription(self._pool, NotificationFeed(channels, timeout_s))
+        return RemoteSubscription(self._pool, NotificationFeed(channels, timeout_s).of(self._source))
 
     def create_collection(self, name: str, **options: object) -> Collection:
         collection: Collection = self.documents.create_collection(name, **options)

@@ -320,7 +320,8 @@ class RemoteCollection(Collection):
     ) -> RemoteChangeStream:
         """PyMongo's change events, from now on or after a resume token."""
         return RemoteChangeStream(
-            self.database._pool, EventFeed(self.name, pipeline=pipeline, full_document=full_document, **named)
+            self.database._pool,
+            EventFeed(self.name, pipeline=pipeline, full_document=full_document, **named).of(self.database._source),
         )
 
 
@@ -331,4 +332,6 @@ class RemoteDocuments(Documents[RemoteCollection]):
         self, pipeline: Pipeline | None = None, full_document: str | None = None, **named: Any
     ) -> RemoteChangeStream:
         """PyMongo's change events of all collections, from now on or after a resume token."""
-        return RemoteChangeStream(self._pool, EventFeed(None, pipeline=pipeline, full_document=full_document, **named))
+        return RemoteChangeStream(
+            self._pool, EventFeed(None, pipeline=pipeline, full_document=full_document, **named).of(self._source)
+        )

@@ -183,8 +183,12 @@ class Routes:
             if not has_turn:
                 await home.call("rollback")
                 home.session.end_transaction()
-            home.exchange(connection)
-            home.lender = connection
+            if self._target.is_session:  # which stays with its transaction, as after BEGIN
+                await self._exchange(home, connection)
+                self._give_back(connection)
+            else:
+                home.exchange(connection)
+                home.lender = connection
         home.session.transaction, home.snapshot_timestamp = BEGUN, snapshot
 
     def end_transaction(self, home: Connection) -> None:

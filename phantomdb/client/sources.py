@@ -29,6 +29,10 @@ class Source:
     def run(self, operation: Operation, /, *arguments: object, **named: object) -> Any:
         return self.apply(operation, arguments, named)
 
+    def inherited(self) -> dict[str, str]:
+        """Returns the role and settings for what the caller begins on another connection, such as a feed."""
+        return {}
+
 
 class Only(Source):
     """The Source that is one connection."""

@@ -63,7 +63,8 @@ class SessionState:
     def report(self, number: int) -> None:
         """Takes the state from an answer."""
         self.reported, state = number, STATES[number % len(STATES)]
-        if self.transaction is BEGUN:  # it has a session of its own
+        if self.transaction is BEGUN:  # only that of session() leaves something behind
+            self.commit_leaves_state = State.HOLDS_AFTER_COMMIT in state or State.HOLDS_STATE in state
             return
         self.transaction = FAILED_BLOCK if State.FAILED in state else BLOCK if State.IN_TRANSACTION in state else NONE
         if self.transaction is NONE:

@@ -11,7 +11,7 @@ from typing import Any, Generic, Self, TypeVar
 
 from phantomdb.client.connection import LOSSES_MAX, Connection
 from phantomdb.client.pool import Pool
-from phantomdb.client.sources import Only
+from phantomdb.client.sources import Only, Source
 from phantomdb.client.upkeep import value_of
 from phantomdb.core.notifications.messages import Notification
 from phantomdb.core.query.live.queries import LiveUpdate, RowStep
@@ -42,6 +42,7 @@ class Feed(Generic[T]):
         self.timeout_s = timeout_s
         self.is_closed = False
         self._number: int | None = None  # at the server
+        self._settings: dict[str, str] = {}
 
     async def subscribe(self, connection: Connection) -> int:
         """Begins at the server, after `position`; returns the subscription's number."""
@@ -51,8 +52,13 @@ class Feed(Generic[T]):
         """Decodes an item, and moves `position` past it."""
         raise NotImplementedError
 
+    def of(self, source: Source) -> Self:
+        """Gives the feed the role and settings that it inherits from its caller."""
+        self._settings = source.inherited()
+        return self
+
     async def open(self, pool: Pool) -> Self:
-        self.connection = await pool.take()
+        self.connection = await pool.take(self._settings)
         try:
             self._number = await self.subscribe(self.connection)
         except BaseException:

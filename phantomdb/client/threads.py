@@ -8,6 +8,8 @@ from typing import Any
 from phantomdb.client.connection import CALLING, IDLE, Connection
 from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Operation, Source
+from phantomdb.client.states import NONE
+from phantomdb.client.transactions import Transaction
 from phantomdb.protocol._ext.coroutines import finish_in_turn
 from phantomdb.protocol.drivers import BLOCKING, Arguments, Keywords
 
@@ -37,16 +39,30 @@ class Threads(Source):
         """This thread's, if it has one."""
         return getattr(self._local, "connection", None)
 
+    def inherited(self) -> dict[str, str]:
+        return self.connection().session.settings if self._pool.target.is_session else {}
+
+    def transaction(self) -> Transaction:
+        """Yet to begin. That of a session() runs on this thread's connection, unless that has one already."""
+        pool = self._pool
+        if not pool.target.is_session:
+            return Transaction(pool.take_idle() or BLOCKING.finish(pool.take()), pool.give_back)
+        if (own := self.connection()).session.transaction is NONE:
+            return Transaction(own, lambda _: None, is_in_session=True)
+        return Transaction(BLOCKING.finish(pool.take(own.session.settings)), pool.give_back)
+
     def connection(self) -> Connection:
         """This thread's."""
         connection: Connection | None = getattr(self._local, "connection", None)
         if connection is None or not connection.is_open:
             if type(self._local) is not threading.local:  # gevent has patched this process since
                 self._local = threading.local()
+            self._pool.warn_of_settings()
             connection = self._local.connection = BLOCKING.finish(self._pool.take())
             self._local.lease = _Lease(self._pool, connection)
         elif connection.state is CALLING and _is_calling_here(connection):
-            return BLOCKING.finish(self._pool.take())  # a separate one for the signal handler
+            settings = connection.session.settings if self._pool.target.is_session else None
+            return BLOCKING.finish(self._pool.take(settings))  # a separate one for the signal handler
         return connection
 
 

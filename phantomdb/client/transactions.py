@@ -1,16 +1,17 @@
-"""A transaction on a connection of its own, from "begin" to its end."""
+"""A transaction, from "begin" to its end."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.client.connection import Connection
 from phantomdb.client.sources import Operation, Source
-from phantomdb.client.states import BEGUN, NONE
-from phantomdb.core.errors import TransactionClosed
+from phantomdb.client.states import BEGUN
+from phantomdb.core.errors import PhantomError, TransactionClosed
 from phantomdb.core.storage.transactions import Isolation
-from phantomdb.protocol.answers import Done
+from phantomdb.protocol.answers import Done, Rows
 from phantomdb.protocol.errors import TransactionLost
 
 if TYPE_CHECKING:
@@ -18,9 +19,13 @@ if TYPE_CHECKING:
 
 
 class Transaction(Source):
-    """`release` gets the connection when the transaction has ended, however that was."""
+    """`release` gets the connection when the transaction has ended, however that was. `is_in_session`: it is the
+    connection of a session(), which must go on afterwards with its role and settings."""
 
-    def __init__(self, connection: Connection, release: Callable[[Connection], None]) -> None:
+    def __init__(
+        self, connection: Connection, release: Callable[[Connection], None], *, is_in_session: bool = False
+    ) -> None:
+        self._is_in_session = is_in_session
         self.connection: Connection | None = connection  # None once its end has begun
         self._driver, self._release = connection.driver, release
         self._snapshot_timestamp = 0  # once it has ended
@@ -37,6 +42,9 @@ class Transaction(Source):
         if self.connection is None:
             raise TransactionClosed
         return self.connection
+
+    def inherited(self) -> dict[str, str]:
+        return {} if self.connection is None else self.connection.session.settings
 
     def apply(self, operation: Operation, arguments: Arguments, named: Keywords) -> Any:
         if self._driver.gives_coroutines:
@@ -64,7 +72,11 @@ class Transaction(Source):
         call = ("begin", isolation, turn, True) if holds else ("begin", isolation, turn)
         try:
             answer = await connection.call(*call)
-            if beside is not None and (beside.session.holds_state or beside.session.is_lost):
+            if (
+                beside is not None
+                and beside is not connection
+                and (beside.session.holds_state or beside.session.is_lost)
+            ):
                 await beside.require_state()
             elif connection.can_lend:
                 snapshot = 0 if is_repeated or isolation == "read committed" else Done.value_of(answer)
@@ -98,27 +110,44 @@ class Transaction(Source):
         return self.rollback(error)
 
     async def _end(self, connection: Connection, call: Operation, name: str) -> Any:
-        """If the server may still have the transaction afterwards, the connection is closed, which ends it there. That
-        takes no await, so it also works in a task whose every await is cancelled."""
         self.connection, self._snapshot_timestamp = None, connection.snapshot_timestamp
         try:
             answer = await self._driver.in_turn(connection.turn, call, name)
+            if self._is_in_session and name == "commit" and connection.session.commit_leaves_state:
+                self._note_end(connection)
+                with suppress(PhantomError):  # the next call says what is lost
+                    await self._driver.in_turn(connection.turn, _learn_state, connection)
         except BaseException as error:
             if connection.session.transaction is BEGUN and not _is_refused_commit(name, error):
-                connection.close()
+                self._drop(connection)
             raise
         finally:
-            connection.session.transaction = NONE
+            self._note_end(connection)
             self._release(connection)
         timestamp = self.commit_timestamp = Done.value_of(answer)  # None after a rollback
         return timestamp
+
+    def _drop(self, connection: Connection) -> None:
+        """Ends the transaction at the server. That takes no await, so it also works in a task whose every await is
+        cancelled."""
+        if self._is_in_session:
+            connection.post("rollback")
+        else:
+            connection.close()
+
+    def _note_end(self, connection: Connection) -> None:
+        session = connection.session
+        if session.reported:  # the next answer tells what is left
+            session.reported, session.holds_state = -1, session.holds_state or session.commit_leaves_state
+        session.end_transaction()
 
     def abandon(self) -> None:
         """Leaves the rollback to the server."""
         connection, self.connection = self.connection, None
         if connection is not None:
             self._snapshot_timestamp = connection.snapshot_timestamp
-            connection.close()
+            self._drop(connection)
+            self._note_end(connection)
             self._release(connection)
 
     async def mark(self) -> int:
@@ -147,6 +176,11 @@ class Transaction(Source):
             raise
 
     __del__ = abandon
+
+
+async def _learn_state(connection: Connection) -> None:
+    """Asks for the settings and the state of a session, which only the answer to a statement has."""
+    connection.learn(Rows.of(await connection.call("sql", "", ())))
 
 
 def _is_refused_commit(name: str, error: BaseException) -> bool:

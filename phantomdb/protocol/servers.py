@@ -111,6 +111,7 @@ class Target(Struct, frozen=True):
     is_folder: bool = False
     options: dict[str, Any] = field(default_factory=dict)
     identity: dict[str, str] = field(default_factory=dict)  # the role and claims of its sessions, for `hello`
+    is_session: bool = False  # of session(): transactions and feeds have the role and settings of their caller
 
     def acting(self, role: AnyRole | None, claims: Mapping[str, object] | str | None) -> Target:
         """Returns the target for sessions with this role and these claims; None leaves either as it is."""
@@ -119,7 +120,9 @@ class Target(Struct, frozen=True):
             "claims": None if claims is None else claims_text(claims),
         }
         return replace(
-            self, identity=self.identity | {name: text for name, text in identity.items() if text is not None}
+            self,
+            is_session=True,
+            identity=self.identity | {name: text for name, text in identity.items() if text is not None},
         )
 
 

@@ -188,7 +188,7 @@ class Identity(IdentityFields):
 
     def log_in_as(self, role: AnyRole) -> None:
         """Takes a role for good, so that no statement can undo it. Raises the errors of SET ROLE."""
-        if role != self.role:
+        if role != self.login[1]:
             self.require_role(str(role), "role")
             self.require_writing("open sessions with another role")
             self.login = role if isinstance(role, str) else self.user, role

@@ -265,6 +265,10 @@ class SettingsOnDemand:
     def change(self, name: str, value: str | None, is_local: bool) -> str:
         return self._kept().change(name, value, is_local)
 
+    def start_with(self, stored: Mapping[str, str]) -> None:
+        if stored:
+            self._kept().start_with(stored)
+
     def listed(self, table: str) -> Iterable[Mapping[str, object]]:
         return self._kept().listed(table)
 

@@ -39,12 +39,12 @@ from phantomdb.core.query.execution import Executor
 from phantomdb.core.query.fast.prepared import PreparedQueries
 from phantomdb.core.query.repetition import Repetition, StaleRows
 from phantomdb.core.query.sessions.definitions import DefiningSession
-from phantomdb.core.query.sessions.earlier_view import StatementStart, since
+from phantomdb.core.query.sessions.earlier_view import as_statement
 from phantomdb.core.query.sessions.routines import SessionRoutines, SettingsOnDemand
 from phantomdb.core.query.sessions.services import SessionLocks, SessionSequences
 from phantomdb.core.query.sessions.state import OpenDatabase
 from phantomdb.core.query.sessions.transaction_state import EndedTransaction, Savepoint
-from phantomdb.core.roles import OWNER, AnyRole, Role
+from phantomdb.core.roles import CLAIMS, OWNER, AnyRole, Role
 from phantomdb.core.storage.locks.holder import LockAwaited
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, Tries
 from phantomdb.core.support.budgets import explained
@@ -92,6 +92,7 @@ class Session(DefiningSession):
     """Made by Database.session()."""
 
     is_implicit = False  # Database has made it for a thread, so to the program its frontends are the database's
+    outlives_joined = False  # it keeps its settings, temporary objects and locks after a transaction of join()
 
     def __init__(
         self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
@@ -125,6 +126,20 @@ class Session(DefiningSession):
 
             self._interpreter = service("interpreter")(self)
         return self._interpreter
+
+    def take_stored_settings(self, catalog: Catalog | None = None) -> None:
+        """Gives a client's new session the settings of ALTER DATABASE and ALTER ROLE. The role's for this database win
+        over its own for all, and these over the database's. It waits for no other node."""
+        catalog = catalog or self.engine.tables.catalogs.local()
+        if (database := catalog.database(self.name)) is None:
+            return
+        stored = dict(database.settings)
+        if (role := catalog.role(str(self.identity.login[1]))) is not None:
+            for where in (0, database.id):
+                stored.update({one.name: one.value for one in role.settings if one.database == where})
+        if self.backend.is_user:
+            stored.pop(CLAIMS, None)
+        self._configuration().start_with(stored)
 
     def another(self) -> Session:
         """A new session with the same role, settings and search path."""
@@ -295,27 +310,29 @@ class Session(DefiningSession):
         state = self.transaction_state
         if state.transaction is not None:
             raise InvalidTransactionState("there is already a transaction in progress")
+        is_read_only = state.is_declared_read_only
         self._start(transaction)
-        state.is_owned = False
+        state.is_owned, state.is_read_only = False, is_read_only
 
     def check_deferred(self) -> None:
         """Checks deferred constraints before a joined transaction commits. May raise IntegrityViolation."""
         self.backend.require_alive()
         if (rows := self.transaction_state.rows) is not None:
             self._check_deferred(rows)
-            if self._temporary.are_used:  # this session ends with the transaction
-                self._drop_temporary(rows)
+            if self._temporary.are_used:
+                (self._end_temporary if self.outlives_joined else self._drop_temporary)(rows)
             if (transaction := rows.transaction).holder.for_commit:
                 transaction.holder.lock_for_commit(waits=transaction.isolation == "read committed")
 
-    def leave(self) -> list[BuildIndex]:
+    def leave(self, is_committed: bool = False) -> list[BuildIndex]:
         """Leaves the joined transaction, after it has ended. Returns the indexes to build() if it has committed."""
         state = self.transaction_state
         later, rows = list(state.pending_builds), state.rows
-        self._end()
+        self._end(is_committed and self.outlives_joined)
         if self._private and rows is not None:
             self._forget_private(rows.catalog)
-        self.release_locks()
+        if not self.outlives_joined:
+            self.release_locks()
         return later
 
     def _prepare_commit(self, rows: RowTransaction) -> None:
@@ -514,7 +531,7 @@ class Session(DefiningSession):
     def computed(self, rows: RowTransaction, compute: Callable[[], T]) -> T:
         """Computes an expression of a routine as a statement of its own, as far as its STABLE functions can tell."""
         with self.context(rows):
-            return since(self.call_stack, StatementStart.of(rows), compute)
+            return as_statement(self.call_stack, rows, compute)
 
     def execute(
         self,

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Callable, Container, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime, timedelta
 from functools import partial
@@ -24,6 +24,7 @@ from phantomdb.core.errors.statements import (
     ActiveTransaction,
     FeatureNotSupported,
     InvalidParameterValue,
+    QueryError,
     SyntaxFailure,
     UndefinedObject,
 )
@@ -483,6 +484,7 @@ class SessionConfiguration:
         self.prepared: dict[str, PreparedStatement] = {}
         self.defaults: dict[str, str] = {}  # what a client has set when it connected
         self.converts_text = False  # whether its protocol heeds client_encoding
+        self._warnings: list[str] = []  # of the last start_with()
 
     @property
     def text(self) -> str:
@@ -508,6 +510,25 @@ class SessionConfiguration:
     def change(self, name: str, value: str | None, is_local: bool) -> str:
         set_value(self._session, name, value, is_local=is_local)
         return self.show(name) or value or ""
+
+    def start_with(self, stored: Mapping[str, str]) -> None:
+        """A setting that fails gives a warning, since nobody could log in to mend it."""
+        before, self.defaults = self.defaults, {}
+        for name in before:
+            set_value(self._session, name, None)
+        notices = self._session.notices
+        notices[:] = [notice for notice in notices if notice not in self._warnings]
+        self._warnings = []
+        for name, value in stored.items():
+            self.defaults[name] = value  # as a default, since whoever has stored it had the right to
+            try:
+                set_value(self._session, name, None)
+            except QueryError as error:
+                from phantomdb.core.query.notices import warning
+
+                del self.defaults[name]
+                self._warnings.append(warning(f'the stored setting "{name}" is left out: {error}'))
+        notices += self._warnings
 
     def listed(self, table: str) -> list[dict[str, object]]:
         from phantomdb.core.catalog.system.types import type_row

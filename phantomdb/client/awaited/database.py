@@ -209,19 +209,19 @@ class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
 
     def live(self, text: str, parameters: Parameters = ()) -> AsyncGenerator[LiveUpdate, None]:
         """async for update in db.live("SELECT ...")"""
-        return each(LiveFeed(text, parameters), self._pool)
+        return each(LiveFeed(text, parameters).of(self._source), self._pool)
 
     def changes(
         self, tables: Iterable[str] | None = None, since: int | None = None, *, timeout_s: float | None = None
     ) -> AsyncGenerator[RowBatch, None]:
-        return each(rows_feed(tables, since, timeout_s), self._pool)
+        return each(rows_feed(tables, since, timeout_s).of(self._source), self._pool)
 
     def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> AsyncGenerator[Batch, None]:
-        return each(keys_feed(from_ts, timeout_s), self._pool)
+        return each(keys_feed(from_ts, timeout_s).of(self._source), self._pool)
 
     def listen(self, *channels: str, timeout_s: float | None = None) -> AsyncListener:
         """async with db.listen("jobs") as jobs: async for notification in jobs"""
-        return AsyncListener(NotificationFeed(channels, timeout_s), self._pool)
+        return AsyncListener(NotificationFeed(channels, timeout_s).of(self._source), self._pool)
 
     async def create_collection(self, name: str, **options: object) -> AsyncCollection:
         collection: AsyncCollection = await self.documents.create_collection(name, **options)

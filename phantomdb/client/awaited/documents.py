@@ -121,7 +121,10 @@ class AsyncCollection(Signatures, Collection):  # type: ignore[misc]
         self, pipeline: Pipeline | None = None, full_document: str | None = None, **named: Any
     ) -> AsyncGenerator[Document, None]:
         """async for event in collection.watch(); the `_id` of an event is for `resume_after`"""
-        return each(EventFeed(self.name, pipeline=pipeline, full_document=full_document, **named), self.database._pool)
+        return each(
+            EventFeed(self.name, pipeline=pipeline, full_document=full_document, **named).of(self.database._source),
+            self.database._pool,
+        )
 
 
 class AsyncDocuments(Documents[AsyncCollection]):
@@ -131,4 +134,6 @@ class AsyncDocuments(Documents[AsyncCollection]):
         self, pipeline: Pipeline | None = None, full_document: str | None = None, **named: Any
     ) -> AsyncGenerator[Document, None]:
         """The change events of all collections."""
-        return each(EventFeed(None, pipeline=pipeline, full_document=full_document, **named), self._pool)
+        return each(
+            EventFeed(None, pipeline=pipeline, full_document=full_document, **named).of(self._source), self._pool
+        )

@@ -19,14 +19,17 @@ import resource
 import threading
 from collections import deque
 from collections.abc import Callable
+from contextvars import ContextVar
 from functools import partial
 from typing import TYPE_CHECKING, Any
+from weakref import WeakKeyDictionary
 
 from phantomdb.client.awaited.driver import ASYNCIO, wake
 from phantomdb.client.connection import CALLING, Connection
 from phantomdb.client.dialing import is_out_of_files
 from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Operation, Source
+from phantomdb.client.states import NONE
 from phantomdb.client.transactions import Transaction
 from phantomdb.protocol.errors import ConnectionLost, Overloaded
 
@@ -50,6 +53,11 @@ class _Owner:
         self.others: list[Connection] = []  # overlapping calls have left something in them
         self.transactions = 0
         self.has_ended = False
+        self.first_settings: dict[str, str] = {}  # in a session(): those of the task that has started it
+
+
+# For each session(), the last task that has used it among the running one and those that have started it.
+_ANCESTORS: ContextVar[WeakKeyDictionary[_Sessions, _Owner]] = ContextVar("ancestors")
 
 
 class _Sessions:
@@ -75,11 +83,26 @@ class _Sessions:
         if task not in self._owners:
             self._owners[task] = _Owner()
             task.add_done_callback(self._end)
+            if self._pool.target.is_session:
+                self._inherit(self._owners[task])
         return self._owners[task]
+
+    def _inherit(self, owner: _Owner) -> None:
+        ancestors = _ANCESTORS.get(WeakKeyDictionary()).copy()
+        owner.first_settings = self.inherited(ancestors.get(self, owner))
+        if not owner.first_settings:
+            self._pool.warn_of_settings()
+        ancestors[self] = owner
+        _ANCESTORS.set(ancestors)
+
+    def inherited(self, owner: _Owner) -> dict[str, str]:
+        if owner.connection is None or not self._pool.target.is_session:
+            return owner.first_settings
+        return owner.connection.session.settings
 
     def _end(self, task: asyncio.Task[Any]) -> None:
         owner = self._owners.pop(task)
-        owner.has_ended = True
+        owner.has_ended, owner.first_settings = True, self.inherited(owner)
         self._resting.pop(owner, None)
         while owner.others:
             self._pool.give_back(owner.others.pop())
@@ -133,17 +156,31 @@ class _Sessions:
             owner.connection = connection
 
     async def transaction(self) -> Transaction:
-        """Yet to begin."""
-        owner = self.owner()
-        connection = await self._take(owner)
+        """Yet to begin. That of a session() runs on the task's connection, unless that is in use."""
+        owner, is_session = self.owner(), self._pool.target.is_session
+        connection = owner.connection
+        if is_session and connection is not None and not owner.calls and connection.session.transaction is NONE:
+            self._resting.pop(owner, None)
+            self._busy += 1
+        else:
+            connection = await self._take(owner)
+            if is_session and owner.connection is None:
+                owner.connection = connection
+        is_own = connection is owner.connection
+        owner.calls += is_own
         owner.transactions += 1
         self._working.add(connection)
-        return Transaction(connection, partial(self._release, owner))
+        return Transaction(connection, partial(self._release, owner), is_in_session=is_own)
 
     def _release(self, owner: _Owner, connection: Connection) -> None:
         owner.transactions -= 1
         self._working.discard(connection)
-        self._pool.give_back(connection)
+        if connection is not owner.connection:
+            self._pool.give_back(connection)
+        else:
+            owner.calls -= 1
+            if not owner.calls:
+                self._rest(owner, connection)
         if not self.loop.is_closed():  # a finalizer may call this
             self._leave()
 
@@ -155,6 +192,8 @@ class _Sessions:
         else:
             await self._wait_in_queue()
         try:
+            if settings := self.inherited(owner):
+                return await self._pool.take(settings)
             return (
                 self._pool.take_idle()
                 or (self._take_over() if len(self._pool) >= SESSIONS_MAX else None)
@@ -236,6 +275,13 @@ class Tasks(Source):
         if sessions is None or sessions.loop is not loop:
             sessions = self._local.sessions = _Sessions(self._pool, loop)
         return sessions
+
+    def inherited(self) -> dict[str, str]:
+        try:
+            sessions = self.sessions()
+        except RuntimeError:  # no task has set anything yet
+            return {}
+        return sessions.inherited(sessions.owner())
 
     def apply(self, operation: Operation, arguments: Arguments, named: Keywords) -> Any:
         try:

@@ -287,6 +287,8 @@ class Calls(SessionCalls):
         session = self.database.session(greeting.get("database") or "main", name, role, greeting.get("claims"))
         if (wanted := greeting.get("role")) is not None:
             session.identity.log_in_as(role := role_named(wanted))
+            session.take_stored_settings()
+        session.outlives_joined = greeting.get("one_session") is True
         self.sql = session.frontend("sql")
         self._session = session
         session.backend.connect(self.client.protocol, self.client.origin.address, lambda _: self._peer.hang_up())
@@ -355,8 +357,9 @@ class Calls(SessionCalls):
         self.receipts.term = self.placement.bound_term
 
     def _configure(self, settings: dict[str, str]) -> None:
-        for setting in settings.items():
-            self.sql.execute("SELECT set_config(?, ?, false)", setting)
+        for name, value in settings.items():
+            if self.session.settings.values.get(name) != value:  # the role may lack the right to repeat a stored one
+                self.sql.execute("SELECT set_config(?, ?, false)", (name, value))
         self._settings = dict(self.session.settings.values)
 
     def call_outcome(self, session: bytes, number: int) -> Answer:

@@ -232,6 +232,8 @@ class FastCalls:
 
     def _ended(self, answer: Done) -> Wire:
         """The part of after_call() that the end of a transaction by a call can change."""
+        if self._calls.session.outlives_joined:  # its role and settings may be others now
+            self.after_call()
         is_inside = self._answers.is_inside = self._calls.session.transaction_state.rows is not None
         self._calls.client.set_in_transaction(is_inside)
         return Done.status, answer.value

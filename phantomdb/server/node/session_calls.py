@@ -127,7 +127,9 @@ class SessionCalls(FileCalls):
             self.database._transaction_at(snapshot, level) if snapshot else self.database.transaction(isolation=level)
         )
         inner = self._inner
-        if inner is None or self._is_inner_used or inner.sequence_values:
+        if session.outlives_joined and not session.in_transaction:
+            inner = self._inner = session
+        elif inner is None or inner is session or self._is_inner_used or inner.sequence_values:
             inner = self._inner = self.database.session(
                 session.name, *session.identity.login, session.settings.values.get(CLAIMS)
             )
