@@ -1,6 +1,6 @@
 """The checked builds: one counts every object the extensions make, one has AddressSanitizer look on.
 
-`make test-debug` and `make test-address` run the fast and slow tests on them; here they run a workload that does
+The soak's variants `debug` and `address` run other tests on them; here they run a workload that does
 everything once, some of it badly, in a process of its own, of which nothing may be left.
 """
 

@@ -9,6 +9,8 @@ import pytest
 
 from tests.support.server.relays import GUARD_S, Served
 
+pytestmark = pytest.mark.slow
+
 PROGRAM = """
 import os, sys
 if sys.argv[2] == "preloaded":                               # as by gunicorn --preload
@@ -46,7 +48,6 @@ print(db.sql("SELECT length(?)", ["x" * 5_000_000]).scalar(), db.sql("SELECT * F
 """
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("start", ["patched", "preloaded"])
 def test_a_waiting_greenlet_does_not_block_the_others(served: Served, start: str) -> None:
     served.database.sql("INSERT INTO item VALUES (1, 0)")

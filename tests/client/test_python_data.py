@@ -27,6 +27,8 @@ import phantomdb
 from phantomdb import errors
 from phantomdb.core.files.loading.load import FEW_ROWS
 
+pytestmark = pytest.mark.slow
+
 ITEMS = "CREATE TABLE item (id int PRIMARY KEY, name text DEFAULT '?'); INSERT INTO item VALUES (1, 'a'), (2, 'b')"
 WANTED = {"id": [2, 3], "Amount": [1.5, None]}
 

@@ -17,6 +17,8 @@ from pydantic import BaseModel
 
 import phantomdb
 
+pytestmark = pytest.mark.slow
+
 
 class Category(BaseModel):
     name: str

@@ -11,6 +11,8 @@ from mongoengine.queryset.visitor import Q
 
 import phantomdb
 
+pytestmark = pytest.mark.slow
+
 
 class Author(me.Document):
     name = me.StringField(required=True, unique=True)

@@ -10,6 +10,8 @@ from odmantic.exceptions import DuplicateKeyError
 
 import phantomdb
 
+pytestmark = pytest.mark.slow
+
 
 class Publisher(Model):
     name: str

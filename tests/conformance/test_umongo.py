@@ -12,6 +12,8 @@ from umongo.frameworks import PyMongoInstance
 
 import phantomdb
 
+pytestmark = pytest.mark.slow
+
 
 def test_umongo_saves_and_finds_documents(tmp_path: Path) -> None:
     with phantomdb.MongoClient(tmp_path / "shop") as client:

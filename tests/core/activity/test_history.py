@@ -16,6 +16,8 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.server import keys
 from tests.support.server.served import served
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def db(tmp_path: Path) -> Iterator[phantomdb.Database]:

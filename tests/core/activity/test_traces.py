@@ -13,6 +13,8 @@ import phantomdb
 from phantomdb.core.errors import InvalidArgument
 from tests.support.server.served import served
 
+pytestmark = pytest.mark.slow
+
 SETUP = "CREATE TABLE note (id integer PRIMARY KEY); INSERT INTO note VALUES (1)"
 
 

@@ -31,7 +31,7 @@ from phantomdb.core.files.loading import load as loading
 from phantomdb.core.files.loading.runs import SortedRuns
 from phantomdb.core.tables.agreement import check_tables
 
-pytestmark = pytest.mark.variants("sharded")
+pytestmark = [pytest.mark.slow, pytest.mark.variants("sharded")]
 
 
 @pytest.fixture
@@ -308,7 +308,6 @@ KINDS = {
 }
 
 
-@pytest.mark.slow
 @given(
     data=st.lists(st.tuples(*[kind | st.none() for kind in KINDS.values()]), max_size=8),
     form=st.sampled_from(["text", "csv", "jsonl", "parquet"]),

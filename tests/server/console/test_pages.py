@@ -1,6 +1,6 @@
 """The console's pages: what the server sends, and that they work in a browser, by keyboard alone.
 
-The tests that need Chromium run in `make test-long`, and in CI; they look for chromium and chromedriver on the PATH.
+The tests that need Chromium look for chromium and chromedriver on the PATH.
 """
 
 from __future__ import annotations

@@ -16,6 +16,8 @@ from phantomdb.spark import PhantomSource
 from phantomdb.spark.client import Client
 from tests.support.server.protocols import Server
 
+pytestmark = pytest.mark.slow
+
 MOMENT = datetime.datetime(2020, 1, 1, 12)
 ROWS = [
     (1, "a%b", 0.1, "1.50", MOMENT, "x"),

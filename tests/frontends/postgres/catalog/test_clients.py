@@ -15,6 +15,8 @@ from tests.support.needs import need
 from tests.support.paths import ROOT
 from tests.support.postgresql.both_servers import SCRIPTS, Both, Server, script
 
+pytestmark = pytest.mark.slow
+
 DRIVER = Path("/usr/share/java/postgresql.jar")
 COMMANDS = {
     "shop": r"""\d \dt \di \dv \dm \ds \d+_customer \d_"order" \d+_stock.item \d_log \d_happy \d_counted \d_ticket
@@ -32,7 +34,6 @@ def shop(both: Both) -> str:
     return both.database(script("shop"))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", COMMANDS)
 def test_psql_prints_what_it_prints_for_postgresql(both: Both, name: str) -> None:
     database = both.database(script(name))
@@ -51,7 +52,6 @@ def java(source: Path, *arguments: str) -> list[str]:
     ).stdout.splitlines()
 
 
-@pytest.mark.slow
 def test_the_example_for_jdbc_runs(both: Both, tmp_path: Path) -> None:
     name, page = both.database("CREATE TABLE item (id serial PRIMARY KEY)"), ROOT / "docs" / "guides" / "postgresql.md"
     text = page.read_text("utf-8").partition("```java\n")[2].partition("```")[0]
@@ -59,7 +59,6 @@ def test_the_example_for_jdbc_runs(both: Both, tmp_path: Path) -> None:
     assert java(tmp_path / "Keys.java") == ["id"]
 
 
-@pytest.mark.slow
 def test_jdbc_reads_the_metadata_of_postgresql(both: Both, shop: str) -> None:
     theirs, ours = (
         java(SCRIPTS / "Metadata.java", f"jdbc:postgresql://127.0.0.1:{server.port}/{shop}?user=phantomdb")
