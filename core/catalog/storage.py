@@ -397,6 +397,8 @@ class CatalogCache(CatalogsFields):
             and transaction.is_pessimistic
             and not (transaction.is_holding or transaction.holder.has_older_nodes)
         ):
+            if transaction.is_passing:  # a draft relies on locks alone
+                raise RetryableConflict("end this thread's other transaction, whose lock is in the way of a definition")
             if transaction.isolation == "snapshot":
                 if not transaction._draft_key or keys.get(transaction._draft_key) is None:
                     transaction._draft_start = before

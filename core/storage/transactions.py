@@ -144,7 +144,7 @@ class KeyTransaction(Resource, KeyTransactionFields):
         timeout_s = holder.patience_s if timeout_s is None else timeout_s
         holder.check_turn()
         number = self.core.validate_and_lock()
-        if number > 0 and not self.is_holding and holder.can_pass(number):
+        if number > 0 and not self.is_holding and holder.can_pass(number, keeps_snapshot=not self.renews):
             self._pass()
             return True
         while number > 0 and not self.renews:  # the statement stands, unless that transaction commits a change
@@ -165,18 +165,20 @@ class KeyTransaction(Resource, KeyTransactionFields):
 
     def _pass(self) -> None:
         """The statement stands without its intents. Until it has them, the snapshot stays and the commit validates."""
+        if self._draft_key:  # the draft of a catalog relies on locks alone
+            raise RetryableConflict("end this thread's other transaction, whose lock is in the way of a definition")
         self.holder.make_optimistic()
         self.is_passing, self.renews = True, False
 
     def pass_table_lock(self) -> None:
-        """Called when a statement goes on without a lock on a table, because a neighbour is in its way. What it reads
+        """Called when a statement goes on without a lock it asks for, because a neighbour is in its way. What it reads
         instead is not locked while that neighbour is open, which must stay free to change it."""
         if self.is_pessimistic and not self.is_holding:
             self._passed = self.holder.neighbours()
             self._pass()
 
     def end_passing(self) -> None:
-        """Called before a statement of a transaction that `is_passing`. Returns to "read committed" if the neighbour's
+        """Called before a statement of a transaction that `is_passing`. Takes its locks after all if the neighbour's
         lock is gone, and nothing that the unvalidated statements rely on has changed."""
         if any(owner in self._passed for owner in self.term.locks.entered()):
             return
@@ -184,7 +186,7 @@ class KeyTransaction(Resource, KeyTransactionFields):
         if self.core.validate_and_lock():
             self._pass()
         else:
-            self.is_passing, self.renews = False, True
+            self.is_passing, self.renews = False, self.isolation == "read committed"
 
     def has_read_for_good(self) -> bool:
         """Called before the rollback when the only statement has met a row that breaks a constraint. False: that row

@@ -19,6 +19,13 @@ from phantomdb.core.errors import unless_exiting
 from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
 from phantomdb.core.support.budgets import is_spent, refusal
 from phantomdb.core.support.long_calls import watch
+from phantomdb.core.support.stopping import thread
+
+
+def has_deadline() -> bool:
+    """Whether the statement that the calling thread runs has a timeout."""
+    running = getattr(thread.check, "__self__", None)
+    return isinstance(running, Cancellation) and running.deadline is not None
 
 
 class Cancellation(CancellationFields):

@@ -1,18 +1,19 @@
-"""Two transactions of db.transaction() in one thread do not wait for each other, and what one has locked stays safe."""
+"""Two transactions in one thread do not wait for each other, and what one has locked stays safe."""
 
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterator
+import threading
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import ExitStack, closing
 from typing import Any
 
 import pytest
 
 import phantomdb
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.storage.locks.table import is_timeout
+from phantomdb.core.storage.locks.table import LockTable, is_timeout
 from tests.support.server.relays import Served
 
 pytestmark = pytest.mark.one_worker("a transaction knows only the neighbours in its own process")
@@ -191,3 +192,108 @@ def test_the_optimistic_transactions_of_a_client_do_not_wait(held: str, asked: s
         with begin(client, OPTIMISTIC, asked, RAISE):
             first.commit()
         assert client.sql(ROW).fetchall() == [(11,)]
+
+
+def test_a_lock_that_is_lost_while_passing_loses_no_update(db: Any) -> None:
+    first = begin(db, OPTIMISTIC, "SELECT FROM account WHERE id = 2 FOR UPDATE")
+    second = begin(db, READ_COMMITTED, FOR_UPDATE, "INSERT INTO entry VALUES (1, 2)")
+    db.sql(RAISE)
+    first.rollback()
+    second.sql("UPDATE account SET balance = 10 + 5 WHERE id = 1")
+    assert failure_of(second.commit) == "conflict"
+
+
+# ---------------------------------------------------------------- after BEGIN, as in DB-API
+
+LEVELS = [OPTIMISTIC, "repeatable read", READ_COMMITTED]
+ALTER = "ALTER TABLE account ADD note text"
+Begun = Callable[..., Any]
+
+
+@pytest.fixture
+def begun(db: Any, monkeypatch: pytest.MonkeyPatch) -> Iterator[Begun]:
+    """Makes sessions after BEGIN. Every wait fails at once, and the threads that other tests have left do not count."""
+    listed, left = threading.enumerate, set(threading.enumerate())
+    monkeypatch.setattr(threading, "enumerate", lambda: list(set(listed()) - left))
+    wait = LockTable._wait
+    monkeypatch.setattr(LockTable, "_wait", lambda table, request, _: wait(table, request, 0))
+
+    def make(level: str, *texts: str) -> Any:
+        session = stack.enter_context(db.session())
+        for text in (f"BEGIN ISOLATION LEVEL {level}", *texts):
+            session.sql(text)
+        return session
+
+    with ExitStack() as stack:
+        yield make
+
+
+@pytest.mark.parametrize("levels", list(itertools.product(LEVELS, repeat=2)))
+def test_after_begin_the_second_goes_on(db: Any, begun: Begun, levels: tuple[str, str]) -> None:
+    pairs = [(FOR_SHARE, FOR_UPDATE), (CHILD, FOR_UPDATE), (FOR_UPDATE, FOR_SHARE), (FOR_UPDATE, CHILD)]
+    pairs += [(RAISE, LOCK), (LOCK, ROW), (LOCK, FOR_UPDATE), (ALTER, ROW)]
+    for held, asked in pairs:
+        first, second = begun(levels[0], held), begun(levels[1], asked)
+        first.rollback()
+        second.sql(RAISE)
+        second.commit()
+    assert db.sql(ROW).scalar() == 10 + len(pairs)
+
+
+@pytest.mark.parametrize("level", LEVELS)
+@pytest.mark.parametrize(
+    ("asked", "change"), [(RAISE, RAISE), (FOR_SHARE, RAISE), (CHILD, "DELETE FROM account WHERE id = 1")]
+)
+def test_after_begin_a_change_by_the_holder_fails_the_second(begun: Begun, level: str, asked: str, change: str) -> None:
+    first = begun(OPTIMISTIC, FOR_UPDATE, change)
+    second = begun(level, asked, ROW)
+    first.commit()
+    for number in range(3):
+        second.sql("INSERT INTO entry VALUES (?, 2)", [10 + number])
+    assert failure_of(second.commit) == "conflict"
+
+
+def test_repeatable_read_keeps_its_snapshot_after_it_has_passed(db: Any, begun: Begun) -> None:
+    first, second = begun("repeatable read", RAISE), begun("repeatable read", RAISE)
+    first.rollback()
+    db.sql("DELETE FROM account WHERE id = 2")
+    assert [second.sql("SELECT sum(balance) FROM account").scalar() for _ in range(3)] == [31] * 3
+    second.commit()
+
+
+@pytest.mark.parametrize("level", LEVELS)
+def test_a_definition_passes_a_transaction_that_has_only_read(db: Any, begun: Begun, level: str) -> None:
+    renewing, lasting = begun(READ_COMMITTED, ROW), begun("repeatable read", ROW)
+    begun(level, ALTER).commit()
+    assert renewing.sql("SELECT note FROM account WHERE id = 1").fetchall() == [(None,)]
+    db.sql("TRUNCATE account, entry")
+    assert renewing.sql(ROW).fetchall() == [] and lasting.sql(ROW).fetchall() == [(10,)]
+    assert failure_of(lasting.sql, CHILD) == "conflict"
+
+
+@pytest.mark.parametrize("held", [CHILD, FOR_SHARE, f"{LOCK} IN ACCESS SHARE MODE"])
+def test_a_definition_waits_for_one_that_has_written_or_locked(db: Any, begun: Begun, held: str) -> None:
+    begun(READ_COMMITTED, ROW, held)
+    assert failure_of(db.sql, ALTER) == "wait"
+
+
+@pytest.mark.parametrize("texts", list(itertools.permutations([CHILD, "CREATE TABLE other ()"])))
+def test_a_transaction_does_not_both_pass_and_define(begun: Begun, texts: tuple[str, str]) -> None:
+    begun(OPTIMISTIC, FOR_UPDATE)
+    assert failure_of(begun, READ_COMMITTED, *texts) == "conflict"
+
+
+def test_a_single_change_fails_the_serializable_holder(db: Any, begun: Begun) -> None:
+    holder = begun(OPTIMISTIC, FOR_UPDATE, CHILD)
+    db.sql(RAISE)
+    assert failure_of(holder.commit) == "conflict"
+
+
+@pytest.mark.parametrize(("held", "asked"), [(ROW, ALTER), (ALTER, ROW), (FOR_UPDATE, CHILD), (FOR_SHARE, FOR_UPDATE)])
+def test_a_wait_that_may_end_or_has_a_timeout_takes_place(begun: Begun, held: str, asked: str) -> None:
+    begun(READ_COMMITTED, held)
+    for setting in ("lock_timeout = '5s'", "statement_timeout = '1h'"):
+        assert failure_of(begun, READ_COMMITTED, f"SET {setting}", asked) == "wait"
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(int)
+        assert failure_of(begun, READ_COMMITTED, asked) == "wait"

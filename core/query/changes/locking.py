@@ -138,7 +138,9 @@ def _take(lock: plan.RowLock, layout: TableLayout, key: bytes, mode: RowMode) ->
     if has_waited := not rows.lock_row(lock.table, parts, waits=False):
         if lock.wait is not plan.LockWait.WAIT:
             return _leave_out(rows, lock)
-        if lock.is_shared and transaction.is_programs:  # the holder may be in the same thread
+        if lock.is_shared and (transaction.is_programs or transaction.holder.was_refused_by_neighbour()):
+            if not transaction.is_programs:
+                transaction.pass_table_lock()  # the holder must stay free to change the row
             rows.validate_row(parts)
             return True
         shared = [(parts[0][0], RowMode.SHARE)]
@@ -152,8 +154,6 @@ def _take(lock: plan.RowLock, layout: TableLayout, key: bytes, mode: RowMode) ->
             session.repetition.note_lock(part, is_new=is_new)
     session.transaction_state.note_lock(rows, parts[0], guards_calls=has_waited)
     _require_current(session, rows, lock, parts, has_waited=has_waited)
-    if transaction.holder.is_programs and not transaction.is_pessimistic:  # it may lose the lock: LockHolder.displace()
-        rows.validate_row(parts)
     return True
 
 
@@ -170,7 +170,7 @@ def _passes_table(rows: RowTransaction, table: int) -> bool:
     """Whether a neighbour has locked the whole table."""
     holder = rows.transaction.holder
     return (
-        holder.is_programs
+        (holder.is_programs or table in holder.table.strong)
         and (("relation", table), Mode.ROW_SHARE) not in holder.held
         and not holder.table.try_acquire(holder, ("relation", table), Mode.ROW_SHARE)
         and bool(holder.modes_of_neighbours(("relation", table), Mode.ROW_SHARE))

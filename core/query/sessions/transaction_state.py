@@ -172,7 +172,7 @@ class TransactionState(TransactionFields):
             transaction.core.renew()
         elif rows.awaits_snapshot:
             rows.awaits_snapshot = transaction.core.refresh()
-        if rows.keeps_snapshot:
+        if rows.keeps_snapshot and not transaction.is_passing:
             transaction.holder.forget_reads()
         if transaction.is_pessimistic:
             rows.fenced.clear()  # each statement validates its own definitions

@@ -7,21 +7,22 @@ the row. So whoever waits for a turn would have to wait anyway, and turns add no
 
 A *neighbour* is another transaction that the same thread may hold. A thread that waits for one waits for itself, and
 the lock table cannot see that deadlock. So a transaction of db.transaction() goes on without a lock that a neighbour
-keeps from it, and its commit checks what the lock would have ensured.
+keeps from it, and its commit checks what the lock would have ensured. One after BEGIN does so only if its wait
+is sure to be in vain: its connection may move between threads, and its program may be unable to run it again.
 """
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from functools import cache
 from importlib import import_module
-from threading import get_ident
 from types import ModuleType
 from typing import NamedTuple
 
-from phantomdb.core._ext.storage.transactions.lock_owners import HolderFields, Owner
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+from phantomdb.core._ext.storage.transactions.lock_owners import LOCK_TIMEOUT_S, HolderFields, Owner
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.errors import RetryableConflict, TransactionClosed
 from phantomdb.core.storage.locks.modes import CONFLICTS, Mode, RowMode, Target
 from phantomdb.core.storage.locks.table import Watchable, is_timeout, serials
@@ -254,18 +255,27 @@ class LockHolder(HolderFields):
             return False
         if self.table.try_acquire_weak(self, relation, mode):
             return False
-        return self.lock(("relation", relation), mode)
+        target: Target = ("relation", relation)
+        if mode is Mode.ACCESS_SHARE and self._only_reads and self.modes_of_neighbours(target, mode):
+            return False
+        return self.lock(target, mode)
 
     def lock(self, target: Target, mode: Mode) -> bool:
         """Takes a lock until the end of the transaction; returns whether it has waited."""
-        if self.table.try_acquire(self, target, mode):
+        if self._try_lock(target, mode):
             return False
         self.table.acquire(self, target, mode, self.patience_s if thread.may_wait else 0.0)
         return True
 
+    def _try_lock(self, target: Target, mode: Mode) -> bool:
+        if self.table.try_acquire(self, target, mode):
+            return True
+        return self._displace_readers(target, mode) and self.table.try_acquire(self, target, mode)
+
     def outwait(self, target: Target, mode: Mode) -> bool:
         """Waits for the end of the transactions that keep it from a lock now, outside the lock's queue, where others
         would have to wait behind it. Returns whether there were any."""
+        self._displace_readers(target, mode)
         return (target, mode) not in self.held and self.table.outwait(self, target, mode, self.patience_s)
 
     def hand_over(self, successor: LockHolder) -> None:
@@ -286,24 +296,59 @@ class LockHolder(HolderFields):
         for target, mode in self.for_commit or ():
             if waits and not self.modes_of_neighbours(target, mode):
                 self.lock(target, mode)
-            elif not self.table.try_acquire(self, target, mode):
+            elif not self._try_lock(target, mode):
                 raise RetryableConflict(
                     "another open transaction uses a definition that this one changes; run it again"
                 )
 
     # ---------------------------------------------------------------- neighbours
 
+    def _would_wait_in_vain(self) -> bool:
+        """Whether the program has no other thread that could end a transaction of this one, and has set no short
+        timeout, by which it would ask for the error."""
+        if not thread.may_wait or self.patience_s < LOCK_TIMEOUT_S:
+            return False
+        from phantomdb.core.support.cancellation import has_deadline  # a store without queries does not load it
+
+        return not has_deadline() and all(
+            other.ident == threading.get_ident() or (other.daemon and other.name.startswith("phantomdb-"))
+            for other in threading.enumerate()
+        )
+
+    @property
+    def _only_reads(self) -> bool:
+        """Whether it has changed nothing. Its snapshot then gives it right answers without any lock on a table."""
+        return not (self.writes or self.core.write_count)
+
+    def _others_of_thread(self) -> list[Owner]:
+        return [owner for owner in self.table.entered() if owner.thread == threading.get_ident() and owner is not self]
+
+    def _displace_readers(self, target: Target, mode: Mode) -> bool:
+        """Takes a table's lock away from the neighbours that have only read; returns whether there were any."""
+        kind, relation = target
+        if kind != "relation" or mode != Mode.ACCESS_EXCLUSIVE or not self._would_wait_in_vain():
+            return False
+        readers = [
+            owner
+            for owner in self._others_of_thread()
+            if isinstance(owner, LockHolder) and relation in owner.reads and owner._only_reads
+        ]
+        for reader in readers:
+            reader.reads -= {relation}
+            self.table.release(reader, ())
+        return bool(readers)
+
     def neighbours(self) -> list[Owner]:
-        """The other open transactions that its thread may hold; none unless it is one of db.transaction().
+        """The other open transactions that its thread may hold, if it is to go on past their locks.
 
         A server does not know the threads of its clients, so there an optimistic transaction takes all those of
         db.transaction() for neighbours. One at "read committed" takes none: it would fail beside other programs, and
         its own program may be unable to run it again."""
         if not self.is_programs:
-            return []
-        others = [owner for owner in self.table.entered() if owner is not self]
+            return self._others_of_thread() if self._would_wait_in_vain() else []
         if self.thread:
-            return [owner for owner in others if owner.thread == get_ident()]
+            return self._others_of_thread()
+        others = [owner for owner in self.table.entered() if owner is not self]
         return [owner for owner in others if owner.is_programs and not owner.thread] if self.is_optimistic else []
 
     def was_refused_by_neighbour(self) -> bool:
@@ -321,15 +366,18 @@ class LockHolder(HolderFields):
                 held.add(Mode.ROW_EXCLUSIVE)
         return held.intersection(CONFLICTS[mode])
 
-    def can_pass(self, number: int) -> bool:
+    def can_pass(self, number: int, *, keeps_snapshot: bool) -> bool:
         """Returns whether the running statement may go on without the locks that the transaction `number` keeps from
         it.
 
-        That transaction must be a neighbour, and must be optimistic or hold no row that the statement writes."""
+        That transaction must be a neighbour. At "read committed" it must also be optimistic or hold no row that the
+        statement writes."""
+        if not self.is_programs and (self.is_implicit or not self.thread):  # it would commit before the neighbour ends
+            return False
         return any(
             isinstance(owner, LockHolder)
             and owner.number == number
-            and (owner.is_optimistic or self._wanted_of(number) is None)
+            and (keeps_snapshot or owner.is_optimistic or self._wanted_of(number) is None)
             for owner in self.neighbours()
         )
 
@@ -344,8 +392,8 @@ class LockHolder(HolderFields):
 
         Returns False if the transaction belongs to another thread. Raises RetryableConflict if it has no row locks, so
         that a lock on a table is in the way."""
-        for owner in self.table.entered():
-            is_own = owner.number == number and owner.is_programs and owner.thread == get_ident()
+        for owner in self._others_of_thread():
+            is_own = owner.number == number and (owner.is_programs or self._would_wait_in_vain())
             if not (is_own and isinstance(owner, LockHolder) and owner.is_optimistic):
                 continue
             if not owner.rows or owner.core.routed is not None:
@@ -357,6 +405,8 @@ class LockHolder(HolderFields):
                 raise error
             rows, owner.rows = owner.rows, None
             with suppress(TransactionClosed):
+                for key, _ in rows:
+                    TransactionKeySpace(owner.core, key[0]).cover(key[1:], key[1:] + b"\0", True)
                 _intents_side(owner.core).give_back(owner.core, number, list(rows), list(owner.ranges or ()), None)
             return True
         return False
