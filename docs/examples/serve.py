@@ -48,6 +48,8 @@ def show(url: str) -> None:
         f"""
 PhantomDB is at {url}
 
+Open that address in a browser for the console, or try:
+
   curl {url}/catalog
   curl {url}/sql -H 'Content-Type: application/json' \\
        -d '{{"sql": "SELECT name, count(*) FROM flights JOIN airlines USING (carrier) GROUP BY 1 ORDER BY 2 DESC"}}'
