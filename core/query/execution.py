@@ -15,7 +15,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import EFFECTS, LOCKS, MODIFIES, facts
 from phantomdb.core.query.query_executor import QueryExecutor
 from phantomdb.core.query.result import Result, Row
-from phantomdb.core.query.sessions.earlier_view import StatementStart, each_since
+from phantomdb.core.query.sessions.earlier_view import as_of_start, as_statement
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_writer import Unfinished
@@ -96,18 +96,14 @@ class Executor(QueryExecutor):
     ) -> Result:
         """Runs a change. For the last three arguments see ChangeProgram.run()."""
         rows.write_to(program.table, program.reach.fences)
-        session, call_stack, in_turn = self.session, self.session.call_stack, None
-        start, outer_start = call_stack.statement_start, call_stack.change_start
-        if program.is_interleaved or program.has_stable_calls:
-            call_stack.change_start = start or StatementStart.of(rows)
-            in_turn = partial(each_since, call_stack, call_stack.change_start) if program.is_interleaved else None
-        call_stack.statement_start = None
-        try:
-            result = program.result(program.run(self, rows, parameters, source, unfinished, readers, in_turn))
-        finally:
-            call_stack.statement_start, call_stack.change_start = start, outer_start
+        session, run = self.session, partial(program.run, self, rows, parameters, source, unfinished, readers)
+        result = program.result(as_statement(session.call_stack, rows, run) if program.reads_between_rows else run())
         session.engine.statistics.note(program.table, result.row_count, is_update=program.tag == "UPDATE")
         return result
+
+    def earlier_rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> list[Row]:
+        """The rows of a query as of the start of the running change."""
+        return as_of_start(self.session.call_stack, rows, partial(self.rows_of, query, rows, parameters))
 
     def source_of(self, statement: plan.Change) -> plan.Query:
         """The query of a change that has one; it is the same object each time."""

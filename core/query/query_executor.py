@@ -49,7 +49,7 @@ from phantomdb.core.plans.facts import (
 )
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.result import TO_STORE, Result, Row, RowStream, result_of
-from phantomdb.core.query.sessions.earlier_view import StatementStart, since
+from phantomdb.core.query.sessions.earlier_view import as_statement
 from phantomdb.core.support.budgets import charged_to, current_budget
 
 if TYPE_CHECKING:
@@ -257,7 +257,7 @@ class QueryExecutor:
         allows only the row executor, which cannot run it."""
         if prepared.writes_beside_calls and self.session.call_stack.statement_start is None:
             run = partial(self._by_rows, prepared, rows, parameters, is_stored=is_stored)
-            return since(self.session.call_stack, StatementStart.of(rows), run)
+            return as_statement(self.session.call_stack, rows, run)
         cancellation, only = self.session.cancellation, self.session.settings.only_executor
         check = None if cancellation is None else cancellation.check
         core, is_own = rows.transaction.core, self.profiles is not None

@@ -16,6 +16,8 @@ from __future__ import annotations
 from collections.abc import Callable, Container, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
+from phantomdb.core import context
+from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.support.bounded import Bounded
 
@@ -47,6 +49,15 @@ class PartitionOperations:
             return None
         key = now, before
         return self._operations.get(key) or self._operations.put(key, self._without(router.beside(*key)))
+
+
+def warn_of_move(router: Router, new: Sequence[Value], old: Sequence[Value]) -> None:
+    """Warns if ON CONFLICT has moved a row to another partition. PostgreSQL refuses that, but released versions did
+    not."""
+    if any(new[at] != old[at] for at in router.inputs) and router.partition_of(new) != router.partition_of(old):
+        if context.running() is None:  # a fast statement, which has no notices
+            raise GiveUp
+        context.warn("ON CONFLICT DO UPDATE has moved a row to another partition, which PostgreSQL refuses; use UPDATE")
 
 
 class PartitionMove(NamedTuple):

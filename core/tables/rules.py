@@ -262,11 +262,11 @@ class TableRules(RowRules):
             return without(())
         from phantomdb.core.tables.partition_writes import PartitionOperations
 
-        reads.update(self._router.inputs)
-        return without((), PartitionOperations(self._router, without))
+        reads.update(self.router.inputs)
+        return without((), PartitionOperations(self.router, without))
 
     @cached_property
-    def _router(self) -> Router:
+    def router(self) -> Router:
         from phantomdb.core.catalog.partitions.routing import Router
 
         return Router(self.catalog, self.number, self.layout.positions)
@@ -281,14 +281,14 @@ class TableRules(RowRules):
         from any other update."""
         has_row_triggers = any(not item.trigger.for_statement for item in self.layout.triggers)
         if self.table.partitioning is None or not (
-            has_row_triggers and self._fires_triggers and self._router.partitions
+            has_row_triggers and self._fires_triggers and self.router.partitions
         ):
             return None
         from phantomdb.core.tables.partition_writes import PartitionMove
 
         leaving = self._built("DELETE", (), is_of_move=True)
         arriving = self._built("INSERT", tuple(range(len(self.table.columns))), is_of_move=True)
-        return PartitionMove(leaving, arriving, self._router)
+        return PartitionMove(leaving, arriving, self.router)
 
     def _assigned(self, positions: tuple[int, ...]) -> set[int]:
         """The columns that an update assigns, for UPDATE OF. As in PostgreSQL, these include the generated columns that

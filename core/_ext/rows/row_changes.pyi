@@ -10,6 +10,7 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.tables.row_triggers import Routines
 from phantomdb.core.tables.rows import RowTransaction
+from phantomdb.core.values import Value
 
 _Row: TypeAlias = tuple[Any, ...]
 
@@ -57,7 +58,7 @@ class RowChange:
 class OnConflict:
     """What an insert does if a key of the index is taken. `index`: the table's own id stands for the primary key, None
     for any. Without `operation` it does nothing. `reads`: the positions of the existing row that the expressions
-    read."""
+    read. `on_update` is called with these values of the new row and of the old one."""
 
     def __init__(
         self,
@@ -66,6 +67,7 @@ class OnConflict:
         values: Iterable[RowExpression] = (),
         condition: RowExpression | None = None,
         reads: Iterable[int] = (),
+        on_update: Callable[[list[Value], list[Value]], None] | None = None,
     ) -> None: ...
 
 class RowInsert(RowChange):

@@ -159,8 +159,11 @@ cdef class OnConflict:
     cdef tuple values
     cdef RowExpression condition
     cdef tuple reads                 # positions of the existing row that the expressions read
+    cdef object on_update
 
-    def __init__(self, index, Operation operation=None, values=(), RowExpression condition=None, reads=()):
+    def __init__(self, index, Operation operation=None, values=(), RowExpression condition=None, reads=(),
+                 on_update=None):
+        self.on_update = on_update
         self.arbiter = ANY_ARBITER if index is None else index
         self.operation, self.values, self.condition, self.reads = operation, tuple(values), condition, tuple(reads)
 
@@ -221,7 +224,11 @@ cdef class RowInsert(RowChange):
             if writer.rows is not None and is_pessimistic(writer.core):
                 writer.rows.lock_unchanged(writer.rules.layout, row_key)
             return False
-        return writer.update_row(conflict.operation, row_key, values_of(conflict.values, whole), False, work)
+        if not writer.update_row(conflict.operation, row_key, values_of(conflict.values, whole), False, work):
+            return False
+        if conflict.on_update is not None:
+            conflict.on_update(writer.format.decode(&work.now, conflict.reads), whole)
+        return True
 
 
 cdef inline int require_stored(tuple row, uint32_t width) except -1:

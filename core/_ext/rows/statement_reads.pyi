@@ -8,6 +8,9 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 
 _T = TypeVar("_T")
 
+def is_deleted_since(core: TransactionCore, key: bytes, mark: int) -> bool:
+    """Whether the transaction has deleted the key, one of the whole store, since `mark`. It may have put it again."""
+
 @final
 class EarlierWrites:
     """The writes of a transaction up to the last call of begin()."""

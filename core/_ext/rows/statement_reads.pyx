@@ -12,16 +12,42 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport free, realloc
 from libc.string cimport memset
 
-from ..storage.cursors.cursor cimport Cursor, VersionRef
+from ..storage.cursors.cursor cimport Cursor, VersionRef, compare_keys
 from ..storage.cursors.gaps cimport Gaps, gaps_free
 from ..storage.engine cimport is_inherited
 from ..storage.hashing cimport key_hash
+from ..storage.sstable.block cimport KIND_DELETE
 from ..storage.status cimport checked, raise_status
 from ..storage.transactions.transaction cimport TransactionCore, is_holding
 from ..storage.transactions.write_set cimport (WRITE_SET_LINEAR_OPERATIONS, WRITE_SET_OPERATION_BYTES, Undone,
-                                               WriteSet, write_set_count, write_set_cursor, write_set_get,
-                                               write_set_mark)
+                                               WriteSet, undone_interval, write_set_count, write_set_cursor,
+                                               write_set_get, write_set_mark)
 from .row_operators cimport Execution, Operator, pull, start
+
+
+def is_deleted_since(TransactionCore core not None, bytes key not None, uint64_t mark):
+    cdef VersionRef version
+    cdef Cursor *cursor
+    cdef int status
+    core.require_open()
+    cdef WriteSet *writes = core.writes
+    status = write_set_get(writes, key, len(key), key_hash(<const char *> key, len(key)), &version)
+    if status < 0:
+        raise_status(status)
+    if status == 0 or version.ts <= mark:
+        return False
+    checked(write_set_cursor(writes, &cursor))
+    try:
+        status = cursor.seek(cursor, key, len(key))
+        while status == 1 and cursor.ts > mark and compare_keys(cursor.key, cursor.key_size, key, len(key)) == 0:
+            if cursor.kind == KIND_DELETE and not undone_interval(writes.undone, writes.undone_count, cursor.ts):
+                return True
+            status = cursor.next(cursor)
+        if status < 0:
+            raise_status(status)
+        return False
+    finally:
+        cursor.free(cursor)
 
 
 @cython.final

@@ -46,6 +46,7 @@ from phantomdb.core.files.names import Name, as_collection, find_table, name_of
 from phantomdb.core.files.values import Batch, RowInErrors, column_type, values_or_errors
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.indexes.keys import ByteRange, Row
+from phantomdb.core.query.sessions.earlier_view import as_statement
 from phantomdb.core.query.sessions.session import RETRY_TIMEOUT_S
 from phantomdb.core.storage.locks import Mode
 from phantomdb.core.storage.transactions import Tries
@@ -143,17 +144,25 @@ def _locate(first: int, row: int) -> str:
     return f"row {first + row}"
 
 
-def load_batches(session: Session, table: Table, names: Sequence[str], batches: Iterable[Batch]) -> int:
+def load_batches(
+    session: Session, table: Table, names: Sequence[str], batches: Iterable[Batch], *, statement_triggers: bool = True
+) -> int:
     """Adds the rows of `batches`, each with the columns `names`, to the table and returns their number. Runs in the
     session's transaction if one is open, else atomically. Errors as for INSERT. Raises LimitExceeded if the load is too
-    large for a transaction, and as repeatable() does."""
+    large for a transaction, and as repeatable() does. `statement_triggers`: whether the table's triggers FOR EACH
+    STATEMENT fire."""
     columns = _columns(table, names)
     if isinstance(view := session.catalog.get(table.id), View):
-        return _load_instead(session, view, columns, batches)
+        return _load_instead(session, view, columns, batches, statement_triggers)
     with session.failing():
         is_free = _require_loading(session, table)
     with repeatable(batches) as source:
-        if session.in_transaction:
+        if not statement_triggers and any(trigger.for_statement for trigger in table.triggers):
+            insert = partial(_insert, session, table.id, columns, source, statement_triggers=False)
+            loaded = (
+                session.run(insert, target=table.id) if session.in_transaction else _commit(session, table.id, insert)
+            )
+        elif session.in_transaction:
             loaded = _run_insert(session, table.id, columns, source)
         else:
             loaded = _load_alone(session, table.id, columns, source, is_free=is_free)
@@ -163,7 +172,7 @@ def load_batches(session: Session, table: Table, names: Sequence[str], batches: 
 
 def _run_insert(session: Session, number: int, columns: Sequence[Column], batches: Iterable[Batch]) -> int:
     """Inserts as one statement, each of whose attempts iterates over `batches`."""
-    return session.run(lambda rows: _insert(rows, number, columns, batches), target=number)
+    return session.run(partial(_insert, session, number, columns, batches), target=number)
 
 
 def _load_alone(
@@ -191,7 +200,7 @@ def _load_alone(
 
 
 def _commit_insert(session: Session, number: int, columns: Sequence[Column], batches: Iterable[Batch]) -> int:
-    return _commit(session, number, lambda rows: _insert(rows, number, columns, batches))
+    return _commit(session, number, partial(_insert, session, number, columns, batches))
 
 
 def _commit(session: Session, number: int, insert: Callable[[RowTransaction], int]) -> int:
@@ -212,7 +221,9 @@ def _commit(session: Session, number: int, insert: Callable[[RowTransaction], in
                 tries.wait(conflict, transaction)
 
 
-def _load_instead(session: Session, view: View, columns: Sequence[Column], batches: Iterable[Batch]) -> int:
+def _load_instead(
+    session: Session, view: View, columns: Sequence[Column], batches: Iterable[Batch], runs_if_empty: bool
+) -> int:
     """Passes the rows to the triggers INSTEAD OF INSERT of a view. They are held in memory, since the statement may
     have to run again."""
     from phantomdb.core.query.changes.instead import ViewChange
@@ -230,7 +241,7 @@ def _load_instead(session: Session, view: View, columns: Sequence[Column], batch
         rows.write_to(view.id, (view.id,))
         change.run(None, rows.unguarded, values, ())
 
-    if values:
+    if values or runs_if_empty:
         session.run(insert, target=view.id)
     return len(values)  # as in PostgreSQL, whatever the triggers return
 
@@ -289,9 +300,22 @@ def _columns(table: Table, names: Sequence[str]) -> list[Column]:
     return columns
 
 
-def _insert(rows: RowTransaction, number: int, columns: Sequence[Column], batches: Iterable[Batch]) -> int:
+def _insert(
+    session: Session,
+    number: int,
+    columns: Sequence[Column],
+    batches: Iterable[Batch],
+    rows: RowTransaction,
+    *,
+    statement_triggers: bool = True,
+) -> int:
     statement = RowStatement(rows)
-    writer = statement.writer(number)
+    writer = statement.writer(number, is_of_partition=not statement_triggers)
+    return as_statement(session.call_stack, rows, partial(_write, statement, writer, columns, batches))
+
+
+def _write(statement: RowStatement, writer: TableWriter, columns: Sequence[Column], batches: Iterable[Batch]) -> int:
+    rows = statement.rows
     types = {column.id: column.type for column in writer.layout.table.columns}
     if any(types.get(column.id) != column.type for column in columns):  # it has waited for ALTER TABLE
         raise CannotRepeat
@@ -303,6 +327,7 @@ def _insert(rows: RowTransaction, number: int, columns: Sequence[Column], batche
         else:
             batches = _filled(writer.layout, columns, batches, lambda _position: DEFAULT)
             count = sum(_insert_values(writer, columns, batch) for batch in batches)
+        writer.announce(writer.rules.inserting(tuple(range(len(types)))))  # if no row has done so
         statement.finish()
     except LimitExceeded as error:
         raise LimitExceeded(

@@ -7,6 +7,7 @@ volatile calls are left until their row is written, so that they see the rows be
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, cast
 
 from msgspec.structs import replace
@@ -20,7 +21,7 @@ from phantomdb.core.plans.rewrite import columns_of, outputs, references, substi
 from phantomdb.core.query.changes import effects
 from phantomdb.core.query.changes.merges import Clause, RowMerge
 from phantomdb.core.query.changes.programs import ChangeProgram, RowSubquery, over_row
-from phantomdb.core.query.changes.stable_calls import as_of_start, calls_stable, with_early_calls
+from phantomdb.core.query.changes.stable_calls import calls_stable, with_early_calls
 from phantomdb.core.query.rows.constants import copy_of, may_share
 from phantomdb.core.tables.reach import Reach, reach_of
 from phantomdb.core.tables.rules import rules_of
@@ -83,7 +84,6 @@ class _Compiler:
         self.warn = (
             effects.warn_of_changed_row if has_calls_in_query and (traits_of(statement) | of_with) & WRITES else None
         )
-        self.has_stable_calls = False  # in RETURNING or ON CONFLICT
 
     # ---------------------------------------------------------------- the statements
 
@@ -136,14 +136,19 @@ class _Compiler:
         columns = existing | {number: self.width + at for number, at in self.stored_positions(clause.proposed).items()}
         expressions = [item.expression for item in clause.assignments]
         used = columns_of((*expressions, clause.condition))
+        reads = {position for number, position in existing.items() if number in used}
+        operation, on_update = self.updating(clause.assignments), None
+        if table.partitioning is not None and (operation.before or self.rules.router.inputs & set(operation.positions)):
+            from phantomdb.core.tables.partition_writes import warn_of_move
+
+            reads, on_update = reads | self.rules.router.inputs, partial(warn_of_move, self.rules.router)
         return OnConflict(
             arbiter,
-            self.updating(clause.assignments),
-            self.with_defaults(
-                self.between_rows(expressions, columns, 2 * self.width), expressions, clause.assignments
-            ),
-            None if clause.condition is None else self.between_rows([clause.condition], columns, 2 * self.width)[0],
-            [position for number, position in existing.items() if number in used],
+            operation,
+            self.with_defaults(self.over(expressions, columns, 2 * self.width), expressions, clause.assignments),
+            None if clause.condition is None else self.over([clause.condition], columns, 2 * self.width)[0],
+            sorted(reads),
+            on_update,
         )
 
     def stored(self, statement: plan.Update | plan.Delete, reads_records: bool) -> ChangeProgram:
@@ -269,13 +274,15 @@ class _Compiler:
             if isinstance(change, RowChange) and not row_checks.has_queries:
                 change.require = row_checks.require
         returning = (None if isinstance(statement, plan.Merge) else statement.returning) or plan.Returning((), (), ())
+        reach = reach_of(self.operations)
+        # The checks of a row precede its write, so they see the same whether the rows before it have other statements.
+        after_write = (*effects.between_rows(statement), *(reach.expressions if reach.has_triggers else ()))
         takes_many = (
             bool(values)
-            and not (self.subqueries or self.has_stable_calls)
+            and not (self.subqueries or any(calls_stable(expression, self.catalog) for expression in after_write))
             and len(self.operations) == 1
             and not any(facts(expression).traits & (PARAMETER | SUBQUERY) for expression in self.expressions)
         )
-        reach = reach_of(self.operations)
         # Functions and triggers could tell in which order rows are computed and written. A delete takes a list, whose
         # index entries it sorts.
         is_plain_update = isinstance(change, RowUpdate) and self.late is None and not reach.has_triggers
@@ -304,7 +311,7 @@ class _Compiler:
             tuple([item.column.type for item in returning.items]),
             row_checks,
             is_streamed,
-            self.has_stable_calls,
+            self.is_interleaved or bool(traits_of((*self.expressions, *reach.expressions)) & (ROUTINE | SUBQUERY)),
         )
 
     # ---------------------------------------------------------------- the query
@@ -356,16 +363,6 @@ class _Compiler:
         self.expressions += expressions
         return tuple([over_row(expression, columns, width, self.subqueries) for expression in expressions])
 
-    def between_rows(
-        self, expressions: Sequence[plan.Expression], columns: Mapping[int, int], width: int
-    ) -> list[RowExpression]:
-        """over() for RETURNING and ON CONFLICT, whose STABLE functions must not see the rows written so far."""
-        compiled = list(self.over(expressions, columns, width))
-        for at, expression in enumerate(expressions):
-            if calls_stable(expression, self.catalog):
-                compiled[at], self.has_stable_calls = as_of_start(compiled[at]), True
-        return compiled
-
     def with_defaults(
         self,
         compiled: Sequence[RowExpression],
@@ -416,7 +413,7 @@ class _Compiler:
         )
         expressions = [item.expression for item in returning.items]
         used = columns_of(tuple(expressions))
-        compiled = zip(expressions, self.between_rows(expressions, columns, self.width + source_width + 1), strict=True)
+        compiled = zip(expressions, self.over(expressions, columns, self.width + source_width + 1), strict=True)
         return (
             tuple([copy_of(value) if may_share(expression) else value for expression, value in compiled]),
             tuple([position for number, position in stored.items() if number in used]),

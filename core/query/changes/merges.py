@@ -4,18 +4,15 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from functools import partial
 from itertools import islice
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core import context
 from phantomdb.core._ext.rows.ahead.keys import BATCH_ROWS, with_keys_ahead
 from phantomdb.core._ext.rows.row_changes import require_unchanged, set_checks
 from phantomdb.core._ext.rows.row_expressions import RowExpression, computed_rows
 from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
 from phantomdb.core._ext.rows.statement_end import finish
 from phantomdb.core.errors.statements import CardinalityViolation
-from phantomdb.core.query.sessions.earlier_view import StatementStart, since
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.write_rules import Operation
@@ -23,8 +20,6 @@ if TYPE_CHECKING:
     from phantomdb.core.query.result import Row
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.tables.rules import TableRules
-
-T = TypeVar("T")
 
 
 class Clause(NamedTuple):
@@ -57,20 +52,11 @@ class RowMerge:
         touched, count, mark = set[bytes](), 0, core.mark()
         operations = [clause.operation for clause in self._clauses if clause.operation is not None]
         writer.announce_all(sorted(operations, key=lambda item: ("INSERT", "UPDATE", "DELETE").index(item.event)))
-        caller, start = context.caller() if is_interleaved else None, StatementStart(mark, rows.catalog)
-
-        def computed(compute: Callable[..., T], *arguments: object) -> T:
-            return (
-                compute(*arguments)
-                if caller is None
-                else since(caller[0].call_stack, start, partial(compute, *arguments))
-            )
-
         if core.engine.routing is not None and not is_interleaved:  # the source has computed all else
             source = self._with_keys_ahead(writer, iter(source), tail)
         for row in source:
             row_key, whole = row[0], (*row, *tail)
-            clause = computed(self._clause_for, whole)
+            clause = self._clause_for(whole)
             if clause is None or (operation := clause.operation) is None:
                 continue
             if row_key in touched:
@@ -79,7 +65,7 @@ class RowMerge:
                 )
             if checks and row_key is not None and (old := rows.get(self._rules.layout, row_key)) is not None:
                 checks[0][1](operation.event.lower(), False, old)  # only policies check a MERGE
-            (values,) = computed(computed_rows, (whole,), clause.values)
+            (values,) = computed_rows((whole,), clause.values)
             if operation.event == "UPDATE":
                 require_unchanged(writer, row_key, mark, self._warn)
             if row_key is None:

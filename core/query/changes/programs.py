@@ -53,6 +53,7 @@ class Queries(Protocol):
     """What a change needs of the QueryExecutor."""
 
     def query(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], tag: str) -> Result: ...
+    def earlier_rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> list[Row]: ...
     def rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> list[Row]: ...
     def consumed(
         self,
@@ -96,7 +97,7 @@ class ChangeProgram(Struct, frozen=True):
     types: tuple[Type, ...]
     row_checks: RowChecks | None  # of row security
     is_streamed: bool  # a row may be written before the query has computed the next one
-    has_stable_calls: bool  # in RETURNING or ON CONFLICT: see stable_calls.as_of_start()
+    reads_between_rows: bool  # by functions or policies, from which it hides its writes: sessions/earlier_view.py
 
     def run(
         self,
@@ -106,22 +107,20 @@ class ChangeProgram(Struct, frozen=True):
         source: Iterable[Row] | None = None,
         unfinished: Unfinished | None = None,
         readers: Sequence[ReadSubquery] | None = None,
-        in_turn: Callable[[Iterable[Row]], Iterable[Row]] | None = None,
     ) -> int | list[Row]:
         """Changes rows, and returns their number or the rows of RETURNING. `source`: the rows of the query or of
         VALUES, if the caller has them. `unfinished`: see RowChange.run(). `readers`: of the subqueries; without them
-        these are computed first, so that they see none of the changes. `in_turn`: wraps the source rows, which may be
-        computed between the writes. After an error the caller rolls back to a mark."""
+        these are computed first, so that they see none of the changes. After an error the caller rolls back to a
+        mark."""
         tail = tuple(parameters)
         if self.subqueries:
             if readers is None:
                 readers = [_in_advance(executor, subquery.query, rows, parameters) for subquery in self.subqueries]
             tail = (*tail, readers)
-        checks = self._checks(tail, lambda query, values: executor.rows_of(query, rows, values))
+        checks = self._checks(tail, lambda query, values: executor.earlier_rows_of(query, rows, values))
 
         def write(source_rows: Iterable[Row]) -> int | list[Row]:
             shaped = self.shaped(source_rows, tail)
-            shaped = shaped if in_turn is None else in_turn(shaped)
             return self.change.run(rows.transaction.core, rows, shaped, tail, checks, unfinished, self.is_interleaved)
 
         if source is not None:

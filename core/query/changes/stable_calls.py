@@ -8,19 +8,15 @@ the statement's writes in sight (sessions/earlier_view.py).
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from functools import partial
+from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from phantomdb.core import context
-from phantomdb.core._ext.rows.row_expressions import RowExpression, RowFunction
 from phantomdb.core.catalog.objects import Function, View
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ROUTINE, WRITES, facts
 from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.query.sessions.earlier_view import since
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
@@ -116,15 +112,3 @@ def calls_stable(expression: plan.Expression, catalog: Catalog) -> bool:
         and function.volatility == "stable"
         for part in walk(expression)
     )
-
-
-def as_of_start(expression: RowExpression) -> RowExpression:
-    """An expression for the row writer, whose STABLE functions do not see what the running change has written."""
-
-    def value(row: Sequence[object]) -> object:
-        caller = context.caller()
-        assert caller is not None
-        call_stack = caller[0].call_stack
-        return since(call_stack, call_stack.change_start, partial(expression, row))
-
-    return RowFunction(value)

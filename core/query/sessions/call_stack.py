@@ -22,7 +22,6 @@ class CallStack(CallStackFields):
 
     __slots__ = (
         "_locks",
-        "change_start",
         "earlier_view",
         "ending_depth",
         "has_committed",
@@ -41,7 +40,6 @@ class CallStack(CallStackFields):
         self.is_call_read_only = False  # the transaction is read-only just for the time of a function
         self.writing_depth = 0  # how many of the running routines may change rows
         self.statement_start: StatementStart | None = None  # None: STABLE functions see all that is written
-        self.change_start: StatementStart | None = None  # the same for RETURNING and ON CONFLICT of the running change
         self.earlier_view: EarlierView | None = None  # of the running STABLE function
         self.transition: Changes = ()  # the rows of the transition tables of the innermost trigger that has some
         self.read_relations: set[int] | None = None  # if set, it collects the relations that routines name

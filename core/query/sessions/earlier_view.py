@@ -3,16 +3,17 @@
     SELECT name_of(new_user('ann'))          NULL: the STABLE name_of() does not see what new_user() has inserted
 
 A statement that may write while it computes notes its start in the call stack. If something has been written since,
-the function runs with a view of the transaction's writes that lacks it. Checks and policies for new rows have no such
-start, so one that counts rows sees those of its own statement.
+the function runs with a view of the transaction's writes that lacks it. So do the subqueries of a policy for new rows.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable
+from functools import cache
 from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.rows.statement_reads import EarlierWrites
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.tables.rows import RowTransaction
@@ -25,15 +26,32 @@ class StatementStart(NamedTuple):
 
     mark: int
     catalog: Catalog
+    call_stack: Viewing
+    trigger_depth: int
 
     @classmethod
-    def of(cls, rows: RowTransaction) -> StatementStart:
-        return cls(rows.transaction.core.mark(), rows.catalog)
+    def of(cls, rows: RowTransaction, call_stack: Viewing) -> StatementStart:
+        return cls(rows.transaction.core.mark(), rows.catalog, call_stack, call_stack.trigger_depth)
 
     def has_writes_to_hide(self, rows: RowTransaction) -> bool:
         """Whether rows were written since the start. After a definition nothing is hidden, since the earlier rows might
-        not fit the catalog."""
-        return rows.transaction.core.mark() != self.mark and rows.catalog is self.catalog
+        not fit the catalog; nor from the action of a foreign key, which counts as a trigger's statement."""
+        return (
+            rows.transaction.core.mark() != self.mark
+            and rows.catalog is self.catalog
+            and self.call_stack.trigger_depth == self.trigger_depth
+        )
+
+    def read(self, rows: RowTransaction, call: Callable[[], T]) -> T:
+        """Calls `call` without the statement's writes in sight. Unlike in an EarlierView, it must only read rows."""
+        return _earlier_writes()().call_as_of(rows.transaction.core, self.mark, call)
+
+
+@cache
+def _earlier_writes() -> type[EarlierWrites]:
+    from phantomdb.core._ext.rows.statement_reads import EarlierWrites  # few programs need it
+
+    return EarlierWrites
 
 
 class Viewing(Protocol):
@@ -41,31 +59,32 @@ class Viewing(Protocol):
 
     statement_start: StatementStart | None
     earlier_view: EarlierView | None
+    trigger_depth: int
 
 
-def since(call_stack: Viewing, start: StatementStart, compute: Callable[[], T]) -> T:
-    """Calls `compute` as a part of the statement that began at `start`."""
-    before, call_stack.statement_start = call_stack.statement_start, start
+def as_statement(call_stack: Viewing, rows: RowTransaction, compute: Callable[[], T]) -> T:
+    """Calls `compute` as a statement that begins now, unless it is a part of one that has begun."""
+    before = call_stack.statement_start
+    call_stack.statement_start = before or StatementStart.of(rows, call_stack)
     try:
         return compute()
     finally:
         call_stack.statement_start = before
 
 
-def each_since(call_stack: Viewing, start: StatementStart, rows: Iterable[T]) -> Iterator[T]:
-    """since() for each of the rows, which are computed on demand."""
-    waiting = iter(rows)
-    while (row := since(call_stack, start, lambda: next(waiting, None))) is not None:
-        yield row
+def as_of_start(call_stack: Viewing, rows: RowTransaction, call: Callable[[], T]) -> T:
+    """Calls `call` without the writes of the running statement in sight."""
+    start = call_stack.statement_start
+    if start is None or call_stack.earlier_view is not None or not start.has_writes_to_hide(rows):
+        return call()
+    return EarlierView(rows.transaction.core, start.mark).run(call_stack, call)
 
 
 class EarlierView:
     """One call of a STABLE function. Nothing can be written to the view, so its notifications wait in `later`."""
 
     def __init__(self, core: TransactionCore, mark: int) -> None:
-        from phantomdb.core._ext.rows.statement_reads import EarlierWrites  # few programs need it
-
-        self._core, self._mark, self._writes = core, mark, EarlierWrites()
+        self._core, self._mark, self._writes = core, mark, _earlier_writes()()
         self.later: list[Callable[[], None]] = []
 
     def run(self, call_stack: Viewing, call: Callable[[], T]) -> T:

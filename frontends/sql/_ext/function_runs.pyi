@@ -30,7 +30,7 @@ class FunctionRuns:
         """Returns the value of the function; with `columns`, its rows."""
 
 class CallAttempts:
-    """Its subclass has FALLBACK_ERRORS, _begin() and _give_up(). `context` is core/context.py."""
+    """Its subclass has FALLBACK_ERRORS, _function, _begin() and _give_up(). `context` is core/context.py."""
 
     _sql: BaseSqlSession
     _session: Session

@@ -1,5 +1,7 @@
 """The calls of a function, from its arguments to its result: the bases of Entry (routines/run.py) and of AttemptedCalls
 (routines/attempted_calls.py)."""
+from functools import partial
+
 from phantomdb.core._ext.sessions.session_fields cimport AttemptFields, RowsFields, SessionFields
 from phantomdb.core._ext.sessions.statement_fields cimport CancellationFields
 
@@ -74,6 +76,10 @@ cdef class CallAttempts:
                 self._begin()
             token = self.enter(self._attempt)
             try:
+                start = (<object> session.call_stack).statement_start
+                if start is not None and self._function.volatility == "stable" and start.has_writes_to_hide(self._rows):
+                    call = partial(self._entry.call, self._sql, self._attempt, arguments, columns)
+                    return start.read(self._rows, call)
                 return self._entry.call(self._sql, self._attempt, arguments, columns)
             finally:
                 self.leave(token)
@@ -86,8 +92,6 @@ cdef class CallAttempts:
         cdef RowsFields rows = self._rows
         call_stack = <object> self._session.call_stack
         if call_stack.earlier_view is not None:
-            return True
-        if (start := call_stack.statement_start) is not None and start.has_writes_to_hide(rows):
             return True
         return may_write and not self._session.call_stack.is_enclosed and (
             rows.awaits_snapshot or rows.transaction.is_pessimistic)

@@ -154,7 +154,9 @@ def _load_nothing(sql: BaseSqlSession, statement: Statement, table: Table, colum
     """Raises if the session may not load these columns, so that its client need not send the rows first."""
     if not table.is_flexible:
         names = columns or _stored_names(table)
-        load_batches(sql.session, table, names, _filtered(sql, statement, table, names, iter(())))
+        load_batches(
+            sql.session, table, names, _filtered(sql, statement, table, names, iter(())), statement_triggers=False
+        )
 
 
 def _stated(sql: BaseSqlSession, node: pg.CopyStmt) -> FileFormat:
@@ -321,7 +323,9 @@ def _load(
 
     with nesting_checked():
         names, first = read()
-        count = load_batches(sql.session, table, names, Rereading(first, lambda: read()[1]))
+        count = load_batches(
+            sql.session, table, names, Rereading(first, lambda: read()[1]), statement_triggers=named.id == table.id
+        )
     if count:
         sql.notices += map(warning, import_warnings(table, names))
     return Result(tag="COPY", row_count=count)

@@ -16,6 +16,8 @@ from functools import cached_property, partial
 from itertools import pairwise
 from typing import TYPE_CHECKING, cast
 
+from phantomdb.core._ext.rows.statement_reads import is_deleted_since
+from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.errors.statements import (
     CursorNotScrollable,
     DuplicateCursor,
@@ -30,7 +32,6 @@ from phantomdb.core.plans.declared_types import declared_row
 from phantomdb.core.query.result import Result, Row, RowStream, result_of
 from phantomdb.core.query.result.stored import StoredRows
 from phantomdb.core.query.rows.paused import LazyRows
-from phantomdb.core.query.workspace import Workspace
 from phantomdb.core.values import Composite, Type, record
 from phantomdb.core.values.coercion import undeclared
 from phantomdb.frontends.sql._ext.passed_values import parameter_values
@@ -40,6 +41,8 @@ from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.syntax.parse import Statement, location_of, with_condition
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.frontends.sql.plan_cache import BoundStatement
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
@@ -50,15 +53,17 @@ class Cursor:
     """The rows of a query, numbered from 1, and the current position."""
 
     def __init__(
-        self, stream: RowStream | LazyRows, workspace: Workspace, *, is_held: bool, is_scrollable: bool, table: int = 0
+        self, stream: RowStream | LazyRows, session: Session, *, is_held: bool, is_scrollable: bool, table: int = 0
     ) -> None:
         """`table`: the id of the table whose rows the query gives, with their keys as the last column; or 0."""
         self.table = table
+        transaction = session.transaction_state.transaction
+        self._mark = transaction.core.mark() if table and transaction else 0  # its rows lack the writes after this
         self.is_binary = False  # whether a simple query of the protocol gets binary values
         self.is_in_loop = False  # of a FOR in PL/pgSQL, which goes on after a COMMIT in its body
         self.names, self.types = stream.names, stream.types
         self.declared: Composite | None = None  # the declared types of those columns, if the query's plan is known
-        self._rows = stream if isinstance(stream, LazyRows) else StoredRows(stream, workspace)
+        self._rows = stream if isinstance(stream, LazyRows) else StoredRows(stream, session.engine.workspace)
         self._is_held, self._is_lasting, self._is_scrollable = is_held, False, is_scrollable
         self.text, self._created = "", datetime.now(UTC)
         self.position = 0  # of the current row; 0: before the first, and one more than there are: after the last
@@ -108,6 +113,7 @@ class Cursor:
     def outlives(self, is_committed: bool) -> bool:
         """Returns whether the cursor stays open after the end of a transaction."""
         self._is_lasting = self._is_lasting or (self._is_held and is_committed)
+        self._mark = 0
         stays = self._is_lasting or self.is_in_loop
         if not stays and isinstance(self._rows, LazyRows):
             self._rows.close()
@@ -136,6 +142,12 @@ class Cursor:
         """Returns the key of the current row, or None if the cursor is not on a row."""
         at = self.position
         return cast(bytes, self._rows.between(at - 1, at)[0][-1]) if 0 < at == self._rows.reach(at) else None
+
+    def has_lost(self, rows: RowTransaction, row_key: bytes) -> bool:
+        """Whether the transaction has deleted one of the cursor's rows, or given it another key. A row that has
+        `row_key` now is then another one."""
+        key = bytes([ROWS_PREFIX]) + rows.unguarded.layout(self.table).key_of(row_key)
+        return is_deleted_since(rows.transaction.core, key, self._mark)
 
 
 def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> Result:
@@ -173,9 +185,7 @@ def declare(sql: BaseSqlSession, name: str, query: Statement, parameters: Parame
         raise NoActiveTransaction("DECLARE CURSOR can only be used in transaction blocks, or WITH HOLD")
     query, table = _with_keys(sql, query, parameters)
     begun = None if is_held else _paused(sql, query, parameters)
-    new_cursor = partial(
-        Cursor, workspace=session.engine.workspace, is_held=is_held, is_scrollable=not options & NO_SCROLL, table=table
-    )
+    new_cursor = partial(Cursor, session=session, is_held=is_held, is_scrollable=not options & NO_SCROLL, table=table)
     cursor = sql.stream(query, new_cursor, parameters) if begun is None else new_cursor(begun)
     has_modifiers = any(type_.innermost.has_modifiers for type_ in cursor.types)
     if has_modifiers and query.kind == "SelectStmt" and not may_change_modifiers(query.node):
@@ -272,16 +282,17 @@ def _with_keys(sql: BaseSqlSession, query: Statement, parameters: Parameters) ->
     return keyed, table
 
 
-def current_key(sql: BaseSqlSession, name: str, table: pg.RangeVar) -> bytes:
-    """Returns the key of the row that a cursor over the table is on. May raise UndefinedCursor or
-    InvalidCursorState."""
+def current_key(sql: BaseSqlSession, name: str, table: pg.RangeVar) -> bytes | None:
+    """Returns the key of the row that a cursor over the table is on, or None if that row has left it. May raise
+    UndefinedCursor or InvalidCursorState."""
     cursor = find(sql, name)
     if cursor.table != sql.names().relation(table["relname"], table.get("schemaname", "")).id:
         raise InvalidCursorState(f'cursor "{name}" is not a simply updatable scan of table "{table["relname"]}"')
     key = cursor.row_key()
     if key is None:
         raise InvalidCursorState(f'cursor "{name}" is not positioned on a row')
-    return key
+    rows = sql.session.transaction_state.rows
+    return None if rows is not None and cursor.has_lost(rows, key) else key
 
 
 def _change(statement: Statement) -> pg.UpdateStmt | pg.DeleteStmt:

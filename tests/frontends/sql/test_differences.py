@@ -22,6 +22,27 @@ def has_warned(session, words):
     return [notice.severity for notice in session.notices if words in notice] == ["WARNING"]
 
 
+PARTITIONED = """CREATE TABLE p (k int PRIMARY KEY) PARTITION BY RANGE (k);
+    CREATE TABLE low PARTITION OF p FOR VALUES FROM (0) TO (10); CREATE TABLE high PARTITION OF p DEFAULT"""
+
+
+def test_an_upsert_warns_when_it_moves_a_row_to_another_partition(session):
+    session.sql(f"{PARTITIONED}; INSERT INTO p VALUES (1)")
+    for key in range(1, 12):
+        session.sql("INSERT INTO p VALUES (?) ON CONFLICT (k) DO UPDATE SET k = p.k + 1", [key])
+        assert has_warned(session, "another partition") is (key == 9)
+
+
+@pytest.mark.parametrize(("table", "data", "fired"), [("p", b"1\n", 2), ("p", b"", 2), ("low", b"1\n", 0)])
+def test_copy_fires_the_statement_triggers_of_the_table_that_it_names(session, table, data, fired):
+    session.sql(f"""{PARTITIONED}; CREATE TABLE log (n int);
+        CREATE FUNCTION told() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO log VALUES (1); RETURN NULL; END';
+        CREATE TRIGGER early BEFORE INSERT ON p EXECUTE FUNCTION told();
+        CREATE TRIGGER late AFTER INSERT ON p EXECUTE FUNCTION told()""")
+    session.sql(f"COPY {table} FROM ?", [io.BytesIO(data)])
+    assert session.sql("SELECT count(*) FROM log").scalar() == fired
+
+
 def test_cascade_drops_a_field_and_keeps_the_other_values(session):
     session.sql("""CREATE TYPE mood AS ENUM ('up'); CREATE TYPE entry AS (m mood, note text, n positive, ms mood[]);
         CREATE TABLE diary (m mood, one entry, many entry[]);

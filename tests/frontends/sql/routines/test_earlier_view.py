@@ -3,6 +3,7 @@ the rest."""
 
 from __future__ import annotations
 
+import io
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -46,13 +47,24 @@ def test_a_notification_of_the_function_is_sent(db: phantomdb.Database) -> None:
         assert listener.next(10).payload == "7"
 
 
-def test_a_check_counts_the_rows_of_its_own_statement(db: phantomdb.Database) -> None:
-    db.sql("""ALTER TABLE wide ADD CHECK (having_n(n) < 2);
-        CREATE FUNCTION five() RETURNS integer LANGUAGE plpgsql AS 'BEGIN RETURN 5; END'""")
-    insert = "INSERT INTO wide SELECT i, five() FROM generate_series(1, 3) i"
-    for text in (insert, f"WITH new AS ({insert}) SELECT n_of(1)"):
-        with pytest.raises(e.CheckViolation):
-            db.sql(text)
+def test_a_check_does_not_count_the_rows_of_its_own_load(db: phantomdb.Database) -> None:
+    db.sql("ALTER TABLE wide ADD CHECK (having_n(n) < 2)")
+    assert db.sql("COPY wide (id, n) FROM ? (FORMAT csv)", [io.BytesIO(b"1,5\n2,5\n3,5\n")]).row_count == 3
+    with pytest.raises(e.CheckViolation):  # these are three statements
+        db.executemany("INSERT INTO wide VALUES (?, 6)", [[4], [5], [6]])
+
+
+@pytest.mark.parametrize("has_parent", ["is_there(parent)", "parent IN (SELECT id FROM all_folders)"])
+def test_a_policy_admits_no_row_by_one_of_its_own_statement(db: phantomdb.Database, has_parent: str) -> None:
+    db.sql(f"""CREATE TABLE folder (id int, parent int); INSERT INTO folder VALUES (1);
+        CREATE VIEW all_folders AS TABLE folder;
+        CREATE FUNCTION is_there(int) RETURNS bool STABLE LANGUAGE sql AS 'SELECT $1 IN (SELECT id FROM all_folders)';
+        CREATE ROLE clerk; GRANT ALL ON folder, all_folders TO clerk; GRANT EXECUTE ON FUNCTION is_there TO clerk;
+        ALTER TABLE folder ENABLE ROW LEVEL SECURITY; CREATE POLICY below ON folder WITH CHECK ({has_parent});
+        SET ROLE clerk""")
+    with pytest.raises(e.InsufficientPrivilege):
+        db.sql("INSERT INTO folder VALUES (2, 1), (3, 2)")
+    db.sql("BEGIN; INSERT INTO folder VALUES (2, 1); INSERT INTO folder VALUES (4, 1), (3, 2); COMMIT; RESET ROLE")
 
 
 def test_the_function_may_lock_rows_as_in_earlier_releases(db: phantomdb.Database) -> None:

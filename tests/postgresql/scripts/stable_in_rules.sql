@@ -1,0 +1,48 @@
+-- a STABLE function in a check or in WHEN does not see the rows of its statement; a VOLATILE one does
+CREATE TABLE seat (id int PRIMARY KEY);
+CREATE TABLE log (what text);
+CREATE FUNCTION seats(int) RETURNS bigint STABLE LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT count(*) FROM seat WHERE id <= $1); END';
+CREATE FUNCTION live_seats() RETURNS bigint LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT count(*) FROM seat); END';
+CREATE FUNCTION told() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO log VALUES (TG_NAME || seats(99)); RETURN NEW; END';
+ALTER TABLE seat ADD CHECK (seats(id) < 2), ADD CHECK (live_seats() < 9);
+CREATE TRIGGER early BEFORE INSERT ON seat FOR EACH ROW WHEN (seats(NEW.id) = 0) EXECUTE FUNCTION told();
+CREATE TRIGGER late AFTER INSERT ON seat FOR EACH ROW WHEN (seats(NEW.id) = 0) EXECUTE FUNCTION told();
+CREATE TRIGGER once AFTER INSERT ON seat WHEN (seats(99) = 0) EXECUTE FUNCTION told();
+INSERT INTO seat SELECT generate_series(1, 10);
+INSERT INTO seat SELECT generate_series(1, 8) RETURNING seats(id), live_seats();
+INSERT INTO seat VALUES (9);
+DELETE FROM seat;
+MERGE INTO seat USING generate_series(1, 4) n ON id = n WHEN NOT MATCHED THEN INSERT VALUES (n);
+DELETE FROM seat;
+WITH one AS (INSERT INTO seat VALUES (1), (2) RETURNING id) INSERT INTO seat SELECT id + 2 FROM one;
+DO 'BEGIN FOR i IN 1..6 LOOP DELETE FROM seat; INSERT INTO seat VALUES (i); END LOOP; END';
+SELECT what, count(*) FROM log GROUP BY what;
+-- the action of a foreign key is a later statement
+CREATE TABLE ticket (seat int REFERENCES seat ON UPDATE CASCADE CHECK (seats(seat) = 1));
+INSERT INTO ticket VALUES (6);
+UPDATE seat SET id = 2;
+TABLE ticket;
+-- CURRENT OF does not mean a new row that has the key of the fetched one
+CREATE TABLE item (id int PRIMARY KEY, n int);
+INSERT INTO item VALUES (1, 0), (2, 0), (3, 0);
+BEGIN;
+DELETE FROM item WHERE id = 3;
+INSERT INTO item VALUES (3, 0);
+DECLARE c CURSOR FOR SELECT * FROM item ORDER BY id FOR UPDATE;
+FETCH c;
+DELETE FROM item WHERE id = 1;
+INSERT INTO item VALUES (1, 100);
+UPDATE item SET n = 5 WHERE CURRENT OF c;
+DELETE FROM item WHERE CURRENT OF c;
+FETCH c;
+SAVEPOINT s;
+DELETE FROM item WHERE CURRENT OF c;
+ROLLBACK TO s;
+UPDATE item SET n = n + 1 WHERE CURRENT OF c;
+UPDATE item SET n = n + 1 WHERE CURRENT OF c;
+FETCH c;
+UPDATE item SET n = 3 WHERE CURRENT OF c;
+COMMIT;
+TABLE item;
+DO 'DECLARE c CURSOR FOR SELECT * FROM item FOR UPDATE; BEGIN FOR r IN c LOOP DELETE FROM item WHERE CURRENT OF c; INSERT INTO item VALUES (r.id, 7); DELETE FROM item WHERE CURRENT OF c; END LOOP; END';
+TABLE item;
