@@ -50,12 +50,15 @@ nav:
       - data/collections.md
       - data/comparisons.md
       - data/graphql.md
+      - data/graphql-mutations.md
+      - data/graphql-functions.md
       - data/key-value.md
       - data/transactions.md
       - data/locks.md
       - data/text-search.md
       - data/vectors.md
       - data/document-search.md
+      - data/graphql-search.md
       - data/search-guarantees.md
   - Guides:
       - guides/clients.md
@@ -69,6 +72,8 @@ nav:
       - guides/python-in-sql.md
       - guides/sqlalchemy.md
       - guides/postgresql.md
+      - guides/mongodb.md
+      - guides/graphql-server.md
       - guides/applications.md
       - guides/spark.md
       - guides/node.md
@@ -87,32 +92,41 @@ nav:
       - operations/upgrading.md
       - operations/storage.md
       - operations/monitoring.md
+      - operations/metrics.md
       - operations/cluster.md
+      - operations/failures.md
       - operations/sharding.md
+      - operations/sharded-queries.md
       - operations/routing.md
       - operations/tenants.md
       - operations/scaling.md
       - security.md
   - Reference:
       - reference/api.md
-      - reference/plugin.md
       - reference/statements.md
       - reference/postgresql-differences.md
+      - reference/mongodb-differences.md
       - reference/functions.md
+      - reference/document-operators.md
       - reference/extensions.md
       - reference/errors.md
       - reference/options.md
+      - reference/http.md
       - reference/protocol.md
+      - reference/protocol-values.md
+      - reference/protocol-failover.md
       - reference/benchmarks.md
       - reference/conformance.md
-  - Internals:
-      - internals/architecture.md
-      - internals/queries.md
-      - internals/workers.md
-      - internals/consensus.md
-      - internals/distributed-transactions.md
-      - internals/console-code.md
+  - Internals:                           # a book of its own: see on_page_context in docs/site_hooks.py
+      - Internals: [internals/README.md, contributing.md, internals/testing.md]
+      - Design:
+          - internals/architecture.md
+          - internals/queries.md
+          - internals/workers.md
+          - internals/consensus.md
+          - internals/distributed-transactions.md
+          - internals/sharded-reads.md
+          - internals/console-code.md
       - Formats: [formats.md, internals/formats-*.md]
       - Decisions: [decisions/README.md, decisions/0*.md]
-      - contributing.md
-      - Extending: [internals/adding-*.md]
+      - Extending: [reference/plugin.md, internals/adding-*.md]

@@ -1,4 +1,4 @@
-"""Writes the last part of docs/data/documents.md from frontends/document: `python docs/make_documents.py`."""
+"""Writes docs/reference/document-operators.md from frontends/document: `python docs/make_documents.py`."""
 
 from __future__ import annotations
 
@@ -12,11 +12,12 @@ from phantomdb.frontends.document.stages import accumulators, windows
 from phantomdb.frontends.document.stages import compiler as stages
 from phantomdb.frontends.document.updates import operators
 
-PAGE = Path(__file__).parent / "data" / "documents.md"
-MARK = "## What is there\n"
-INTRODUCTION = """
-Made by `python docs/make_documents.py` from the tables in `frontends/document`; `tests/docs/test_document_page.py`
-fails when it is out of date. Each name has a test: `tests/frontends/document/` fails where one has no example.
+PAGE = Path(__file__).parent / "reference" / "document-operators.md"
+INTRODUCTION = """# Operators of documents
+
+Made by `python docs/make_documents.py`. These are MongoDB's operators and stages, for use with
+[documents](../data/documents.md). One that is not supported raises an error that names it. See also the
+[differences from MongoDB](mongodb-differences.md).
 """
 
 FAMILIES = {
@@ -51,13 +52,13 @@ def rows() -> Iterator[str]:
             f"expressions: {title}",
             [operator.name for operator in expressions.OPERATORS.values() if operator.family == family],
         )
-    yield row("expressions that are not there", [], expressions.UNSUPPORTED)
+    yield row("other expressions", [], expressions.UNSUPPORTED)
     yield row("keywords of $jsonSchema", json_schema.SCHEMA_KEYWORDS, json_schema.UNSUPPORTED_SCHEMA_KEYWORDS)
 
 
 def page() -> str:
-    table = "\n".join(["| | there | an error that names it |", "|---|---|---|", *rows()])
-    return f"{PAGE.read_text('utf-8').partition(MARK)[0]}{MARK}{INTRODUCTION}\n{table}\n"
+    table = "\n".join(["| | supported | not supported |", "|---|---|---|", *rows()])
+    return f"{INTRODUCTION}\n{table}\n"
 
 
 if __name__ == "__main__":

@@ -89,7 +89,7 @@ with phantomdb.open(":memory:") as db:
 ```
 
 [`phantomdb.dbapi`](../data/sql.md#db-api) raises the classes of PEP 249. GraphQL reports errors in its response, with
-these codes and [some of its own](../data/graphql.md#limits), such as `GRAPHQL_VALIDATION_FAILED`.
+these codes and [some of its own](../guides/graphql-server.md#limits), such as `GRAPHQL_VALIDATION_FAILED`.
 
 ## The store and connections
 

@@ -7,7 +7,9 @@ import re
 from pathlib import Path
 
 from mkdocs.exceptions import PluginError
+from mkdocs.plugins import event_priority
 from mkdocs.structure.files import File
+from mkdocs.structure.nav import Navigation
 
 ROOT = Path(__file__).resolve().parent.parent
 # Files outside docs/, and their names in the site. The example's page would take the place of its README.
@@ -69,6 +71,15 @@ def on_page_content(html, **_):
     """A table's header without words goes, and so does the backslash that lets a cell have a | in its code."""
     html = re.sub(r"<thead>\s*<tr>(\s*<th></th>)+\s*</tr>\s*</thead>", "", html)
     return re.sub(r"<td>.*?</td>", lambda cell: cell[0].replace("\\|", "|"), html)
+
+
+@event_priority(50)  # before the search indexes the page
+def on_page_context(context, page, nav, **_):
+    """The last section, Internals, is a book with its own navigation, and stays out of the manual's search."""
+    *manual, internals = nav.items
+    is_internal = internals in page.ancestors
+    context["nav"] = Navigation(internals.children if is_internal else manual, nav.pages)
+    page.meta["search"] = {"exclude": is_internal}
 
 
 def on_post_page(output, page, **_):

@@ -7,7 +7,7 @@ Silence alone proves nothing, since the statement or the network may be slow. So
 A follower sends the client to its leader, unless tables are sharded or the client says that it cannot reach that
 leader.
 
-docs/reference/protocol.md has the rule, under "Silence and slowness".
+docs/reference/protocol-failover.md has the rule, under "Silence and slowness".
 """
 
 from __future__ import annotations

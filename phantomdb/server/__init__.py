@@ -12,7 +12,7 @@
                                                   a thread that has a turn, with a core session of its own
 
 node/ serves the other protocols; all pass one admission/, which has the keys, limits and counters.
-docs/operations/server.md has the routes; /openapi.json describes them for programs.
+docs/reference/http.md has the routes; /openapi.json describes them for programs.
 """
 
 from __future__ import annotations

@@ -1,14 +1,16 @@
-"""The lines of docs/operations/server.md do what the page says they do."""
+"""The examples of the pages on HTTP and the clients' protocol work against a server."""
 
 from __future__ import annotations
 
 import re
 import subprocess
+from urllib.parse import urlsplit
 
+from tests.support.pages import blocks
 from tests.support.paths import ROOT
-from tests.support.server.served import served
+from tests.support.server.served import served, shared_database
 
-PAGE = ROOT / "docs" / "operations" / "server.md"
+PAGE = ROOT / "docs" / "reference" / "http.md"
 END = "-- end of a command --"
 
 
@@ -22,6 +24,13 @@ def test_commands_answer_as_shown() -> None:
         output = subprocess.run(["bash", "-c", script], capture_output=True, text=True, check=True, timeout=60).stdout
     for (command, _, shown), printed in zip(commands, output.split(END + "\n"), strict=False):
         assert _timeless(printed).strip() == _timeless(shown).strip(), command
+
+
+def test_the_client_of_the_protocol_page_runs() -> None:
+    _, program = blocks(PAGE.with_name("protocol.md").read_text("utf-8"))[0]
+    assert "127.0.0.1:8643" in program
+    with shared_database() as url:
+        exec(program.replace("127.0.0.1:8643", urlsplit(url).netloc), {})
 
 
 def _timeless(text: str) -> str:

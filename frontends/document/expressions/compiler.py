@@ -4,7 +4,7 @@
 
 A field path goes through arrays and gives a list of the values in their objects. A missing value is MISSING, which
 disappears from objects and becomes null in lists. The modules beside this one define the operators. OPERATORS lists
-them, and the table in docs/data/documents.md comes from it; UNSUPPORTED has MongoDB's other ones."""
+them, and docs/reference/document-operators.md comes from it; UNSUPPORTED has MongoDB's other ones."""
 
 from __future__ import annotations
 

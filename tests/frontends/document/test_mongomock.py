@@ -1,7 +1,7 @@
 """The same calls on our collections and on mongomock give the same results.
 
 mongomock is a second opinion, not the judge: where it is not MongoDB, MongoDB's manual decides, and the calls here stay
-clear of it. docs/data/documents.md lists what was found.
+clear of it. docs/reference/mongodb-differences.md lists what was found.
 """
 
 from __future__ import annotations
