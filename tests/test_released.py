@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Iterator
+from copy import deepcopy
 from enum import EnumType
 from inspect import Parameter
 from typing import Any
@@ -138,6 +139,35 @@ def test_a_sessions_scope_is_read_as_a_tuple_and_its_settings_as_a_dict(db: phan
     copy = session.settings.copy()
     del session.settings["timezone"]
     assert copy == {"timezone": zone} and len(session.settings) == 0 and session.settings in {session.settings}
+    session.settings = copy
+    session.sql("BEGIN; SET timezone = 'UTC'; ROLLBACK")
+    assert list(session.settings.values()) == [zone] and session.settings.values == copy
+    assert session.sql("SHOW timezone").scalar() == zone
+
+
+@pytest.mark.parametrize(
+    ("text", "present", "earlier"),
+    [
+        ("SELECT lastval()", "NotInThatState", "UndefinedObject"),
+        ("CREATE SEQUENCE s; SELECT currval('s')", "NotInThatState", "UndefinedObject"),
+        ("CREATE TYPE e AS ENUM ('')", "InvalidNameSyntax", "InvalidParameterValue"),
+        ("ALTER TABLE t ALTER a ADD GENERATED ALWAYS AS IDENTITY", "NotInThatState", "InvalidDefinition"),
+        ("ALTER TABLE t ALTER id TYPE text", "InvalidParameterValue", "InvalidDefinition"),
+        ("CREATE TABLE u (a, b) AS SELECT 1", "SyntaxFailure", "InvalidColumnReference"),
+        (r"SELECT unistr('\D800')", "SyntaxFailure", "CharacterNotInRepertoire"),
+        ("SELECT abs(1) OVER ()", "WrongObjectType", "WindowingError"),
+        ("SELECT abs(DISTINCT 1)", "WrongObjectType", "SyntaxFailure"),
+        ("GRANT USAGE ON TYPE int4 TO PUBLIC", "FeatureNotSupported", "UndefinedObject"),
+    ],
+)
+def test_an_error_is_caught_by_its_earlier_class(db: phantomdb.Database, text: str, present: str, earlier: str) -> None:
+    db.sql("CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY, a int)")
+    kind = getattr(phantomdb.errors, present)
+    with pytest.raises(getattr(phantomdb.errors, earlier)) as caught:
+        db.sql(text)
+    for error in (error_of(described(caught.value)), deepcopy(caught.value)):
+        assert type(error) is caught.type and isinstance(error, kind)
+        assert (error.code, error.sqlstate, str(error)) == (kind.code, kind.sqlstate, str(caught.value))
 
 
 @pytest.mark.parametrize(

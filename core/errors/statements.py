@@ -6,6 +6,7 @@ what the error is about; `detail` is a second sentence with the offending values
 
 from __future__ import annotations
 
+from functools import cache
 from typing import ClassVar
 
 from phantomdb.core.errors import PhantomError
@@ -36,6 +37,24 @@ class QueryError(PhantomError):
         self.position, self.table, self.column, self.constraint = position, table, column, constraint
         self.detail = detail
         self.is_placed = False  # whether `position` refers to the whole text
+
+
+@cache
+def of_both(kind: type[QueryError], earlier: type[QueryError]) -> type[QueryError]:
+    """Returns the class for an error that an earlier release has raised as another, so that programs catch it by
+    either. It has the name, code and SQLSTATE of `kind`. Clients make it again by its `earlier_code`."""
+
+    def reduce(error: QueryError) -> tuple[object, ...]:  # pickle cannot find the class by its name
+        return _restored, (kind, earlier, error.args), vars(error)
+
+    members = {"__module__": kind.__module__, "__reduce__": reduce, "earlier_code": earlier.code}
+    return type(kind.__name__, (kind, earlier), members)
+
+
+def _restored(kind: type[QueryError], earlier: type[QueryError], arguments: tuple[object, ...]) -> QueryError:
+    error = of_both(kind, earlier)()
+    error.args = arguments
+    return error
 
 
 class FeatureNotSupported(QueryError):
@@ -80,12 +99,6 @@ class UndefinedDatabase(QueryError):
 
 class UndefinedSchema(QueryError):
     code, sqlstate = "undefined_schema", "3F000"
-
-
-class UndefinedSchemaOfTable(UndefinedTable, UndefinedSchema):
-    """The schema in a relation's name is missing. Releases have raised either class for it, so both catch it."""
-
-    lacks_schema = True  # travels to clients, since the code is that of UndefinedTable
 
 
 class UndefinedParameter(QueryError):

@@ -124,6 +124,9 @@ class AdvisoryFields:
     owner: Owner
     term: Term | None
 
+class SettingValues(dict[str, str]):
+    def __call__(self) -> Iterable[str]: ...
+
 class SettingsFields:
     """The base of Settings."""
 
@@ -132,6 +135,8 @@ class SettingsFields:
     only_executor: ExecutorName | None  # None: whichever fits
     statement_timeout_s: float | None
     after_rollback: SettingsSnapshot | None  # None: the open transaction has changed no setting
+    def set_values(self, values: dict[str, str]) -> None:
+        """Replaces `values` by a copy of these."""
 
 class IdentityFields:
     """The base of Identity."""

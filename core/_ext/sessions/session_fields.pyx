@@ -214,7 +214,17 @@ cdef class AdvisoryFields:
     pass
 
 
+class SettingValues(dict):
+    """In 0.2.0 a session's `settings` was this dict, so programs call `settings.values()`."""
+
+    __slots__ = ()
+    __call__ = dict.values
+
+
 cdef class SettingsFields:
+    def set_values(self, values):
+        self.values = <dict> SettingValues(values)           # an assignment from Python takes no subclass
+
     cdef bint are_read_only(self) except -1:
         return self.values.get("default_transaction_read_only") == "on" if self.values else False
 

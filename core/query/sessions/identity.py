@@ -363,6 +363,7 @@ class _ChangeForCall:
         session.scope = scope
         identity.definer, identity.user, identity.session_user, identity.role, identity.may_write = users
         identity._user_schema, identity.policy_values = derived
-        settings.values, settings.search_path, settings.default_isolation, settings.only_executor = values
+        texts, settings.search_path, settings.default_isolation, settings.only_executor = values
+        settings.set_values(texts)
         settings.statement_timeout_s, settings.lock_timeout_s = timeouts
         session.note_role()

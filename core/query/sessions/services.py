@@ -16,10 +16,12 @@ from phantomdb.core.errors.statements import (
     InvalidParameterValue,
     LockNotAvailable,
     NotInThatState,
+    QueryError,
+    UndefinedObject,
     UndefinedSchema,
-    UndefinedSchemaOfTable,
     UndefinedTable,
     WrongObjectType,
+    of_both,
 )
 from phantomdb.core.query.sessions.state import SessionState
 from phantomdb.core.roles import Role
@@ -28,7 +30,7 @@ from phantomdb.core.storage.locks.table import is_timeout
 from phantomdb.core.tables.rows import RowTransaction
 
 
-def _missing(name: str) -> UndefinedTable:
+def _missing(name: str) -> QueryError:
     """The error for a name that no relation has."""
     from phantomdb.core.catalog.system.lookup import require_schema_of
 
@@ -36,7 +38,7 @@ def _missing(name: str) -> UndefinedTable:
         with suppress(InvalidParameterValue):
             require_schema_of(name)
     except UndefinedSchema as cause:
-        error = UndefinedSchemaOfTable(str(cause))
+        error = of_both(UndefinedTable, UndefinedSchema)(str(cause))
         vars(error)["sqlstate"] = cause.sqlstate
         return error
     return UndefinedTable(f'relation "{name}" does not exist')
@@ -108,7 +110,7 @@ class SessionSequences(Struct, eq=False):
         if (value := self._last_values().get(sequence)) is not None:
             return value
         if not self.session.is_borrowed:
-            raise NotInThatState(f"{what} is not yet defined in this session")
+            raise of_both(NotInThatState, UndefinedObject)(f"{what} is not yet defined in this session")
         if self.session.call_stack.has_committed:  # the client would run the procedure again
             raise NotInThatState(
                 f"a routed procedure cannot get {what} from an earlier statement after COMMIT; read it before"

@@ -116,7 +116,7 @@ class Settings(SettingsFields):
 
     def __init__(self, lock_owner: Owner, after_restore: Callable[[], None]) -> None:
         self._lock_owner, self._after_restore = lock_owner, after_restore
-        self.values = {}
+        self.set_values({})
         self.default_isolation = "serializable"
         self.search_path: tuple[str, ...] = (DEFAULT_SCHEMA,)  # set it through Session.search_path
         self.channels = _NO_CHANNELS  # of LISTEN
@@ -155,7 +155,7 @@ class Settings(SettingsFields):
         )
 
     def restore(self, snapshot: SettingsSnapshot) -> None:
-        self.values = dict(snapshot.values)
+        self.set_values(snapshot.values)
         self.search_path, self.statement_timeout_s = snapshot.search_path, snapshot.statement_timeout_s
         self.default_isolation, self.only_executor = snapshot.default_isolation, snapshot.only_executor
         self.lock_timeout_s, self.channels = snapshot.lock_timeout_s, snapshot.channels

@@ -62,6 +62,18 @@ class OpenDatabase(Protocol):
     def store(self) -> LocalStore: ...
 
 
+_SETTINGS = vars(SessionFields)["settings"]
+
+
+def _assign_settings(session: SessionState, settings: Settings | dict[str, str]) -> None:
+    """Programs of 0.2.0 assign a dict."""
+    if isinstance(settings, dict):
+        session.settings.set_values(settings)
+        session.note_scope()
+    else:
+        _SETTINGS.__set__(session, settings)
+
+
 @old_members(
     depth="call_stack.depth",
     is_enclosed="call_stack.is_enclosed",
@@ -101,6 +113,8 @@ class SessionState(SessionFields):
     reports_conflicts_early = False
     is_borrowed = False  # a client runs single statements of other sessions in it, and keeps their `sequence_values`
     defines_concurrently = False  # the running definition says CONCURRENTLY
+    if not TYPE_CHECKING:
+        settings = property(_SETTINGS.__get__, _assign_settings)
 
     def __init__(
         self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
@@ -185,7 +199,8 @@ class SessionState(SessionFields):
 
     def take_identity(self, other: SessionState) -> None:
         """Makes a new session see what `other` sees."""
-        self.settings.values, self.settings.search_path = dict(other.settings.values), other.settings.search_path
+        self.settings.set_values(other.settings.values)
+        self.settings.search_path = other.settings.search_path
         self.backend.is_user = other.backend.is_user
         self.backend.protocol, self.backend.address = other.backend.protocol, other.backend.address
         self.identity.copy_from(other.identity)

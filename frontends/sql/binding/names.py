@@ -29,9 +29,9 @@ from phantomdb.core.errors.statements import (
     SyntaxFailure,
     UndefinedObject,
     UndefinedSchema,
-    UndefinedSchemaOfTable,
     UndefinedTable,
     WrongObjectType,
+    of_both,
 )
 from phantomdb.core.types import Collation, UserRange
 from phantomdb.core.values import Composite, Enumeration, Type, composed
@@ -96,7 +96,7 @@ class Names:
         position, path = relation.get("location"), path_in(relation)
         schema = self.schema_in(path, position)
         if schema and schema not in SYSTEM_SCHEMAS and not self.has_schema(path):
-            raise UndefinedSchemaOfTable(
+            raise of_both(UndefinedTable, UndefinedSchema)(
                 f'relation "{schema}.{path[-1]}" does not exist', position=position, table=path[-1]
             )
 
