@@ -7,16 +7,19 @@ whoever uses the definition needs it as well, as in PostgreSQL.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator
+from collections.abc import Collection, Iterator
+from typing import TypeGuard
 
 from msgspec import Struct
 from msgspec.structs import astuple
 
 from phantomdb.core.access.rights import Rights, denied, rights_of
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.dependencies import parts
+from phantomdb.core.catalog.dependencies import columns_of, index_columns_of, parts
 from phantomdb.core.catalog.domain_values import domains_inside
-from phantomdb.core.catalog.objects import Function, Owned, StoredExpression, Support, Table
+from phantomdb.core.catalog.objects import Domain, Function, Owned, StoredExpression, Support, Table
+from phantomdb.core.catalog.resolved import ObjectName
+from phantomdb.core.frontends.services import service
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Type
@@ -69,32 +72,75 @@ def require_calls_of_domains(catalog: Catalog, type_: Type, domain: int | None =
             require_calls(catalog, item)
 
 
+def _has_revoked(catalog: Catalog, rights: Rights) -> bool:
+    """Whether some function was revoked from PUBLIC that the role may not execute."""
+    if "has revoked" not in rights.cache:
+        items = catalog.objects.values() if catalog.has_functions else ()
+        rights.cache["has revoked"] = any(_is_refused(rights, item) for item in items)
+    return bool(rights.cache["has revoked"])
+
+
+def _is_refused(rights: Rights, item: object) -> TypeGuard[Function]:
+    return isinstance(item, Function) and item.is_revoked and not rights.may("execute", item)
+
+
+def _called(catalog: Catalog, definition: object) -> Iterator[Function | None]:
+    """Yields the functions that a definition calls, also through inlined functions and casts to domains."""
+    waiting, domains = [definition], set[int]()
+    while waiting:
+        for part in parts(waiting.pop()):
+            if isinstance(part, Call):
+                yield function_of(catalog, part)
+            elif isinstance(part, StoredExpression) and part.with_calls not in (None, part.bound):
+                yield from service("inlined functions")(catalog, part)
+            elif type(part) is ObjectName and isinstance(domain := catalog.get(part.object), Domain):
+                waiting += () if domain.id in domains else domain.checks
+                domains.add(domain.id)
+
+
 def revoked_calls(catalog: Catalog, rights: Rights, definition: object) -> list[Function]:
-    """Returns the functions in a definition that were revoked from PUBLIC, and that the role may not execute."""
-    if not catalog.has_functions:
+    """Returns the functions that a part of the catalog calls, that were revoked from PUBLIC, and that the role may not
+    execute."""
+    if not definition or not _has_revoked(catalog, rights):
         return []
-    called = filter(None, (function_of(catalog, part) for part in parts(definition) if isinstance(part, Call)))
-    return [function for function in called if function.is_revoked and not rights.may("execute", function)]
+    if (key := ("revoked calls", id(definition))) not in rights.cache:  # the entry keeps the id from being reused
+        rights.cache[key] = definition, [one for one in _called(catalog, definition) if _is_refused(rights, one)]
+    found: list[Function] = rights.cache[key][1]
+    return found
 
 
-def require_unrevoked(catalog: Catalog, rights: Rights, definition: object) -> None:
+def require_unrevoked(catalog: Catalog, rights: Rights, *definitions: object) -> None:
     """Raises InsufficientPrivilege if there are revoked_calls()."""
-    for function in revoked_calls(catalog, rights, definition):
-        raise denied(function)
+    for definition in definitions:
+        for function in revoked_calls(catalog, rights, definition):
+            raise denied(function)
 
 
-def require_unrevoked_in_row(catalog: Catalog, rights: Rights, table: Table, given: Container[int] | None) -> None:
-    """Does require_unrevoked() for what is computed for a written row. `given` has the columns of a new row that do not
-    take their defaults; it is None for a changed row."""
-    key = "revoked calls", table.id
-    if key not in rights.cache:
-        rights.cache[key] = bool(revoked_calls(catalog, rights, table))
-    if not rights.cache[key]:
+def require_unrevoked_in_write(
+    catalog: Catalog, rights: Rights, table: Table, event: str, given: Collection[int] = ()
+) -> None:
+    """Does require_unrevoked() for what an "INSERT", "UPDATE", "DELETE" or "TRUNCATE" computes. `given`: the columns
+    that the statement assigns to."""
+    if not _has_revoked(catalog, rights):
         return
-    require_unrevoked(catalog, rights, table.checks)
-    if given is not None:
-        computed = [column.generated or column.default for column in table.columns if column.id not in given]
-        require_unrevoked(catalog, rights, (*computed, table.indexes))
+    computed: list[object] = []
+    changed = set(given)
+    if event == "INSERT":
+        computed += [column.generated or column.default for column in table.columns if column.id not in given]
+        computed += table.checks, table.indexes, table.partitioning
+    elif event == "UPDATE":
+        generated = [column for column in table.columns if changed & columns_of(column.generated)]
+        changed.update(column.id for column in generated)
+        computed += [column.generated for column in generated]
+        computed += [check for check in table.checks if not check.domain or changed & columns_of(check.condition)]
+        computed.append(table.partitioning)
+        if any(map(changed.intersection, (table.primary_key, *map(index_columns_of, table.indexes)))):
+            computed.append(table.indexes)  # all of them, as in PostgreSQL
+    for trigger in table.triggers:
+        fires = trigger.is_enabled and (trigger.on_truncate if event == "TRUNCATE" else trigger.is_on(event))
+        if fires and not (event == "UPDATE" and trigger.columns and changed.isdisjoint(trigger.columns)):
+            computed.append(trigger.condition)
+    require_unrevoked(catalog, rights, *computed)
 
 
 def _require(catalog: Catalog, rights: Rights, definition: object, seen: set[int]) -> None:

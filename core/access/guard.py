@@ -22,7 +22,7 @@ from phantomdb.core.access.calls import (
     require_calls,
     require_calls_of_writes,
     require_unrevoked,
-    require_unrevoked_in_row,
+    require_unrevoked_in_write,
 )
 from phantomdb.core.access.rights import owner_rights, rights_of
 from phantomdb.core.access.values import Lifter, Row, SessionValues, run_values
@@ -99,6 +99,7 @@ class Guard:
         self._of_policies: set[int] = set()
         self._settings = Lifter()
         self._has_barriers = False
+        self._resolved: tuple[int, ...] = ()  # as in the statement
         self._inside: list[int] = []  # the tables whose policies are being added
         self._locks: dict[int, plan.RowLock] = {}  # by the id of the key
         self._locks_in_views: dict[int, list[plan.RowLock]] = {}  # by the id of the key of a ViewScan
@@ -106,6 +107,7 @@ class Guard:
     def guarded(self, statement: plan.Statement) -> Guarded[plan.Statement]:
         """Checks the rights for a statement, and adds the policies. The result has the same statement object if there
         was nothing to add."""
+        self._resolved = statement.resolved
         for part in walk(statement):
             function = self.catalog.get(plan.called_routine(part) or 0)
             if isinstance(function, Function) and (function.is_definer or function.is_revoked):
@@ -151,6 +153,10 @@ class Guard:
             tuple(operands.expressions),
             tuple(sorted(self._of_policies)),
         )
+
+    def _require_use(self, relation: Table | View) -> None:
+        if relation.id not in self._resolved:
+            self.rights.require_use(relation)
 
     def _statement(self, statement: plan.Statement) -> plan.Statement:
         if not isinstance(statement, plan.Query):
@@ -199,7 +205,7 @@ class Guard:
 
     def _allowed(self, scan: plan.Scan | plan.RowsByKey, table: Table, reading: _Reading) -> plan.Node:
         if reading.is_written:
-            self.rights.require_use(table)
+            self._require_use(table)
         if isinstance(scan, plan.Scan) and scan.as_of is not None:
             self.rights.require_past(table, "AS OF")
         is_locked = any(item.column.id in self._locks for item in scan.columns)
@@ -239,7 +245,7 @@ class Guard:
         if not isinstance(view, View):
             raise InsufficientPrivilege("permission denied for a view that has been dropped")
         if reading.is_written:
-            self.rights.require_use(view)
+            self._require_use(view)
         shown = [item for item in scan.columns if item.source != plan.ROW_KEY]
         self._require_view("select", view, [item.stored for item in shown if item.column.id in reading.named])
         self._require_views_below(view)
@@ -306,7 +312,7 @@ class Guard:
         self._used.add(view.id)
         self.rights.require_current(view)
         require_calls(self.catalog, view, view.query)
-        require_unrevoked(self.catalog, self._of_session, view.query)
+        require_unrevoked(self.catalog, self._of_session, view.query, view.resolved)
         if (reader := self._reader_in(view)) is not None:
             with self._with_rights(reader):
                 for number, positions in view.reads:
@@ -319,7 +325,7 @@ class Guard:
 
     def _instead(self, change: plan.Insert | plan.Update | plan.Delete, view: View) -> plan.Change:
         """Guards a change that the view's INSTEAD OF triggers make. Their statements are guarded when they run."""
-        self.rights.require_use(view)
+        self._require_use(view)
         self._used.add(view.id)
         require_calls(self.catalog, view, view.triggers)
         assigned = [] if isinstance(change, plan.Delete) else [item.target for item in change.assignments]
@@ -342,8 +348,8 @@ class Guard:
         if isinstance(change, plan.Insert | plan.Update) and checks:
             change = replace(change, checks=())
         named = references(change) - (set() if isinstance(change, plan.Insert) else {change.key.id})
-        needs = _needs(table, change, named)
-        self.rights.require_use(view or table)
+        needs = [] if isinstance(change, plan.Insert) and change.is_first_fill else _needs(table, change, named)
+        self._require_use(view or table)
         self._used.add(table.id)
         writer = self.rights if view is None else self._require_views(view, needs)
         if writer is not None:
@@ -351,10 +357,12 @@ class Guard:
                 writer.require(privilege, table, columns)
         for given in _inserted(change):
             self.rights.require_sequences(table, given)
-            require_unrevoked_in_row(self.catalog, self.rights, table, given)
+            require_unrevoked_in_write(self.catalog, self.rights, table, "INSERT", given)
+        for privilege, columns in needs:
+            if privilege in ("update", "delete"):
+                require_unrevoked_in_write(self.catalog, self.rights, table, privilege.upper(), columns)
         if not isinstance(change, plan.Delete):
-            require_unrevoked_in_row(self.catalog, self.rights, table, None)
-            require_unrevoked(self.catalog, self.rights, _assigned_defaults(table, change))
+            require_unrevoked(self.catalog, self.rights, *_assigned_defaults(table, change))
             require_calls_of_writes(self.catalog, table)
         else:
             require_calls(self.catalog, table, table.triggers)
@@ -397,8 +405,9 @@ class Guard:
         while current is not None:
             self._used.add(current.id)
             require_calls(self.catalog, current, current.query)
-            require_unrevoked(self.catalog, self._of_session, tuple(shown_rows(current).conditions))
-            positions = shown_rows(current).positions()
+            shown = self.rights.cache.setdefault(("shown rows", current.id), shown_rows(current))
+            require_unrevoked(self.catalog, self._of_session, *shown.conditions)  # which it knows by their identity
+            positions = shown.positions()
             if writer is not None:
                 with self._with_rights(writer):
                     for privilege, columns in needs:

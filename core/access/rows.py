@@ -12,7 +12,7 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Any, NoReturn, cast
 
 from phantomdb.core._ext.rows.row_changes import set_checks
-from phantomdb.core.access.calls import require_calls_of_writes, require_unrevoked_in_row
+from phantomdb.core.access.calls import require_calls_of_writes, require_unrevoked_in_write
 from phantomdb.core.access.guard import Guard, Guarded
 from phantomdb.core.access.rights import Rights, rights_of
 from phantomdb.core.catalog.dependencies import index_columns_of
@@ -254,6 +254,7 @@ class GuardedRows(RowTransaction):
     def clear(self, layout: TableLayout) -> None:
         self.rights.require_use(layout.table)
         self.rights.require("truncate", layout.table)
+        require_unrevoked_in_write(self.catalog, self.rights, layout.table, "TRUNCATE")
         self._unguarded.clear(layout)
 
     def delete_ranges(self, ranges: Iterable[tuple[bytes, bytes]]) -> None:
@@ -293,22 +294,22 @@ class GuardedWriter(TableWriter):
         given = [column.id for column, value in zip(table.columns, values, strict=True) if value is not DEFAULT]
         self._rights.require("insert", table, given)
         self._rights.require_sequences(table, given)
-        require_unrevoked_in_row(self._shared.catalog, self._rights, table, given)
+        require_unrevoked_in_write(self._shared.catalog, self._rights, table, "INSERT", given)
         return self._checked(super().insert, values)
 
     def update(self, row_key: bytes, old: Row, values: Sequence[object]) -> Row | None:
         columns = self._table.columns
         changed = [position for position, value in enumerate(values) if value is not old[position]]
-        self._rights.require(
-            "update", self._table, [columns[position].id for position in changed if columns[position].generated is None]
-        )
-        require_unrevoked_in_row(self._shared.catalog, self._rights, self._table, None)
+        given = [columns[position].id for position in changed if columns[position].generated is None]
+        self._rights.require("update", self._table, given)
+        require_unrevoked_in_write(self._shared.catalog, self._rights, self._table, "UPDATE", given)
         if self._stored(row_key, "update") is None:
             return None
         return self._checked(super().update, row_key, old, values)
 
     def delete(self, row_key: bytes) -> bool:
         self._rights.require("delete", self._table)
+        require_unrevoked_in_write(self._shared.catalog, self._rights, self._table, "DELETE")
         return self._stored(row_key, "delete") is not None and super().delete(row_key)
 
     def holder(self, index: int, values: Sequence[object]) -> bytes | None:

@@ -51,7 +51,8 @@ _PLAIN = frozenset({type(None), bool, float, str, bytes})
 _WHOLE = _PLAIN | {int}  # types whose values need no decoding
 _INT_MIN, _INT_MAX = -(1 << 63), (1 << 64) - 1  # the range of MessagePack's integers
 _MODULES = ((objects, ""), (data_types, ""), (plan, "plan."), (resolved, "resolved."))
-STORED_APART = ("resolved", "base_domain")  # fields that storage.py keeps in another row
+# Fields that storage.py keeps in another row, or that only a running statement has.
+STORED_APART = ("resolved", "base_domain", "is_first_fill")
 _OF_TABLES = frozenset({objects.Column, objects.Index, objects.Check, objects.ForeignKey, objects.Trigger})
 _DEPTH_IN_TABLES = MAX_DEPTH - 2  # that is left for an item of a tuple in a table
 _encoded_parts: Bounded[int, tuple[object, Raw]] = Bounded(5000)  # a table has those of all its partitions

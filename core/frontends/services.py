@@ -18,7 +18,7 @@ from phantomdb.core.frontends import loading
 if TYPE_CHECKING:
     from phantomdb.core.access.rights import Rights
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.objects import Function, Table, Trigger
+    from phantomdb.core.catalog.objects import Function, StoredExpression, Table, Trigger
     from phantomdb.core.context import Configuration
     from phantomdb.core.frontends.documents import Collection
     from phantomdb.core.plans import plan
@@ -83,6 +83,8 @@ def service(name: Literal["collections"]) -> Callable[[Any, str], Collection]: .
 def service(name: Literal["validator"]) -> Callable[[Mapping[str, object]], Validator]: ...
 @overload
 def service(name: Literal["inliner"]) -> Inliner: ...
+@overload
+def service(name: Literal["inlined functions"]) -> Callable[[Catalog, StoredExpression], list[Function]]: ...
 
 
 def service(name: str) -> Any:

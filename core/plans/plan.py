@@ -549,6 +549,7 @@ class Query(PublicStruct, frozen=True):
     names: tuple[str, ...]
     columns: tuple[Column, ...]
     locks: RowLocks | None = None
+    resolved: tuple[int, ...] = ()  # the relations that a resolved body has named, which need no USAGE on their schemas
 
 
 # -------------------------------------------------------------------- changes of rows
@@ -617,6 +618,8 @@ class Insert(PublicStruct, frozen=True):
     view: int = 0
     policies: tuple[PolicyCheck, ...] = ()
     is_of_partition: bool = False  # it names a partition, so the triggers FOR EACH STATEMENT of `table` do not fire
+    resolved: tuple[int, ...] = ()  # as in Query, here and in the other changes
+    is_first_fill: bool = False  # of CREATE ... AS, which needs no INSERT privilege
 
 
 class Update(PublicStruct, frozen=True):
@@ -635,6 +638,7 @@ class Update(PublicStruct, frozen=True):
     policies: tuple[PolicyCheck, ...] = ()
     old: tuple[Column, ...] = ()
     is_of_partition: bool = False
+    resolved: tuple[int, ...] = ()
 
 
 class Delete(PublicStruct, frozen=True):
@@ -645,6 +649,7 @@ class Delete(PublicStruct, frozen=True):
     view: int = 0
     old: tuple[Column, ...] = ()
     is_of_partition: bool = False
+    resolved: tuple[int, ...] = ()
 
 
 class MergeAction(StrEnum):
@@ -671,6 +676,7 @@ class Merge(PublicStruct, frozen=True):
     key: Column
     clauses: tuple[MergeClause, ...]
     policies: tuple[PolicyCheck, ...] = ()
+    resolved: tuple[int, ...] = ()
 
 
 Change = Insert | Update | Delete | Merge

@@ -4,4 +4,5 @@ SERVICES = {
     "interpreter": "phantomdb.frontends.sql.frontend:interpreter_of",
     "settings": "phantomdb.frontends.sql.frontend:settings_of",
     "inliner": "phantomdb.frontends.sql.routines.plans:with_bodies",
+    "inlined functions": "phantomdb.frontends.sql.routines.plans:functions_inlined",
 }

@@ -398,6 +398,8 @@ class BaseSqlSession(ABC):
     ) -> BoundStatement:
         """Makes a statement that `queries` has bound ready to run. `is_typed`: its parameters are TypedValues."""
         queries.require_as_of_used()
+        if (routine := queries.names.routine) is not None and routine.resolved is not None:
+            tree = replace(tree, resolved=tuple(one.relation for one in routine.resolved.ranges))
         if queries.calls_routines:
             from phantomdb.frontends.sql.routines.inlining import prepared
 

@@ -126,7 +126,8 @@ def _mentioned(item: CatalogObject) -> frozenset[int]:
     for node in _nodes(item, is_complete=True):
         if type(node) not in _WITHOUT_IDS:
             found.update(_ids_in(node))
-            if named_by(node) is not None or extension_used_by(node):
+            names_index = isinstance(node, resolved.ObjectConstant) and node.index
+            if names_index or named_by(node) is not None or extension_used_by(node):
                 found.add(BY_NAME)
     return frozenset(filter(None, found))
 

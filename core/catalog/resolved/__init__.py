@@ -53,6 +53,7 @@ class ObjectConstant(ObjectName, frozen=True):
     """The quoted name in 'item'::regclass, 'mood'::regtype or nextval('receipt')."""
 
     suffix: str = ""  # the brackets of an array type, or the parameters of a function
+    index: str = ""  # the name of the index that is meant; `object` is then its table
 
 
 class BuiltIn(Piece, frozen=True):

@@ -268,6 +268,8 @@ class _Printer:
         if not isinstance(item, SchemaObject):  # an earlier release has dropped it
             return piece.written
         schema, name = path = path_of(self.catalog, item)
+        if isinstance(piece, r.ObjectConstant) and piece.index:
+            return quote_literal(f"{quote_ident(schema)}.{quote_ident(piece.index)}")
         if isinstance(item, Operator):
             return f"OPERATOR({quote_ident(schema)}.{name})"
         text = quote_ident(name) if self._is_visible(item, piece) else ".".join(map(quote_ident, path))

@@ -183,6 +183,10 @@ class _Writer:
                 return self.names[expression.id], _ATOM
             case plan.Literal():
                 return self.literal(expression), _ATOM
+            case plan.Cast(argument=plan.Literal() as literal, is_explicit=True) if (
+                type_oid(literal.type) == type_oid(expression.type) and expression.type.innermost.has_modifiers
+            ):
+                return f"{value_text(literal)}::{lookup.type_text(self.catalog, expression.type, is_sized=True)}", _ATOM
             case plan.Cast():
                 return self.cast(self.text(expression.argument), expression.type, expression.is_explicit), _ATOM
             case plan.Case():

@@ -26,6 +26,7 @@ from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Vola
 from phantomdb.core.functions.text.quoting import parse_ident
 from phantomdb.core.query.functions.object_names import define, function_oid
 from phantomdb.core.roles import PREDEFINED, PUBLIC, Role, role_named
+from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BOOL, NAME, OID, SMALLINT, TEXT, Type, array
 
 _WITH_OPTION = (" with grant option", " with admin option")
@@ -239,6 +240,26 @@ def _usable_name(name: object) -> object:
     return name
 
 
+def _usable_schema(name: str) -> str:
+    """Raises InsufficientPrivilege if the name of an object begins with a schema that is closed to the role."""
+    catalog, qualifiers = lookup.catalog(), _QUALIFIERS.match(name)
+    for number in lookup.path(catalog, parse_ident(qualifiers[0][:-1])[-1:]) if qualifiers else ():
+        current_rights(catalog).require("usage", catalog.schema_by_id(number))
+    return name
+
+
+_QUALIFIERS = pattern(r'(?:(?:"[^"]*"|[^".(])+\.)+')
+scalar(
+    "usable schema",
+    (TEXT,),
+    TEXT,
+    _usable_schema,
+    None,
+    "the name of an object, or an error if it is qualified by a schema that the role may not use",
+    volatility=Volatility.STABLE,
+    is_internal=True,
+    shown_as="{0}",
+)
 scalar(
     "usable name",
     (Like.ELEMENT,),

@@ -63,7 +63,11 @@ def all_tables(session: Session) -> Iterator[RowTransaction]:
     snapshot = session.probe()
     try:
         rows = session.rows_of(snapshot)
-        yield rows
+        try:
+            yield rows
+        except GeneratorExit:  # the cursor is closed before its end
+            session.end_probe(rows)
+            raise
         session.end_probe(rows)
     finally:
         snapshot.rollback()
@@ -71,7 +75,7 @@ def all_tables(session: Session) -> Iterator[RowTransaction]:
 
 class Reading:
     """The documents at one snapshot, for a `with` block; None if the collection does not exist. `release`
-    gives the snapshot up; `finish` does that instead if the block has come to its end."""
+    gives the snapshot up; `finish` does that instead if the block has come to its end, or its cursor is closed."""
 
     __slots__ = ("_documents", "_finish", "_release")
 
@@ -87,7 +91,7 @@ class Reading:
         return self._documents
 
     def __exit__(self, error: type[BaseException] | None, *_: object) -> None:
-        if error is None and self._finish is not None:
+        if error in (None, GeneratorExit) and self._finish is not None:
             self._finish()
         elif self._release is not None:
             self._release()

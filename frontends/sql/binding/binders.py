@@ -28,7 +28,7 @@ from phantomdb.frontends.sql.binding.scope import Scope, Variables
 from phantomdb.frontends.sql.syntax.parse import location_of, names_of
 
 if TYPE_CHECKING:
-    from phantomdb.core.catalog.objects import SchemaObject
+    from phantomdb.core.catalog.objects import Function, SchemaObject
     from phantomdb.core.context import Configuration
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.binding.names import Names
@@ -70,6 +70,7 @@ class BaseQueryBinder(ABC):
         self.meanings: Meanings | None = None  # see noting()
         self.variables: Variables | None = None  # of the routine that the statement belongs to
         self.calls_routines = False  # it may call a user's function
+        self.inlined_functions: list[Function] = []
         self.configuration: Configuration | None = None  # the session's settings, for definitions
         self.running: Running | None = None  # None: the plan will be stored
         self.opened_frames: list[object] = []  # the files and data frames that the plan reads (frames.py)

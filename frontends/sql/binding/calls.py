@@ -24,7 +24,7 @@ from phantomdb.core.functions.registry import FunctionKind
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import is_untyped
 from phantomdb.core.plans.facts import VOLATILE, facts
-from phantomdb.core.values import INT, OID, REGTYPE, TEXT, TIMESTAMPTZ, Kind, array
+from phantomdb.core.values import INT, OBJECT_NAMES, OID, REGTYPE, TEXT, TIMESTAMPTZ, Kind, array
 from phantomdb.frontends.sql.binding import catalog_types
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.arguments import in_order
@@ -158,7 +158,11 @@ def bind_call(binder: BaseExpressionBinder, body: pg.FuncCall) -> plan.Expressio
         if type_ is None or not values[0].type.is_text:
             raise
         return binder.builder.cast(values[0], type_, position=position)  # a function has the type's name, too
-    if names.rights is not None and isinstance(call, plan.Call) and call.overload.names_relation:
+    if (
+        names.rights is not None
+        and isinstance(call, plan.Call)
+        and (call.overload.names_relation or name.removeprefix("to_") in OBJECT_NAMES)
+    ):
         from phantomdb.frontends.sql.access.sequence_names import with_checked_name
 
         call = with_checked_name(names, call)

@@ -11,6 +11,7 @@ class Clause(Struct, frozen=True):
     windows: bool = False
     subqueries: bool = True
     sets: bool = False  # set-returning functions
+    shows_modifiers: bool = False  # '0'::numeric(10,2) stays a cast, since pg_get_expr() prints the plan
 
 
 WHERE = Clause("WHERE")

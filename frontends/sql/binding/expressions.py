@@ -409,7 +409,14 @@ class ExpressionBinder(BaseExpressionBinder):
         else:
             is_array = "A_ArrayExpr" in argument
             value = self._items(argument["A_ArrayExpr"], has_type=True) if is_array else self.bind(argument)
-            value = catalog_types.converted(self.builder, self.builder.styled_for(value, target), target, position)
+            if target.names_object and self.queries.names.rights is not None:
+                from phantomdb.frontends.sql.access.sequence_names import checked_name
+
+                value = checked_name(self.queries.names, value, target.name)
+            if self.clause.shows_modifiers and is_untyped(value) and _has_shown_modifiers(target):
+                value = plan.Cast(target, self.builder.cast(value, without_parameters(target), position=position), True)
+            else:
+                value = catalog_types.converted(self.builder, self.builder.styled_for(value, target), target, position)
             if self.queries.makes_table:
                 from phantomdb.core.plans.declared_types import with_cast_shown  # plain queries do not load it
 
@@ -476,6 +483,10 @@ class ExpressionBinder(BaseExpressionBinder):
 
     def _as_domain(self, value: plan.Expression, domain: Domain) -> plan.Expression:
         """Returns `value`, which has the domain's base type, checked against the conditions of the domain."""
+        if (rights := self.queries.names.rights) is not None:
+            from phantomdb.core.access.calls import require_unrevoked
+
+            require_unrevoked(self.queries.names.catalog, rights, domain.checks)
         if (domain.checks or not domain.is_nullable) and facts(value).traits & VOLATILE:  # conditions would repeat it
             from phantomdb.core.catalog.domain_values import within_domains
 
@@ -660,6 +671,11 @@ def _is_escaped_match(operator: str, pattern: pg.Node) -> bool:
     if operator not in _ESCAPED or "FuncCall" not in pattern:
         return False
     return names_of(pattern["FuncCall"]["funcname"])[-1] == _ESCAPED[operator][1]
+
+
+def _has_shown_modifiers(type_: Type) -> bool:
+    inner = type_.innermost
+    return inner.has_modifiers and (inner.is_datetime or inner.full_name in ("numeric", "varchar", "bpchar"))
 
 
 def _innermost_items(node: pg.Node) -> list[pg.Node]:

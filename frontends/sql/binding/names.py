@@ -246,6 +246,7 @@ class Names:
         found = self._meant(find, path[-1], self.schema_in(path, position), position)
         if found is not None and self.rights is not None and self.routine is None:
             self.rights.require("connect", self.database)  # a type tells its labels and fields
+            self.rights.require("usage", self.catalog.schema_by_id(found.schema))
         if found is None or len(path) > 1 or self.is_trusted(found):
             return found
         others = (

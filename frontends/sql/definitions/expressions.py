@@ -36,8 +36,8 @@ from phantomdb.frontends.sql.routines.inlining import inlined, versioned
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.definitions.nodes import Written
 
-DEFAULT = Clause("DEFAULT expressions", subqueries=False)
-CHECK = Clause("check constraints", subqueries=False)
+DEFAULT = Clause("DEFAULT expressions", subqueries=False, shows_modifiers=True)
+CHECK = Clause("check constraints", subqueries=False, shows_modifiers=True)
 GENERATED = Clause("column generation expressions", subqueries=False)
 INDEX = Clause("index expressions", subqueries=False)
 USING = Clause("USING of ALTER COLUMN TYPE", subqueries=False)

@@ -8,9 +8,10 @@ A name that is computed or cast from a text, as nextval('receipt'::text), is lef
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -23,6 +24,7 @@ from phantomdb.core.catalog.objects import CatalogObject, Function, SchemaObject
 from phantomdb.core.catalog.relation_names import named_by, with_constants
 from phantomdb.core.catalog.resolved import ObjectConstant, Piece
 from phantomdb.core.catalog.resolved.holders import Holder, holders, with_holders
+from phantomdb.core.catalog.resolved.printer import body_text
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.functions.text.quoting import parse_ident, quote_ident
 from phantomdb.core.plans import plan
@@ -30,6 +32,10 @@ from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import OID, TEXT
 from phantomdb.frontends.sql.syntax.parse import Statement
+
+if TYPE_CHECKING:
+    from phantomdb.core.catalog.system.members import IndexEntry
+    from phantomdb.core.catalog.system.objects import Directory
 
 _NAME = pattern(r'(?s)((?:"[^"]*"|[^"(\[])*)(.*)')  # and the brackets after it
 
@@ -53,6 +59,46 @@ def object_named(
     return None
 
 
+def _directory(catalog: Catalog, user: SchemaObject) -> Directory:
+    from phantomdb.core.catalog.system.objects import directory  # few definitions name an index
+
+    return directory(catalog, catalog.objects[catalog.database_of(user)].name)
+
+
+def _index_named(catalog: Catalog, user: SchemaObject, search_path: Sequence[str], text: str) -> IndexEntry | None:
+    """Returns the index that a constant of the type regclass names. It is no object of the catalog, but of a table."""
+    with suppress(QueryError):  # then it fails when it runs
+        *schemas, name = parse_ident(text)
+        directory = _directory(catalog, user)
+        entries = [entry for entry in directory.select(directory.owners(name)).indexes if entry.index.name == name]
+        by_schema = {catalog.schema_by_id(entry.table.schema).name: entry for entry in entries}
+        return next(filter(None, map(by_schema.get, schemas[-1:] or search_path)), None)
+    return None
+
+
+def _with_indexes(before: Catalog, after: Catalog, user: SchemaObject, search_path: Sequence[str]) -> Catalog:
+    """Gives the constants of an object that name indexes of `before` the whole names that these have in `after`."""
+    names: dict[tuple[str, str], str] = {}
+
+    def followed(piece: str | Piece) -> str | Piece:
+        if not isinstance(piece, ObjectConstant) or (piece.object and not piece.index):
+            return piece
+        text = ".".join(map(quote_ident, (piece.path[0], piece.index))) if piece.index else piece.path[-1]
+        old = _index_named(before, user, search_path, text)
+        if old is None or (new := _directory(after, user).index(old.oid)) is None:
+            return piece if piece.index else piece.written
+        path = after.schema_by_id(new.table.schema).name, new.table.name
+        names["regclass", text] = f"{quote_ident(path[0])}.{quote_ident(new.index.name)}"
+        return replace(piece, object=new.table.id, path=path, index=new.index.name)
+
+    def changed(holder: Holder) -> Holder:
+        new = _with_pieces(holder, followed)
+        return replace(new, text=body_text(after, new)) if new is not holder and isinstance(new, Function) else new
+
+    item = with_holders(old_item := after.objects[user.id], changed)
+    return after if item is old_item else _with_names(after.with_object(item), item, names)
+
+
 def with_relations_qualified(
     before: Catalog, after: Catalog, statement: Statement, search_path: Sequence[str]
 ) -> Catalog:
@@ -68,6 +114,8 @@ def with_relations_qualified(
             found = _constants(after, item, search_path)
             names = {key: _whole_name(after, one) + rest for key, one, rest in found if one.id in meant}
             after = _with_names(after, item, names)
+        if 0 in meant:
+            after = _with_indexes(after, after, item, search_path)
     return after
 
 
@@ -79,10 +127,14 @@ def _with_new_relations(catalog: Catalog, user: SchemaObject, search_path: Seque
             return piece
         schema = catalog.schema_by_id(user.schema)
         if (found := relation_named(catalog, schema.database, search_path, piece.path[-1])) is None:
-            return piece.written
+            return piece
         return replace(piece, object=found.id, path=(catalog.schema_by_id(found.schema).name, found.name))
 
-    if holder.resolved is None or (pieces := tuple(map(completed, holder.resolved.pieces))) == holder.resolved.pieces:
+    return _with_pieces(holder, completed)
+
+
+def _with_pieces(holder: Holder, change: Callable[[str | Piece], str | Piece]) -> Holder:
+    if holder.resolved is None or (pieces := tuple(map(change, holder.resolved.pieces))) == holder.resolved.pieces:
         return holder
     return replace(holder, resolved=replace(holder.resolved, pieces=pieces))
 
@@ -98,7 +150,7 @@ def with_relations_renamed(before: Catalog, after: Catalog, search_path: Sequenc
                 if isinstance(new := after.get(old.id), SchemaObject)
                 and (name := _whole_name(after, new)) != _whole_name(before, old)
             }
-            after = _with_names(after, item, names)
+            after = _with_indexes(before, _with_names(after, item, names), item, ())
     return after
 
 

@@ -19,6 +19,8 @@ from importlib import import_module
 from itertools import filterfalse, islice
 from typing import TYPE_CHECKING, Any
 
+from msgspec.structs import replace
+
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.definition import SequenceDefinition, create_sequence
@@ -200,7 +202,7 @@ def _perform(
             case ChangeCatalog():
                 created = sql.session.define(rows, partial(_followed, sql, statement, search_path, step.apply)).created
             case Fill():
-                insert = step.insert(rows.catalog, created)
+                insert = replace(step.insert(rows.catalog, created), is_first_fill=True)
                 require_populated(rows.catalog, tables_of(plan.Query(insert.source, (), ())))
                 values = (
                     queries.variables.values()

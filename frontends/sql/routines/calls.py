@@ -98,6 +98,7 @@ def bind_procedure(binder: BaseExpressionBinder, call: pg.FuncCall) -> tuple[Inv
     if not invocation.function.is_procedure:
         raise WrongObjectType(f"{invocation.function.name} is not a procedure; call it by SELECT", position=position)
     require_execute(binder, invocation.function)
+    _require_defaults(binder, invocation)
     values = [
         plan.Literal(value.type, None) if place in invocation.function.out_positions else value
         for place, value in enumerate(invocation.arguments)
@@ -123,8 +124,19 @@ def function_of(binder: BaseExpressionBinder, call: pg.FuncCall) -> Invocation |
     else:
         _require_aggregate_call(invocation.function, call)
     require_execute(binder, invocation.function)
+    _require_defaults(binder, invocation)
     binder.queries.calls_routines = True
     return invocation
+
+
+def _require_defaults(binder: BaseExpressionBinder, invocation: Invocation) -> None:
+    """Raises InsufficientPrivilege if the call takes a default that calls a revoked function."""
+    if (rights := binder.queries.names.rights) is not None:
+        from phantomdb.core.access.calls import require_unrevoked
+
+        for parameter, argument in zip(invocation.function.parameters, invocation.arguments, strict=False):
+            if parameter.default is not None and argument == parameter.default.bound:
+                require_unrevoked(binder.queries.names.catalog, rights, parameter.default)
 
 
 def _require_aggregate_call(function: Function, call: pg.FuncCall) -> None:
@@ -153,7 +165,8 @@ def require_execute(binder: BaseExpressionBinder, function: Function) -> None:
 
         needed.append(rights_of(names.catalog, names.routine.owned_by))
     for rights in filter(None, needed):
-        rights.require_use(function)
+        if names.routine is None or names.routine.resolved is None:
+            rights.require_use(function)
         rights.require("execute", function)
     if function.is_revoked and names.rights is not None:
         names.rights.require("execute", function)

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, TypeVar
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.kinds import TYPE_CLASSES
-from phantomdb.core.catalog.objects import Function
+from phantomdb.core.catalog.objects import Function, Table, View
 from phantomdb.core.catalog.signatures import Signature, instance_of, leading_arguments, row_type_names, signature_of
 from phantomdb.core.errors.statements import InvalidFunctionDefinition, QueryError, UndefinedParameter
 from phantomdb.core.functions.properties import Operation
@@ -171,6 +171,7 @@ def inlined(
                 and not (is_default and _depends_on_path(queries, function, set()))
                 and (body := _body(queries, function, part, (*around, function.id))) is not None
             ):
+                queries.inlined_functions.append(function)
                 return body
         except QueryError:  # the call raises it, if it is ever made
             pass
@@ -213,6 +214,8 @@ def _body(
         or any(facts(argument).traits & (VOLATILE | SUBQUERY) for argument in arguments)
     ):
         return None
+    if _needs_own_guard(queries, function):
+        return None
     body, *others = statements_of(text)
     if others or body.kind != "SelectStmt":
         return None
@@ -225,6 +228,16 @@ def _body(
         if function.is_set and not function.is_strict and function.volatility != "volatile" and not call.ordinality:
             return _rows(queries, function, signature, body, call, around)
     return None
+
+
+def _needs_own_guard(queries: BaseQueryBinder, function: Function) -> bool:
+    """Returns whether the role may not make the call, or may not name a relation that the resolved body reads."""
+    if (rights := queries.names.rights) is None:
+        return False
+    read = [queries.names.catalog.get(one.relation) for one in (function.resolved.ranges if function.resolved else ())]
+    return (function.is_revoked and not rights.may("execute", function)) or any(
+        isinstance(item, Table | View) and not rights.may_use(item) for item in read
+    )
 
 
 def _depends_on_path(queries: BaseQueryBinder, function: Function, seen: set[int]) -> bool:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
+from itertools import takewhile
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -51,7 +52,7 @@ from phantomdb.frontends.sql.routines.origins import calls_at
 from phantomdb.frontends.sql.routines.overloads import Invocation
 from phantomdb.frontends.sql.routines.parse import parse_body
 from phantomdb.frontends.sql.routines.statements import Compiler, Returns, Run, outputs_of
-from phantomdb.frontends.sql.settings import overridden
+from phantomdb.frontends.sql.settings import joined_value, overridden
 from phantomdb.frontends.sql.syntax.parse import Statement, split
 
 if TYPE_CHECKING:
@@ -300,12 +301,33 @@ def _run(function: Function, program: Program, frame: Frame, author: str = "") -
 @contextmanager
 def entered(session: Session, function: Function, author: str) -> Iterator[None]:
     """Gives the session the rights and settings of a function. A role's function changes settings with these rights."""
+    settings = (*_guarded_path(session, function), *function.settings)
     if author:
-        with _with_rights(function, author, session), overridden(session, function.settings):
+        with _with_rights(function, author, session), overridden(session, settings):
             yield
     else:
-        with overridden(session, function.settings), _with_rights(function, author, session):
+        with overridden(session, settings), _with_rights(function, author, session):
             yield
+
+
+def _guarded_path(session: Session, function: Function) -> tuple[tuple[str, str], ...]:
+    """Returns the setting search_path for a definer in SQL whose body is not resolved. Up to 0.3.0, BEGIN ATOMIC was
+    stored like a body in quotes, and its author had no reason to write SET search_path. So the function's own schema
+    comes before those that the caller may not use: else he could point it at another tenant's tables."""
+    if not function.is_definer or function.language != "sql" or function.resolved is not None:
+        return ()
+    is_surely_quoted = function.text != function.text.strip().removesuffix(";")
+    if is_surely_quoted or any(name == "search_path" for name, _ in function.settings):
+        return ()
+    catalog = session.catalog
+    own = catalog.schema_by_id(function.schema).name
+    first = tuple(takewhile(session.usable_path(catalog).__contains__, session.search_path))
+    if own not in first and session.search_path[len(first) : len(first) + 1] not in ((), (own,)):
+        session.warn(
+            f"{function.name} looks in its own schema before those closed to its caller; give it SET search_path"
+        )
+    path = tuple(dict.fromkeys((*first, own, *session.search_path)))
+    return () if path == session.search_path else (("search_path", joined_value("search_path", path)),)
 
 
 def _is_admins(frame: Frame) -> bool:

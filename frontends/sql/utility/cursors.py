@@ -66,6 +66,7 @@ class Cursor:
         self._rows = stream if isinstance(stream, LazyRows) else StoredRows(stream, session.engine.workspace)
         self._is_held, self._is_lasting, self._is_scrollable = is_held, False, is_scrollable
         self.text, self._created = "", datetime.now(UTC)
+        self.opened_as: object = None  # _viewer() at DECLARE, unless PostgreSQL would keep the rows, too
         self.position = 0  # of the current row; 0: before the first, and one more than there are: after the last
 
     @property
@@ -172,6 +173,7 @@ def _declare(sql: BaseSqlSession, statement: Statement, node: pg.DeclareCursorSt
             error.position += cast(int, statement.position(start)) - 1
         raise
     cursor.text = statement.text
+    cursor.opened_as = None if node["options"] & _HOLD else _viewer(sql.session)
     return Result(tag="DECLARE CURSOR")
 
 
@@ -338,9 +340,16 @@ def note_missed_row(sql: BaseSqlSession, result: Result) -> Result:
     return result
 
 
+def _viewer(session: Session) -> object:
+    """What a policy may ask of a session. PostgreSQL asks at each FETCH, but here rows are computed ahead."""
+    return session.identity.user, {name: value for name, value in session.settings.values.items() if "." in name}
+
+
 def _fetch(sql: BaseSqlSession, node: pg.FetchStmt) -> Result:
     """Runs FETCH and MOVE. Raises UndefinedCursor or CursorNotScrollable."""
     cursor = find(sql, node["portalname"])
+    if cursor.opened_as is not None and cursor.opened_as != _viewer(sql.session):
+        sql.session.warn("the cursor has the rows of the role and settings of its DECLARE; declare it again for others")
     numbers = cursor.move(node["direction"], node.get("howMany", 0), is_fetch="ismove" not in node)
     if "ismove" in node:
         return Result(tag="MOVE", row_count=len(numbers))

@@ -135,3 +135,30 @@ def test_the_function_of_an_aggregate_may_begin_with_an_underscore(sql: SqlSessi
     run(sql, "CREATE FUNCTION _cardinality(int[]) RETURNS int RETURN -1")
     run(sql, "CREATE AGGREGATE odd(int) (SFUNC = array_append, STYPE = _int4, FINALFUNC = _cardinality)")
     assert run(sql, "SELECT odd(1)") == [-1]
+
+
+def test_a_constant_keeps_meaning_its_index() -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("""CREATE SCHEMA s; SET search_path = s; CREATE TABLE t (a int); CREATE INDEX i ON t (a);
+            CREATE VIEW public.v AS SELECT 'i'::regclass::text;
+            CREATE FUNCTION public.f() RETURNS text RETURN 'i'::regclass::text;
+            RESET search_path; CREATE TABLE i (a int)""")
+        for change, name in [
+            ("ALTER TABLE s.t RENAME TO u", "s.i"),
+            ("ALTER INDEX s.i RENAME TO j", "s.j"),
+            ("ALTER SCHEMA s RENAME TO z", "z.j"),
+            ("ALTER TABLE z.u SET SCHEMA public", "j"),
+        ]:
+            assert db.sql(f"{change}; SELECT *, f() FROM v").fetchall() == [(name, name)]
+            assert f"{name}'::regclass" in db.sql("SELECT pg_get_viewdef('v')").scalar()
+
+
+@pytest.mark.parametrize(
+    ("default", "value"),
+    [("'0'::numeric(10,2)", "0.00"), ("1.555::numeric(10,2)", "1.56"), ("'abcd'::character varying(3)", "abc")],
+)
+def test_a_default_is_shown_with_the_modifiers_of_its_cast(default: str, value: str) -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql(f"CREATE TABLE t (a text DEFAULT {default})")
+        assert db.sql("SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef").scalar() == default
+        assert db.sql("INSERT INTO t DEFAULT VALUES RETURNING a").scalar() == value
