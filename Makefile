@@ -7,7 +7,7 @@
 #   make test-slow  the other tests of every commit: clusters, crashes, other people's clients, PostgreSQL's suites
 #   make soak       the long tests and all variants, for hours; MINUTES=n runs what has waited longest, and resumes
 #   make fuzz       our compiled parsers under atheris and AddressSanitizer, each for FUZZ_SECONDS; needs clang
-#   make bench      asv suite, then PhantomDB beside SQLite, LMDB, LevelDB and RocksDB
+#   make bench      measures the tables of docs/reference/benchmarks.md; BENCH_ARGS=--write puts them there
 #   make docs       the manual as a site, in build/site; a broken link fails
 #   make wheel      a manylinux wheel for this Python and processor, in dist
 #   make lint       ruff, mypy, import-linter, tidy and stub tests, a strict build     make format  ruff format
@@ -33,7 +33,6 @@ JOBS ?= logical
 PYTEST = $(IN_MEMORY) HYPOTHESIS_PROFILE=ci $(BIN)/pytest -q -n $(JOBS) --dist worksteal --durations=10 \
   -o faulthandler_timeout=600 -o faulthandler_exit_on_timeout=true
 FUZZ_SECONDS ?= 60
-BENCH_ARGS ?= --engines lmdb,plyvel,rocksdict,phantomdb --scale 0.2 --runs 3
 # what a caller set for another environment must not leak into ours
 unexport PYTHONPATH PYTHONHOME PYTHONDONTWRITEBYTECODE
 
@@ -181,14 +180,8 @@ wheel: $(VENV)/.wheel
 	@$(PIP) wheel -q --no-deps --no-build-isolation --no-cache-dir -w build/wheel build/wheel/*.tar.gz
 	@PATH="$(abspath $(BIN)):$$PATH" auditwheel repair -w dist build/wheel/*.whl
 
-bench: $(VENV)/.bench $(VENV)/.demo
-	@echo "== asv, quick"
-	@cd asv_bench && ../$(BIN)/asv machine --yes >/dev/null && ../$(BIN)/asv run --quick --python=same --show-stderr
-	@echo "== everyday statements beside SQLite"
-	@$(BIN)/python asv_bench/everyday.py
-	@$(BIN)/python asv_bench/applications.py
-	@echo "== beside its peers"
-	@$(BIN)/python asv_bench/peers/kv_peers.py $(BENCH_ARGS)
+bench: build $(VENV)/.bench $(VENV)/.demo $(VENV)/.test-fast
+	@$(BIN)/python -m asv_bench.report $(BENCH_ARGS)
 
 # uv finds versions for every Python and platform; to install them takes pip alone. What has a version keeps it in `lock`.
 COMPILE = UV_CUSTOM_COMPILE_COMMAND="make lock" $(BIN)/uv pip compile -q --universal --no-annotate
