@@ -30,9 +30,9 @@ INSERT INTO member SELECT n, 'mail ' || n, 0, 1, '{"plan": "free"}', now() FROM 
 CREATE INDEX ON member (lower(mail));
 CREATE TABLE note (id serial PRIMARY KEY, member int REFERENCES member, body text, changed timestamptz);
 INSERT INTO note (member, body) SELECT id, 'note' FROM member, generate_series(1, 3); CREATE INDEX ON note (member);
-CREATE FUNCTION touch() REoptions.turns trigger LANGUAGE plpgsql AS 'BEGIN NEW.changed = now(); RETURN NEW; END';
+CREATE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.changed = now(); RETURN NEW; END';
 CREATE TRIGGER touch BEFORE UPDATE ON note FOR EACH ROW EXECUTE FUNCTION touch();
-CREATE FUNCTION mail_of(int) REoptions.turns text LANGUAGE plpgsql STABLE
+CREATE FUNCTION mail_of(int) RETURNS text LANGUAGE plpgsql STABLE
     AS 'BEGIN RETURN (SELECT mail FROM member WHERE id = $1); END';
 CREATE PROCEDURE visit(int) LANGUAGE plpgsql AS 'BEGIN UPDATE member SET visits = visits + 1 WHERE id = $1; END';
 CREATE ROLE tenant; GRANT ALL ON member TO tenant; ALTER TABLE member ENABLE ROW LEVEL SECURITY;
