@@ -101,7 +101,14 @@ def open_cursor(frame: Frame, variable: Variable, query: Callable[[Frame], Opene
     if name in session.cursors:
         raise DuplicateCursor(f'cursor "{name}" already in use')
     rows, row, table, text = query(frame)
-    cursor = Cursor(rows, session, is_held=False, is_scrollable=is_scrollable, table=table)
+    cursor = Cursor(
+        rows,
+        session.engine.workspace,
+        is_held=False,
+        is_scrollable=is_scrollable,
+        table=table,
+        rows=session.transaction_state.rows,
+    )
     cursor.text, cursor.declared = text, row.composite
     if name is None and variable.is_constant:
         raise ConstantAssigned(f'variable "{variable.name}" is declared CONSTANT')

@@ -32,6 +32,7 @@ from phantomdb.core.plans.declared_types import declared_row
 from phantomdb.core.query.result import Result, Row, RowStream, result_of
 from phantomdb.core.query.result.stored import StoredRows
 from phantomdb.core.query.rows.paused import LazyRows
+from phantomdb.core.query.workspace import Workspace
 from phantomdb.core.values import Composite, Type, record
 from phantomdb.core.values.coercion import undeclared
 from phantomdb.frontends.sql._ext.passed_values import parameter_values
@@ -53,17 +54,24 @@ class Cursor:
     """The rows of a query, numbered from 1, and the current position."""
 
     def __init__(
-        self, stream: RowStream | LazyRows, session: Session, *, is_held: bool, is_scrollable: bool, table: int = 0
+        self,
+        stream: RowStream | LazyRows,
+        workspace: Workspace,
+        *,
+        is_held: bool,
+        is_scrollable: bool,
+        table: int = 0,
+        rows: RowTransaction | None = None,
     ) -> None:
-        """`table`: the id of the table whose rows the query gives, with their keys as the last column; or 0."""
+        """`table`: the id of the table whose rows the query gives, with their keys as the last column; or 0.
+        `rows`: those of the transaction in which it opens."""
         self.table = table
-        transaction = session.transaction_state.transaction
-        self._mark = transaction.core.mark() if table and transaction else 0  # its rows lack the writes after this
+        self._mark = rows.transaction.core.mark() if table and rows else 0  # its rows lack the writes after this
         self.is_binary = False  # whether a simple query of the protocol gets binary values
         self.is_in_loop = False  # of a FOR in PL/pgSQL, which goes on after a COMMIT in its body
         self.names, self.types = stream.names, stream.types
         self.declared: Composite | None = None  # the declared types of those columns, if the query's plan is known
-        self._rows = stream if isinstance(stream, LazyRows) else StoredRows(stream, session.engine.workspace)
+        self._rows = stream if isinstance(stream, LazyRows) else StoredRows(stream, workspace)
         self._is_held, self._is_lasting, self._is_scrollable = is_held, False, is_scrollable
         self.text, self._created = "", datetime.now(UTC)
         self.opened_as: object = None  # _viewer() at DECLARE, unless PostgreSQL would keep the rows, too
@@ -187,7 +195,14 @@ def declare(sql: BaseSqlSession, name: str, query: Statement, parameters: Parame
         raise NoActiveTransaction("DECLARE CURSOR can only be used in transaction blocks, or WITH HOLD")
     query, table = _with_keys(sql, query, parameters)
     begun = None if is_held else _paused(sql, query, parameters)
-    new_cursor = partial(Cursor, session=session, is_held=is_held, is_scrollable=not options & NO_SCROLL, table=table)
+    new_cursor = partial(
+        Cursor,
+        workspace=session.engine.workspace,
+        rows=session.transaction_state.rows,
+        is_held=is_held,
+        is_scrollable=not options & NO_SCROLL,
+        table=table,
+    )
     cursor = sql.stream(query, new_cursor, parameters) if begun is None else new_cursor(begun)
     has_modifiers = any(type_.innermost.has_modifiers for type_ in cursor.types)
     if has_modifiers and query.kind == "SelectStmt" and not may_change_modifiers(query.node):
