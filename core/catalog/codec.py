@@ -164,7 +164,7 @@ def _tagged(value: object, depth: int) -> object:
         return mapping
     if type(value) is plan.ProjectSet:
         return _tagged(as_stored(value), depth)
-    if kind in _OF_TABLES and depth == _DEPTH_IN_TABLES:
+    if (kind in _OF_TABLES and depth == _DEPTH_IN_TABLES) or kind is resolved.Resolved:
         return _encoded_part(value, depth)
     if cached := _tags().get(kind):
         return _tagged_fields(value, _shape(cached), depth - 1)

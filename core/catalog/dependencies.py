@@ -3,52 +3,22 @@ is in kinds/dependencies.py."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
-from operator import is_
-from typing import Any
+from collections.abc import Iterable
 
 from msgspec import Struct
 from msgspec.structs import astuple, replace
 
+from phantomdb.core._ext.plans import walks
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import ForeignKey, Index, StoredExpression, Table, View
 from phantomdb.core.errors.statements import DependentObjects
 from phantomdb.core.plans import plan
 
-LEAVES = frozenset({type(None), bool, int, str})  # the classes of most fields, which a walk passes over
+parts, with_parts_replaced = walks.parts, walks.with_parts_replaced
 NAMED_COUNT = 20  # dependents that a message lists
 
 
 # -------------------------------------------------------------------- columns
-
-
-def parts(value: object) -> Iterator[object]:
-    """A node of a plan or an expression, and all nodes below it."""
-    waiting = [value]
-    while waiting:
-        item = waiting.pop()
-        if isinstance(item, tuple):
-            waiting += item
-        elif isinstance(item, Struct):
-            yield item
-            waiting += [field for field in astuple(item) if field.__class__ not in LEAVES]
-
-
-def with_parts_replaced(value: Any, replacement: Callable[[Struct], object]) -> Any:
-    """A definition in which each node is exchanged for what `replacement` returns. Where that is None, the nodes below
-    it are. All that stays the same is shared."""
-    if not isinstance(value, (tuple, Struct)):
-        return value
-    if isinstance(value, Struct) and (other := replacement(value)) is not None:
-        return other
-    before = value if isinstance(value, tuple) else astuple(value)
-    after = [part if part.__class__ in LEAVES else with_parts_replaced(part, replacement) for part in before]
-    if all(map(is_, after, before)):
-        return value
-    if isinstance(value, tuple):
-        return tuple(after)
-    fields = zip(value.__struct_fields__, before, after, strict=True)
-    return replace(value, **{name: new for name, old, new in fields if new is not old})
 
 
 def columns_of(expression: StoredExpression | None) -> set[int]:

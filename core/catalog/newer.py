@@ -120,6 +120,7 @@ _RELEASED_TYPE_NAMES = RESERVED - {"money", "jsonpath", "json"} | {
 }  # any other would be taken for a bit string
 _NEWER_CLASSES = _CLASSES | _CLASSES_5
 _NEWER_FIELDS = {tag: frozenset([*_FIELDS.get(tag, ()), *_FIELDS_5.get(tag, ())]) for tag in _FIELDS | _FIELDS_5}
+_TELLING = {*_NEWER_CLASSES, *_NEWER_FIELDS, *_CLASSES_6, *_FIELDS_6, "plan.Call", "json null"}  # all tags tested below
 
 # Those that only tell clients what was declared. Statements of that release set them, so these must not be refused.
 _DESCRIBING = {
@@ -185,9 +186,9 @@ def newer_part(encoded: bytes) -> tuple[int, str] | None:
             waiting += item.values()
         elif type(item) is list:
             waiting += item[1:]
-            if (part := _newer_member(item)) is not None:
-                return FORMAT_OF_DEFINITIONS, part
-            if (part := _part_among(item, _CLASSES_6, _FIELDS_6)) is not None:
+            if item[0] not in _TELLING:
+                continue
+            if (part := _newer_member(item) or _part_among(item, _CLASSES_6, _FIELDS_6)) is not None:
                 return FORMAT_OF_DEFINITIONS, part
             if (newer := _of_format_3_or_5(item)) is not None and (found is None or newer[0] > found[0]):
                 found = newer

@@ -1,8 +1,11 @@
-"""The generic passes over plans. core/plans/rewrite.py tells this module the classes, and exports its functions."""
+"""The generic passes over plans. core/plans/rewrite.py tells this module the classes, and exports its functions.
+The last two pass over any structs, for the definitions of the catalog."""
 
 from collections.abc import Callable, Container, Iterator, Mapping
 from types import ModuleType
 from typing import Any, TypeVar
+
+from msgspec import Struct
 
 _T = TypeVar("_T")
 
@@ -35,3 +38,10 @@ def transform_where(traits: int, tree: _T, function: Callable[[Any], object]) ->
 def substitute(tree: _T, function: Callable[[Any, bool], object]) -> _T:
     """Rewrites `tree` from the top down. A result of `function(part, inside)` other than None replaces the part and is
     not searched further. `inside`: the part belongs to a subquery of the expression."""
+
+def parts(value: object, is_entered: Callable[[Struct], bool] | None = None) -> Iterator[Struct]:
+    """A node of a definition, and all nodes below it, except those below one that is not entered."""
+
+def with_parts_replaced(value: Any, replacement: Callable[[Struct], object]) -> Any:
+    """A definition in which each node is exchanged for what `replacement` returns. Where that is None, the nodes below
+    it are. All that stays the same is shared."""

@@ -1,8 +1,10 @@
-"""The generic passes over plans. core/plans/rewrite.py tells this module the classes, and exports its functions."""
+"""The generic passes over plans. core/plans/rewrite.py tells this module the classes, and exports its functions.
+The last two pass over any structs, for the definitions of the catalog."""
 cimport cython
 from cpython.object cimport PyObject_TypeCheck, PyTypeObject
 
-from msgspec.structs import replace
+from msgspec import Struct as _Struct
+from msgspec.structs import astuple, replace
 
 from .gathering import facts
 
@@ -10,6 +12,7 @@ cdef extern from "Python.h":
     int Py_EnterRecursiveCall(const char *where) except *        # which number says that it has raised is not defined
     void Py_LeaveRecursiveCall()
 
+cdef object Struct = _Struct
 cdef object _part_names, _reading_names, _Part, _Expression, _Node, _Call, _Column, _Literal, _Parameter, _Distinct
 
 
@@ -211,3 +214,38 @@ def transform_where(long traits, tree, function):
 
 def substitute(tree, function):
     return _Downwards(function).of(tree)
+
+
+def parts(value, is_entered=None):
+    cdef list waiting = [value]
+    while waiting:
+        item = waiting.pop()
+        if isinstance(item, tuple):
+            waiting.extend(item)
+        elif is_a(item, Struct):
+            yield item
+            if is_entered is None or is_entered(item):
+                waiting.extend(astuple(item))
+
+
+@cython.final
+cdef class _Replacing(_Pass):
+    cdef object changed(self, part):
+        cdef tuple before, after
+        cdef bint is_struct = is_a(part, Struct)
+        if not (is_struct or isinstance(part, tuple)):
+            return part
+        if is_struct and (other := self.function(part)) is not None:
+            return other
+        before = astuple(part) if is_struct else tuple(part)
+        after = self.of_items(before, None)
+        if after is before:
+            return part
+        if not is_struct:
+            return after
+        fields = zip(part.__struct_fields__, before, after)
+        return replace(part, **{name: new for name, old, new in fields if new is not old})
+
+
+def with_parts_replaced(value, replacement):
+    return _Replacing(replacement).of(value)

@@ -19,7 +19,7 @@ from msgspec.structs import astuple, replace
 
 from phantomdb.core.catalog import objects, resolved
 from phantomdb.core.catalog.catalog import Catalog, container_of, relation_named
-from phantomdb.core.catalog.dependencies import LEAVES
+from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.extensions import extension_used_by, is_always_there
 from phantomdb.core.catalog.kinds import KINDS, describe
 from phantomdb.core.catalog.objects import (
@@ -58,7 +58,10 @@ class Field(NamedTuple):
 
 
 Part = Column | Field | Default | Check | ForeignKey | Index | Trigger | Policy
-_WITHOUT_IDS = frozenset({Column, objects.StoredExpression, plan.Column, plan.Literal})  # the most common nodes
+_WITHOUT_IDS = frozenset(
+    {Column, objects.StoredExpression, plan.Column, plan.Literal, plan.ScanColumn, plan.Item}
+    | {resolved.Resolved, resolved.ColumnName, resolved.Label, resolved.Alias}
+)
 SPARE_MENTIONS = 1000  # of objects that are gone, which mentions() may keep
 BY_NAME = -1  # in mentions(): some relation or extension
 
@@ -123,8 +126,8 @@ def _mentioned(item: CatalogObject) -> frozenset[int]:
     found: set[int | None] = {number for number, _ in _wholes(item)}
     for _, _, ids in _parts(item):
         found.update(ids)
-    for node in _nodes(item, is_complete=True):
-        if type(node) not in _WITHOUT_IDS:
+    for node in parts(item):
+        if _may_use(node):
             found.update(_ids_in(node))
             names_index = isinstance(node, resolved.ObjectConstant) and node.index
             if names_index or named_by(node) is not None or extension_used_by(node):
@@ -177,7 +180,12 @@ def used_by(catalog: Catalog, database: int, definition: object, search_path: Se
     """The ids of the objects that a type, an expression, a plan or a tuple of these uses."""
     extensions = catalog.extensions(database)
     used: set[int | None] = set()
-    for part in _nodes(definition):
+
+    def is_entered(node: Struct) -> bool:
+        """A scan also lists columns that nothing reads. On the fields of a named composite type, that type depends."""
+        return node is definition or not (type(node) is plan.ScanColumn or (type(node) is Composite and node.id))
+
+    for part in filter(_may_use, parts(definition, is_entered)):
         used.update(_ids_in(part))
         if (text := relation_text(part)) is not None:
             relation = relation_named(catalog, database, search_path, text)
@@ -214,18 +222,6 @@ def _uses_nothing(type_: Type) -> bool:
     )
 
 
-def _nodes(definition: object, *, is_complete: bool = False) -> Iterator[Struct]:
-    """All structs in a definition but plain types. Unless `is_complete`, the columns of a scan are left out: it lists
-    those that nothing reads, too. So are the fields of a named composite type that the definition uses, since the type
-    or its table depends on them."""
-    waiting = [definition]
-    while waiting:
-        item = waiting.pop()
-        if isinstance(item, tuple):
-            waiting += item
-        elif isinstance(item, Type) and _uses_nothing(item):
-            continue
-        elif isinstance(item, Struct) and (is_complete or not isinstance(item, plan.ScanColumn)):
-            yield item
-            if is_complete or item is definition or not (isinstance(item, Composite) and item.id):
-                waiting += [field for field in astuple(item) if field.__class__ not in LEAVES]
+def _may_use(node: Struct) -> bool:
+    """False for the most common nodes, which hold no id and name nothing."""
+    return type(node) not in _WITHOUT_IDS and not (type(node) is Type and _uses_nothing(node))

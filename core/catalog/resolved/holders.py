@@ -16,19 +16,18 @@ from phantomdb.core.values import Type
 
 T = TypeVar("T")
 Holder = View | StoredExpression | Function
-_WITHOUT_HOLDERS = (Type, plan.Query, plan.Expression, Resolved, TriggerStep)
+_WITHOUT_HOLDERS = frozenset({Type, plan.Query, Resolved, TriggerStep})
 
 
 def with_holders(item: T, change: Callable[[Holder], Holder]) -> T:
     """Returns an object with each of its holders changed, always in the same order. It may be one itself."""
 
     def replacement(part: Struct) -> object:
-        if isinstance(part, StoredExpression):
+        if type(part) is Column:
+            return None if part.default or part.generated else part
+        if type(part) is StoredExpression or (type(part) is View and part is not item):  # of a materialized view
             return change(part)
-        if isinstance(part, View) and part is not item:  # the query of a materialized view
-            return change(part)
-        is_plain = isinstance(part, Column) and not (part.default or part.generated)
-        return part if is_plain or isinstance(part, _WITHOUT_HOLDERS) else None
+        return part if type(part) in _WITHOUT_HOLDERS or isinstance(part, plan.Expression) else None
 
     changed = with_parts_replaced(item, replacement)
     result: T = change(changed) if isinstance(item, View | Function) else changed  # type: ignore[assignment]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import tarfile
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -11,6 +12,7 @@ import phantomdb
 from phantomdb.core.errors.statements import CheckViolation, DependentObjects
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.syntax.parse import split
+from tests.support.tables.notes import state_of
 
 TENANTS = "".join(
     f"""CREATE SCHEMA {name}; SET search_path = {name}; CREATE TABLE bill (spare int, title text);
@@ -135,6 +137,20 @@ def test_the_function_of_an_aggregate_may_begin_with_an_underscore(sql: SqlSessi
     run(sql, "CREATE FUNCTION _cardinality(int[]) RETURNS int RETURN -1")
     run(sql, "CREATE AGGREGATE odd(int) (SFUNC = array_append, STYPE = _int4, FINALFUNC = _cardinality)")
     assert run(sql, "SELECT odd(1)") == [-1]
+
+
+def test_the_stored_sample_keeps_its_meanings_and_revokes(tmp_path: Path) -> None:
+    with tarfile.open(Path(__file__).parents[3] / "samples" / "resolved-format-6.tar.xz") as archive:
+        archive.extractall(tmp_path, **({"filter": "data"} if hasattr(tarfile, "data_filter") else {}))
+    with phantomdb.open(tmp_path / "db") as db, db.session(role="clerk") as clerk:
+        assert db.store.format == 6
+        db.sql("ALTER TABLE shop.bill RENAME TO invoice; ALTER INDEX shop.bill_pkey RENAME TO by_id")
+        assert db.sql("TABLE shop.watched").fetchall() == [("shop.invoice", "shop.code")]
+        assert db.sql("SELECT later, key FROM report").fetchall() == [(1, "shop.by_id")]
+        assert state_of(db, "DROP DOMAIN shop.code") == "2BP01"
+        assert state_of(clerk, "TABLE report") == "42501"
+        db.sql("GRANT EXECUTE ON FUNCTION shop.since TO clerk")
+        assert clerk.sql("SELECT later FROM report").scalar() == 1
 
 
 def test_a_constant_keeps_meaning_its_index() -> None:
