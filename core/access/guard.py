@@ -32,7 +32,7 @@ from phantomdb.core.catalog.views import shown_rows, view_below
 from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidObjectDefinition
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import branches, conjunction
-from phantomdb.core.plans.facts import MODIFIES, SUBQUERY, facts, traits_of
+from phantomdb.core.plans.facts import DYNAMIC, MODIFIES, SUBQUERY, facts, traits_of
 from phantomdb.core.plans.locks import carrying, with_keys
 from phantomdb.core.plans.rewrite import apart_from_changes, references, renumbered, transform, walk
 from phantomdb.core.query.fast.brevity import is_brief, is_brief_setting
@@ -523,6 +523,10 @@ class Guard:
         """The condition of a policy over the given columns. Its subqueries are read with the role's rights."""
         require_unrevoked(self.catalog, self._of_session, stored)
         condition, own = stored.bound, facts(stored.bound).columns
+        if facts(condition).traits & DYNAMIC:
+            from phantomdb.core.plans.dynamic_comparisons import in_utc
+
+            condition = in_utc(condition)
         if facts(condition).traits & SUBQUERY:
             outer = {part.id: part for part in walk(condition) if isinstance(part, plan.Column) and part.id in own}
             copy = renumbered(

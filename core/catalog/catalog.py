@@ -169,6 +169,13 @@ class Catalog:
             raise WrongObjectType(f'"{relation.name}" is not a {KINDS[kind].word}', table=relation.name)
         return relation
 
+    def allows_null(self, domain: Domain) -> bool:
+        """Whether neither the domain nor one that it was declared over is NOT NULL."""
+        base = self.objects.get(domain.base_domain or 0)
+        if domain.is_nullable and isinstance(base, Domain) and base.type.element == domain.type.element:
+            return self.allows_null(base)
+        return domain.is_nullable
+
     def domain(self, number: int) -> Domain:
         """Raises UndefinedObject if there is none."""
         item = self.objects.get(number)

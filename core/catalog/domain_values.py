@@ -69,7 +69,7 @@ def require_domains(catalog: Catalog, value: Any, type_: Type, domain: int | Non
             from phantomdb.core.access import calls, rights
 
             calls.require_unrevoked(catalog, rights.rights_of(catalog, role), found.checks)
-        _require(found, value)
+        _require(catalog, found, value)
         domain = None
     if value is None or (domain is None and not has_domains_inside(catalog, type_)):
         return
@@ -84,8 +84,8 @@ def require_domains(catalog: Catalog, value: Any, type_: Type, domain: int | Non
         require_domains(catalog, item, field, own)
 
 
-def _require(domain: Domain, value: Value) -> None:
-    if value is None and not domain.is_nullable:
+def _require(catalog: Catalog, domain: Domain, value: Value) -> None:
+    if value is None and not catalog.allows_null(domain):
         raise NotNullViolation(f"domain {domain.name} does not allow null values")
     for name, holds in _conditions(domain):
         if holds((value,)) is False:

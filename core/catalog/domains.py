@@ -39,7 +39,7 @@ def with_domain_checks(catalog: Catalog, table: int, column: int) -> Change:
     of = catalog.table(table)
     own = of.column_by_id(column)
     checks = [_for_column(own.domain, check, own) for check in catalog.domain(own.domain).checks] if own.domain else []
-    if own.domain and own.is_nullable and not (domain := catalog.domain(own.domain)).is_nullable:
+    if own.domain and own.is_nullable and not catalog.allows_null(domain := catalog.domain(own.domain)):
         checks.append(_for_column(domain.id, _not_null_check(domain), own))
     if inner := next(domains_inside(catalog, own.type, own.element_domain), None):
         value = plan.Column(own.type, own.id, own.name)
@@ -201,10 +201,21 @@ def rename_check(catalog: Catalog, domain: Domain, name: str, new_name: str) -> 
 
 def set_not_null(catalog: Catalog, domain: Domain) -> Change:
     """The domain's columns get a check, so that drop_not_null() can tell it from a NOT NULL of their own."""
-    if not domain.is_nullable:
+    return _with_null_checks(catalog, catalog.with_object(replace(domain, is_nullable=False)), domain.id)
+
+
+def _with_null_checks(before: Catalog, catalog: Catalog, number: int) -> Change:
+    """Adds or removes that check in the columns of a domain, and of the domains over it."""
+    domain = catalog.domain(number)
+    if catalog.allows_null(domain) is before.allows_null(before.domain(number)):
         return Change(catalog)
-    catalog = catalog.with_object(replace(domain, is_nullable=False))
-    return _with_columns_checked(catalog, domain, _not_null_check(domain))
+    change = _without_in_columns(catalog, domain, NOT_NULL_CHECK)
+    if not catalog.allows_null(domain):
+        change = _with_columns_checked(change.catalog, domain, _not_null_check(domain))
+    for over in _derived(catalog, domain):
+        more = _with_null_checks(before, change.catalog, over.id)
+        change = Change(more.catalog, (*change.work, *more.work))
+    return change
 
 
 def _not_null_check(domain: Domain) -> Check:
@@ -214,7 +225,7 @@ def _not_null_check(domain: Domain) -> Check:
 
 def drop_not_null(catalog: Catalog, domain: Domain) -> Change:
     """A column that was created while the domain was NOT NULL is so itself, and stays so."""
-    return _without_in_columns(catalog.with_object(replace(domain, is_nullable=True)), domain, NOT_NULL_CHECK)
+    return _with_null_checks(catalog, catalog.with_object(replace(domain, is_nullable=True)), domain.id)
 
 
 def set_default(catalog: Catalog, domain: Domain, default: StoredExpression | None) -> Change:

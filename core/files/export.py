@@ -22,7 +22,7 @@ from phantomdb.core.errors.statements import CharacterNotInRepertoire, FeatureNo
 from phantomdb.core.files.column_names import unique_names
 from phantomdb.core.files.files import FileFormat, opened
 from phantomdb.core.files.nul_characters import ESCAPE, require_no_nul
-from phantomdb.core.functions.json.conversion import document_of
+from phantomdb.core.functions.json.conversion import exported
 from phantomdb.core.query.result import RowStream
 from phantomdb.core.values import BOOL, Kind, Type
 from phantomdb.core.values.casts import output_text, to_text, writer
@@ -240,8 +240,8 @@ def _write_json_lines(result: RowStream, file: IO[bytes], _format: FileFormat, r
 
 def _json_text(type_: Type, value: Any) -> str:
     if type_.innermost.is_json:
-        return write_in_order(document_of(value, type_))
-    return write_json(document_of(value, type_) if type_.needs_format else to_text(value, type_))
+        return write_in_order(exported(value, type_))
+    return write_json(exported(value, type_) if type_.needs_format else to_text(value, type_))
 
 
 def _write_parquet(result: RowStream, file: IO[bytes], _format: FileFormat, report: Report) -> int:

@@ -158,6 +158,10 @@ NAMES: dict[str, set[str]] = {
         "checked >=",
         "checked >= all",
         "checked >= any",
+        "checked array <",
+        "checked array <=",
+        "checked array >",
+        "checked array >=",
         "dynamic <",
         "dynamic < all",
         "dynamic < any",
@@ -176,6 +180,10 @@ NAMES: dict[str, set[str]] = {
         "dynamic >=",
         "dynamic >= all",
         "dynamic >= any",
+        "dynamic array <",
+        "dynamic array <=",
+        "dynamic array >",
+        "dynamic array >=",
         "dynamic category",
         "dynamic first equal",
         "dynamic greatest",
@@ -186,6 +194,7 @@ NAMES: dict[str, set[str]] = {
         "dynamic promoted",
         "dynamic rank",
         "dynamic readings",
+        "dynamic readings in UTC",
     },
     "functions.documents.fields": {
         "clock in utc",
@@ -204,6 +213,9 @@ NAMES: dict[str, set[str]] = {
     },
     "functions.documents.matching": {
         "document_matches",
+    },
+    "functions.json.collated": {
+        "collated jsonb",
     },
     "functions.json.operators": {
         "#-",
@@ -623,6 +635,9 @@ NAMES: dict[str, set[str]] = {
         "uuid_ns_url",
         "uuid_ns_x500",
     },
+    "functions.warnings": {
+        "with warning",
+    },
     "functions.windows": {
         "cume_dist",
         "dense_rank",
@@ -766,6 +781,7 @@ NAMES: dict[str, set[str]] = {
         "pg_has_role",
         "row_security_active",
         "usable name",
+        "usable schema",
     },
     "query.functions.scores": {
         "<@>",

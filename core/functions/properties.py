@@ -104,6 +104,8 @@ class Operation(StrEnum):
     NEXT_VALUE = auto()
     TYPE_OF = auto()
     DISTANCE = auto()  # of two vectors
+    DOCUMENT = auto()  # of a collection, with its _id
+    PARSE_DATE = auto()  # by a template
     LEXIZE = auto()  # a word, by a dictionary
     TEXT_RANK = auto()  # ts_rank() and ts_rank_cd()
     SCORE = auto()  # `<@>`, whose value depends on an index

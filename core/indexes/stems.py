@@ -7,7 +7,7 @@ user until REINDEX TABLE. An index for text search also records the version in i
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 
 from msgspec.structs import replace
 
@@ -90,11 +90,18 @@ def stems_warning(table: Table) -> str | None:
     if has_outdated_stems(table):
         return (
             f'table "{table.name}" has stems of another version of PyStemmer, so searches miss some words: '
-            f'open the database for writing, or run REINDEX TABLE "{table.name}"'
+            f'give all nodes one version, then open the database for writing, or run REINDEX TABLE "{table.name}"'
         )
     if marked := [column.name for column in written_columns(table) if column.has_other_stems]:
         return f'{other_stems(table.name, marked)}, then run REINDEX TABLE "{table.name}"'
     return None
+
+
+def mismatch_warnings(objects: Iterable[object]) -> Iterator[str]:
+    """A warning for each table whose stems this process would not make, as on a node with another stemmer than the
+    leader's."""
+    outdated = (item for item in objects if isinstance(item, Table) and has_outdated_stems(item))
+    return filter(None, map(stems_warning, outdated))
 
 
 def import_warnings(table: Table, names: Iterable[str]) -> list[str]:

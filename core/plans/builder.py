@@ -39,6 +39,7 @@ from phantomdb.core.plans.collations import (
     with_collation,
     with_default,
 )
+from phantomdb.core.plans.facts import is_of_collection
 from phantomdb.core.types import Collation
 from phantomdb.core.types.index import NARROW, STORED_NAMES
 from phantomdb.core.values import (
@@ -243,7 +244,7 @@ class Builder:
         may_narrow = target.name in NARROW and (is_explicit or is_untyped(expression))
         if may_narrow and (narrowed := self._narrowed(expression, target)) is not None:
             return narrowed
-        if (source.names_object or target.names_object) and (converted := _by_oid(expression, target)) is not None:
+        if (source.names_object or target.names_object) and (converted := members.by_oid(expression, target)):
             if self.on_typed is not None and isinstance(expression, plan.Literal) and expression.is_untyped:
                 self.on_typed(expression, plan.Literal(target, expression.value))
             return converted if converted.type == target else self.cast(converted, target, is_explicit=is_explicit)
@@ -308,6 +309,11 @@ class Builder:
                 ]
         return expressions
 
+    def is_sized_by_value(self, expression: plan.Expression) -> bool:
+        """Whether the expression is a parameter that is an integer only because its present value is small."""
+        is_passed = isinstance(expression, plan.Parameter) and expression.index in self._passed
+        return is_passed and expression.type == INT and not self.are_types_declared
+
     def is_programs_document(self, expression: plan.Expression) -> bool:
         """Whether the expression is a dict or a list that a program passes, whose keys have an order, unlike those of
         jsonb."""
@@ -319,9 +325,8 @@ class Builder:
         self._collations.default = collation
 
     def _with_default(self, key: plan.SortKey) -> plan.SortKey:
-        if self._collations.default is None:
-            return key
-        return replace(key, expression=self._collations.defaulted([key.expression])[0])
+        collations = self._collations
+        return replace(key, expression=collations.defaulted([key.expression])[0]) if collations.default else key
 
     def collate(
         self, expression: plan.Expression, collation: Collation, position: int | None = None
@@ -376,6 +381,8 @@ class Builder:
                 position=position,
                 column=name,
             )
+        if expression.type.name == coercion.FROM_ZERO and target.element is not None:
+            expression = self.with_warning(expression, coercion.LOST_BOUND)
         expression = self.styled_for(expression, target)
         if target.name in NARROW and (narrowed := self._narrowed(expression, target)) is not None:
             return narrowed
@@ -413,7 +420,7 @@ class Builder:
         ]
         if is_collatable(target) and (collation := self._collations.common(expressions, position)) is not None:
             return [under(expression, collation) for expression in unified]
-        return unified
+        return _as_quoted(expressions, unified) if what == "IN" else unified
 
     @staticmethod
     def _do_not_match(what: str, types: Sequence[Type], position: int | None) -> NoReturn:
@@ -438,8 +445,12 @@ class Builder:
             takes_arrays = Like.ARRAY in resolved.declared.arguments
             styled = [self.styled(item, by_element=takes_arrays) for item in operands]
             operands, resolved = self._resolved(name, styled, position)
-        elif self.styles is not None and _writes_json(resolved):
-            operands, resolved = self._resolved(name, list(map(self._styled_in_json, operands)), position)
+        elif resolved.result.is_json:
+            operands, resolved = self._for_json(name, operands, resolved)
+        elif name in COMPARISONS or name == "= any":
+            operands = _as_quoted(arguments, operands)
+            if name in _ORDERING and not any(map(is_of_collection, operands)):
+                operands = list(map(self._collations.in_order, operands))
         call = plan.Call(resolved.result, name, tuple(operands)).meaning(resolved.declared)
         if resolved.overload.operation in COMPARING or name == "nullif":
             self.require_comparable(operands[:1], position)
@@ -462,18 +473,19 @@ class Builder:
         if self.styles is None or is_untyped(value) or value.type.data_type.styled_format(self.styles) is None:
             return value
         name = "styled elements" if by_element and value.type.element is not None else "styled text"
-        return self.call(name, [value, self.literal(" ".join(self.styles))])
+        return self.call(name, [value, self.literal(" ".join(self.styles).rstrip())])
 
-    def _styled_in_json(self, value: plan.Expression) -> plan.Expression:
-        """styled() for a value that becomes JSON, where dates keep the form of ISO 8601."""
-        assert self.styles is not None
-        if value.type.data_type.styled_format(self.styles._replace(date="ISO")) is None:
-            return value
-        if (row := value.type.composite) is None:
-            return value if value.type.innermost.composite else self.styled(value, by_element=True)
-        fields, is_null = self.parts(value)
-        styled = [self._styled_in_json(self.resolve_type(field)) for field in fields]
-        return self.row(record(row.names, [field.type for field in styled]), styled, is_null)
+    def _for_json(
+        self, name: str, operands: list[plan.Expression], resolved: Resolved
+    ) -> tuple[list[plan.Expression], Resolved]:
+        from phantomdb.core.plans.json_arguments import prepared, writes_json
+
+        shown = [prepared(self, item) for item in operands] if writes_json(resolved) else operands
+        return (operands, resolved) if shown == operands else self._resolved(name, shown, None)
+
+    def with_warning(self, value: plan.Expression, text: str) -> plan.Expression:
+        """The value, whose computation warns. Stored definitions do not, since earlier releases could not read them."""
+        return plan.Call(value.type, "with warning", (value, plan.Literal(TEXT, text))) if self.is_kept else value
 
     def styled_for(self, value: plan.Expression, target: Type) -> plan.Expression:
         """styled(), if a cast to `target` writes the value as a text."""
@@ -519,7 +531,8 @@ class Builder:
         for key in keys:
             value, is_descending = key.expression, key.is_descending
             if value.type.composite is None or value not in self._rows:
-                ordered.append(self._with_default(key))
+                compared = value if is_of_collection(value) else self._collations.in_order(value)
+                ordered.append(self._with_default(key) if compared is value else replace(key, expression=compared))
                 continue
             fields, is_null = self.parts(value)
             ordered += self.ordered(
@@ -704,8 +717,8 @@ class Builder:
             keys = [key.expression for key in order_by]
             arguments = [key if (key := self._collations.defaulted([item])[0]) in keys else item for item in arguments]
         arguments, resolved = self._resolved(name, arguments, position)
-        if self.styles is not None and _writes_json(resolved) and not is_distinct:
-            arguments, resolved = self._resolved(name, list(map(self._styled_in_json, arguments)), position)
+        if resolved.result.is_json and not is_distinct:
+            arguments, resolved = self._for_json(name, arguments, resolved)
         if is_distinct or resolved.overload.operation in COMPARING:
             self.require_comparable(arguments, position)
         self.require_comparable([key.expression for key in order_by], position)
@@ -757,32 +770,19 @@ class Builder:
         return plan.Call(BOOL, "not", (condition,))
 
 
-def _writes_json(resolved: Resolved) -> bool:
-    """Whether the function makes json or jsonb of values of any type."""
-    return resolved.result.is_json and (
-        Like.ANY in resolved.declared.arguments
-        or (resolved.declared.operation is Operation.WRITE_JSON and Like.ARRAY in resolved.declared.arguments)
-    )
-
-
-def _by_oid(expression: plan.Expression, target: Type) -> plan.Expression | None:
-    """A conversion to regclass and its like, or from them to a number, as calls: the name is looked up when the plan
-    runs, and only if it is needed. None: it is another conversion."""
-    source = expression.type
-    if source.names_object and target.kind is Kind.INT:
-        if isinstance(expression, plan.Call) and expression.name == source.name:
-            return expression.arguments[0]
-        return plan.Call(OID, source.name, (plan.Cast(TEXT, expression),))
-    if source.names_object and target.names_object and source.name != target.name:  # overloads share their name
-        number = _by_oid(expression, OID)
-        return None if number is None else _by_oid(number, target)
-    if not (target.names_object and source.is_primitive) or source.kind not in (Kind.INT, Kind.TEXT):
-        return None
-    if is_untyped(expression):
-        expression = replace(expression, is_untyped=False)
-    if source.kind is Kind.TEXT:
-        expression = plan.Call(OID, target.name, (expression,))
-    return plan.Call(target, target.name, (expression if expression.type == OID else plan.Cast(OID, expression),))
+def _as_quoted(written: Sequence[plan.Expression], typed: list[plan.Expression]) -> list[plan.Expression]:
+    """The operands of a comparison. Beside a field, a quoted literal keeps its text, as a parameter does, since an
+    index must look for that, too: core/query/rows/other_types.py."""
+    if not any(
+        isinstance(one, plan.Field) and one.type.kind not in (Kind.ANY, Kind.JSON, Kind.TEXT) for one in written
+    ):
+        return typed
+    return [
+        plan.Cast(new.type, plan.Literal(TEXT, old.value))
+        if isinstance(old, plan.Literal) and old.is_untyped and old.value is not None
+        else new
+        for old, new in zip(written, typed, strict=True)
+    ]
 
 
 def _numeric_as_text(expression: plan.Expression, target: Type, is_explicit: bool) -> plan.Expression:

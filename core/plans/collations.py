@@ -15,13 +15,14 @@ from msgspec.structs import replace
 
 from phantomdb.core.errors.statements import CollationMismatch, DatatypeMismatch, IndeterminateCollation
 from phantomdb.core.plans import plan
-from phantomdb.core.types import Collation, Type
+from phantomdb.core.types import Collation, Kind, Type
+from phantomdb.core.values import TEXT
 
 BY_CODE_POINT = Collation(0, 0, "C", "", overrides_default=True)  # COLLATE "C" in a database with a locale
 
 
 def is_collatable(type_: Type) -> bool:
-    return type_.innermost.is_text
+    return type_.innermost.is_text or type_.innermost.name == "citext"
 
 
 def with_collation(type_: Type, collation: Collation | None) -> Type:
@@ -29,7 +30,7 @@ def with_collation(type_: Type, collation: Collation | None) -> Type:
     unless the database has another default. Any other type is returned as it is."""
     if type_.element is not None:
         return replace(type_, element=with_collation(type_.element, collation))
-    if not type_.is_text:
+    if not is_collatable(type_):
         return type_
     is_kept = collation and (collation.id or collation.locale or collation.overrides_default)
     return replace(type_, collation=collation if is_kept else None)
@@ -50,7 +51,9 @@ def without_default(type_: Type) -> Type:
 
 def declared_with(type_: Type, collation: Collation, position: int | None = None) -> Type:
     """The type that COLLATE makes of another. Raises DatatypeMismatch if that has no texts to order."""
-    if (collation.id or collation.locale) and not is_collatable(type_):
+    if (collation.id or collation.locale) and not (
+        type_.innermost.is_text or (collation.is_default and is_collatable(type_))
+    ):
         raise DatatypeMismatch(f"collations are not supported by type {type_}", position=position)
     return with_collation(type_, collation)
 
@@ -79,6 +82,12 @@ class Derivation:
         if any(with_default(item.type, self.default) is item.type for item in texts):
             return list(expressions)
         return [under(item, self.default) for item in expressions]
+
+    def in_order(self, value: plan.Expression) -> plan.Expression:
+        """What is compared in place of a jsonb, whose strings go by the default; any other value as it is."""
+        if self.default is None or value.type.kind is not Kind.JSON:
+            return value
+        return plan.Call(value.type, "collated jsonb", (value, plan.Literal(with_collation(TEXT, self.default), "")))
 
     def named(self, expression: plan.Expression, collation: Collation) -> plan.Expression:
         """The expression with an explicit collation."""

@@ -40,6 +40,18 @@ def rewrite_all(tree: T, *, is_check: bool = False) -> T:
     return transform(tree, partial(_of_part, is_check))
 
 
+def in_utc(condition: plan.Expression) -> plan.Expression:
+    """A policy's condition, rewritten so that its quoted texts mean the same for every reader, who could otherwise move
+    a bound in time by SET TimeZone or DateStyle."""
+
+    def fixed(part: plan.Part) -> plan.Part:
+        if isinstance(part, plan.Call) and part.operation is Operation.READINGS:
+            return plan.Call(part.type, "dynamic readings in UTC", part.arguments)
+        return part
+
+    return transform(rewrite_all(condition), fixed)
+
+
 def _of_part(is_check: bool, part: plan.Part) -> plan.Part:
     if isinstance(part, plan.Call | plan.Subquery) and is_dynamic_comparison(part):
         return rewrite(part, is_check=is_check)
@@ -64,6 +76,8 @@ def rewrite(comparison: plan.Call | plan.Subquery, *, is_check: bool = False) ->
         if not facts(items).columns and not facts(items).traits & SUBQUERY:
             return plan.Call(BOOL, name, (value, _readings([items])))
     mode = "checked" if is_check and is_order else "dynamic"
+    if is_order and operands[0].type.element == ANY:
+        return plan.Call(BOOL, f"{mode} array {name}", operands)
     return plan.Call(comparison.type, f"{mode} {name}", tuple(map(_operand, operands)))
 
 

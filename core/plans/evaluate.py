@@ -46,7 +46,7 @@ from phantomdb.core.errors.statements import CardinalityViolation, FeatureNotSup
 from phantomdb.core.functions import registry
 from phantomdb.core.functions.properties import ARITHMETIC, COMPARISONS, Operation, Source
 from phantomdb.core.functions.registry import Volatility
-from phantomdb.core.plans.facts import DATETIME_KINDS, is_dynamic_comparison, is_immutable_cast
+from phantomdb.core.plans.facts import DATETIME_KINDS, is_dynamic_comparison, is_immutable_cast, may_warn
 from phantomdb.core.plans.plan import (
     TRUE,
     Call,
@@ -249,7 +249,7 @@ class _Compiler:
         elif self.has_runs and (for_runs := getattr(overload.python, "for_runs", None)) is not None:
             compiled = for_runs(arguments, self.context.kept)  # a Python function of the program
         if overload.volatility is Volatility.IMMUTABLE:
-            return self.computed_once(compiled, arguments)
+            return (self.once_per_run if may_warn(call) else self.computed_once)(compiled, arguments)
         is_stable_routine = call.operation is Operation.ROUTINE and call.arguments[1] != TRUE  # it may not write
         if is_stable_routine and self.only_reads and not all(map(_is_fixed, arguments)):
             from phantomdb.core.plans.repeated_calls import once_for_each

@@ -22,7 +22,7 @@ from phantomdb.core.functions.properties import COMPARISONS, EQUATING, Operation
 from phantomdb.core.functions.registry import PYTHON_PREFIX, Volatility
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import creating_names, outputs, reading_names, walk
-from phantomdb.core.values import TEXT, Kind, Type
+from phantomdb.core.values import ANY, TEXT, Kind, Type
 
 NULL = 1  # it has a constant that is NULL
 SUBQUERY = 2
@@ -61,8 +61,18 @@ def is_dynamic_comparison(part: plan.Call | plan.Subquery) -> bool:
         return part.operator in COMPARISONS and any(value.type.kind is Kind.ANY for value in part.left)
     kind = part.arguments[0].type.kind if part.arguments else None
     if kind is Kind.JSON and part.operation in _ORDERING:
-        return any(isinstance(argument, plan.Field) for argument in part.arguments)
+        return any(map(is_of_collection, part.arguments))
+    if kind is Kind.ARRAY and part.operation in _ORDERING:
+        return part.arguments[0].type.element == ANY
     return kind is Kind.ANY and (part.operation in _COMPARING or bool(part.overload.any_of or part.overload.all_of))
+
+
+def is_of_collection(value: plan.Expression) -> bool:
+    """Whether the value is a field or a whole document of a collection, or a part of one that `->` or `#>` gives."""
+    while isinstance(value, plan.Call) and value.operation in (Operation.FIELD, Operation.PATH):
+        value = value.arguments[0]
+        value = value.argument if isinstance(value, plan.Cast) else value
+    return isinstance(value, plan.Field) or (isinstance(value, plan.Call) and value.operation is Operation.DOCUMENT)
 
 
 def is_immutable_cast(source: Type, target: Type) -> bool:
@@ -136,6 +146,14 @@ def writes_in_zone(result: Type, arguments: Iterable[Type]) -> bool:
     return any(not type_.is_text and not is_immutable_cast(type_, TEXT) for type_ in arguments)
 
 
+def may_warn(call: plan.Call) -> bool:
+    """Whether an immutable call may need its session for a warning: to_date() without a year."""
+    if call.operation is not Operation.PARSE_DATE:
+        return False
+    template = call.arguments[1]
+    return not (isinstance(template, plan.Literal) and "Y" in str(template.value).upper())
+
+
 def _of_call(call: plan.Call, found: Facts) -> None:
     overload = call.overload
     volatility = overload.volatility
@@ -149,6 +167,8 @@ def _of_call(call: plan.Call, found: Facts) -> None:
         else CONTEXT | VOLATILE | (0 if overload.is_traceless else EFFECTS)
     )
     if call.type.kind in _MAY_HOLD_TEXTS and writes_in_zone(call.type, [item.type for item in call.arguments]):
+        traits |= CONTEXT
+    if may_warn(call):
         traits |= CONTEXT
     if call.name == "or":
         traits |= OR

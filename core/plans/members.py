@@ -12,7 +12,7 @@ from phantomdb.core import context
 from phantomdb.core.functions.properties import Source
 from phantomdb.core.plans import plan
 from phantomdb.core.types.index import NARROW, STORED_NAMES
-from phantomdb.core.values import OID, Kind, Type
+from phantomdb.core.values import OID, TEXT, Kind, Type
 
 
 def narrowed(value: plan.Expression, target: Type) -> plan.Expression | None:
@@ -31,6 +31,26 @@ def narrowed(value: plan.Expression, target: Type) -> plan.Expression | None:
     if context.current().has_older_nodes:  # they lack the function
         return None
     return plan.Call(target, f"as {target.name}", (value,))
+
+
+def by_oid(expression: plan.Expression, target: Type) -> plan.Expression | None:
+    """A conversion to regclass and its like, or from them to a number, as calls: the name is looked up when the plan
+    runs, and only if it is needed. None: it is another conversion."""
+    source = expression.type
+    if source.names_object and target.kind is Kind.INT:
+        if isinstance(expression, plan.Call) and expression.name == source.name:
+            return expression.arguments[0]
+        return plan.Call(OID, source.name, (plan.Cast(TEXT, expression),))
+    if source.names_object and target.names_object and source.name != target.name:  # overloads share their name
+        number = by_oid(expression, OID)
+        return None if number is None else by_oid(number, target)
+    if not (target.names_object and source.is_primitive) or source.kind not in (Kind.INT, Kind.TEXT):
+        return None
+    if isinstance(expression, plan.Literal | plan.Parameter):
+        expression = replace(expression, is_untyped=False)
+    if source.kind is Kind.TEXT:
+        expression = plan.Call(OID, target.name, (expression,))
+    return plan.Call(target, target.name, (expression if expression.type == OID else plan.Cast(OID, expression),))
 
 
 def column_type(type_: Type) -> Type:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 from decimal import Decimal
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from phantomdb.core.indexes.keys import ByteRange, OrderedKeys, after
 
@@ -29,6 +29,7 @@ def class_range(keys: OrderedKeys, equal: Sequence[Value], low: Value, high: Val
         if not mask
         else (prefix + bytes((end ^ mask,)), prefix + bytes(((begin ^ mask) + 1,)))
     )
+    low, high = _widened(low, -math.inf), _widened(high, math.inf)
     if mask:
         low, high = high, low
     if low is not None:
@@ -36,6 +37,12 @@ def class_range(keys: OrderedKeys, equal: Sequence[Value], low: Value, high: Val
     if high is not None:
         stop = after(keys.prefix_of((*equal, high)))
     return start, max(start, stop)
+
+
+def _widened(bound: Value, direction: float) -> Value:
+    """A large float has the key of its shortest digits, which may lie beyond the integers next to it."""
+    is_large = isinstance(bound, int | float) and 2**53 < abs(bound) < 2**64
+    return math.nextafter(cast(float, bound), direction) if is_large else bound
 
 
 def denied_ranges(keys: OrderedKeys, equal: Sequence[Value], operator: str, bound: Value) -> list[ByteRange]:

@@ -30,7 +30,7 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.work import BuildIndex
 from phantomdb.core.errors import DatabaseClosed, SnapshotTooOld
 from phantomdb.core.indexes.formats import outdated
-from phantomdb.core.indexes.stems import STEMS, stems_warning
+from phantomdb.core.indexes.stems import STEMS, mismatch_warnings, stems_warning
 from phantomdb.core.support import clock
 from phantomdb.core.tables.sweep import Swept, sweep_table
 from phantomdb.core.tables.temporary import left_ids, remove_left
@@ -155,7 +155,7 @@ class Upkeep:
             ],
             "expired_rows_removed": swept.removed,
             "expired_rows_kept": swept.kept,
-            "upkeep_error": error,
+            "upkeep_error": error or next(mismatch_warnings(catalog.objects.values()), None),
         }
 
     # ---------------------------------------------------------------- the thread

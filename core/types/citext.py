@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 import unicodedata
 from collections.abc import Callable
+from functools import cached_property
 
 from msgspec.structs import replace
 
@@ -27,13 +28,22 @@ class Citext(DataType):
     name, oid, array_oid = "citext", 14000, 14001
     category, extension = "S", "citext"
     is_canonical = False
-    key_version = f"1, Unicode {unicodedata.unidata_version}"  # a later version gives more letters a lower case
+
+    @property
+    def key_version(self) -> str:  # type: ignore[override]
+        own = f"1, Unicode {unicodedata.unidata_version}"  # a later version gives more letters a lower case
+        return f"{own}, {self._text.data_type.key_version}" if self._text.has_key else own
+
+    @cached_property
+    def _text(self) -> Type:
+        """The type in which the lower case is ordered."""
+        return replace(TEXT, collation=self.type.collation)
 
     def parse(self, text: str) -> str:
         return text
 
     def key(self, value: str) -> bytes:
-        return folded(value).encode()
+        return self._text.data_type.key(folded(value)) if self._text.has_key else folded(value).encode()
 
     def cast_from(self, source: Type) -> Cast | None:
         return Cast(Context.ASSIGNMENT, caster(source, TEXT), is_immutable=source.is_text)

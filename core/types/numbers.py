@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import struct
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from decimal import Decimal
-from typing import Any, ClassVar
+from functools import partial
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue, NumericValueOutOfRange
 from phantomdb.core.types import TYPMOD_HEADER, Primitive, Type
@@ -22,6 +23,9 @@ from phantomdb.core.values import (
     decimal,
     numbers,
 )
+
+if TYPE_CHECKING:
+    from phantomdb.core.values.styles import Styles
 
 _NUMERIC = struct.Struct(">HhHH")
 _NEGATIVE, _SPECIAL = 0x4000, {0xC000: "NaN", 0xD000: "Infinity", 0xF000: "-Infinity"}
@@ -95,6 +99,11 @@ class _Float(_Fixed):
 
     def format(self, value: float) -> str:
         return numbers.write_float(value, self.type.bits)
+
+    def styled_format(self, styles: Styles) -> Callable[[float], str] | None:
+        from phantomdb.core.values.styled_texts import write_rounded
+
+        return partial(write_rounded, styles, self.type.bits) if styles.float_digits else None
 
 
 @register

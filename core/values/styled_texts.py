@@ -1,8 +1,9 @@
-"""The texts of dates, intervals and bytes in the forms that a session's Styles ask for, other than the defaults."""
+"""The texts of values in the forms that a session's Styles ask for, other than the defaults."""
 
 from __future__ import annotations
 
 import datetime
+import math
 from typing import NamedTuple
 
 from phantomdb.core import context
@@ -10,6 +11,7 @@ from phantomdb.core._ext.values.timestamps import is_infinite, write_offset
 from phantomdb.core.errors.statements import DatetimeOutOfRange
 from phantomdb.core.values import Interval
 from phantomdb.core.values.datetimes import MONTHS, write_time
+from phantomdb.core.values.numbers import write_float
 from phantomdb.core.values.styles import Styles
 
 # -------------------------------------------------------------------- dates and timestamps
@@ -110,6 +112,15 @@ def write_interval(styles: Styles, value: Interval) -> str:
     """Writes an interval in a style other than postgres."""
     write = _iso_8601 if styles.interval == "iso_8601" else _verbose
     return write(_Fields.of(value))
+
+
+# -------------------------------------------------------------------- floats
+
+
+def write_rounded(styles: Styles, bits: int, value: float) -> str:
+    """Writes a float with the digits that its size guarantees, or fewer."""
+    digits = max(1, (6 if bits == 32 else 15) + int(styles.float_digits))
+    return f"{value:.{digits}g}" if math.isfinite(value) else write_float(value, bits)
 
 
 # -------------------------------------------------------------------- bytes

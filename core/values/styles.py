@@ -1,4 +1,4 @@
-"""The settings DateStyle, IntervalStyle and bytea_output. styled_texts.py writes values as they ask.
+"""The settings DateStyle, IntervalStyle, bytea_output and extra_float_digits. styled_texts.py writes as they ask.
 
 Stored values, definitions and documents always have the default forms, so no setting changes what is stored. A session
 with the defaults has no Styles at all.
@@ -12,12 +12,13 @@ from phantomdb.core.errors.statements import InvalidParameterValue
 
 
 class Styles(NamedTuple):
-    """The values of the three settings, as SHOW gives them."""
+    """The values of the settings, as SHOW gives them."""
 
     date: str = "ISO"  # or SQL, Postgres, German
     order: str = "MDY"  # or DMY, YMD: how a date such as 01/02/03 is read, and written
     interval: str = "postgres"  # or postgres_verbose, iso_8601
     bytea: str = "hex"  # or escape
+    float_digits: str = ""  # "0" or less; empty for the shortest exact text, which any larger number means
 
 
 DEFAULT_STYLES = Styles()

@@ -9,11 +9,13 @@ for encoded values.
 from __future__ import annotations
 
 import datetime
+from collections.abc import Iterator
 
 from phantomdb.core.values import Kind
 
 KINDS = (Kind.TIMESTAMPTZ, Kind.TIMESTAMP, Kind.DATE)  # the first is the one that documents write
 MICROSECOND = datetime.timedelta(microseconds=1)
+_REST_OF_MILLISECOND = 999 * MICROSECOND
 
 
 def in_utc(value: datetime.date) -> datetime.datetime:
@@ -31,12 +33,12 @@ def has_microseconds(value: object) -> bool:
 def first_of(value: datetime.date) -> datetime.datetime:
     """The first time in the value's millisecond."""
     exact = in_utc(value)
-    return exact.replace(microsecond=exact.microsecond // 1000 * 1000)
+    return exact - MICROSECOND * rest if (rest := exact.microsecond % 1000) else exact
 
 
 def last_of(value: datetime.date) -> datetime.datetime:
     """The last time in the value's millisecond."""
-    return first_of(value) + 999 * MICROSECOND
+    return first_of(value) + _REST_OF_MILLISECOND
 
 
 def are_equal(one: datetime.date, other: datetime.date) -> bool:
@@ -47,4 +49,19 @@ def are_equal(one: datetime.date, other: datetime.date) -> bool:
 
 def as_kind(value: datetime.datetime, kind: Kind) -> datetime.date:
     """A result of in_utc() as a value of one of KINDS."""
-    return value.date() if kind is Kind.DATE else value.replace(tzinfo=None if kind is Kind.TIMESTAMP else datetime.UTC)
+    if kind is Kind.TIMESTAMPTZ:
+        return datetime.datetime.combine(value, value.time(), datetime.UTC)  # faster than replace()
+    return value if kind is Kind.TIMESTAMP else value.date()
+
+
+def near_times(value: datetime.date, own: Kind) -> Iterator[tuple[datetime.date, datetime.date]]:
+    """The first and last of each range of values that equal this one, though documents would not write them. `own`: the
+    kind of the column."""
+    first = first_of(value)
+    last = first + _REST_OF_MILLISECOND
+    written = KINDS[0] if own is Kind.ANY else own
+    yield as_kind(first + MICROSECOND, written), as_kind(last, written)
+    if own is Kind.ANY:
+        yield first, last
+        if first.time() == datetime.time.min:
+            yield first.date(), first.date()

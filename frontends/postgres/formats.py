@@ -151,7 +151,7 @@ def _output(type_: Type, oid: int, is_binary: bool, encoding: str, styles: Style
         return code, 0, lambda value: encoded(text(value), encoding)
     if has_scale:
         return NUMERIC, scale, text
-    if oid == _DOUBLE:
+    if oid == _DOUBLE and not (styles and styles.float_digits):
         return DOUBLE, 0, text
     return _DATETIMES.get(oid, FORMATTED) if styles is None or styles.date == "ISO" else FORMATTED, 0, text
 

@@ -284,6 +284,11 @@ class BaseSqlSession(ABC):
                 raise
             self._plans.bound.put(key, None)  # a later f(?) means that of the SELECT list
             return self._bind(statement, parameters, passed, mismatches)
+        if (store := self.session.engine.store).replica is not None or store.options.read_only:  # others rebuild stems
+            from phantomdb.core.indexes.stems import mismatch_warnings
+
+            for text in mismatch_warnings(map(catalog.get, entry.used)):
+                self.session.warn(text)
         if entry.fast is not None:
             entry.fast.text = statement.text[:TEXT_MAX]
         if self.session.engine.shortcuts.are_on and not (entry.frames or entry.fields or same or past):

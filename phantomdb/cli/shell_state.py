@@ -42,7 +42,10 @@ _DEFINING = ("CREATE", "ALTER", "DROP", "SET", "ROLLBACK", "IMPORT")
 _INSERT = re.compile(r'^INSERT INTO ((?:(?:[a-z_]\w*|"[^"\n]+")\.)?(?:[a-z_]\w*|"[^"\n]+")) ', re.MULTILINE)
 _COLUMNS_OF_LEXEMES = """
     SELECT relname, attname FROM pg_attribute JOIN pg_class ON pg_class.oid = attrelid
-    WHERE attrelid = to_regclass($1) AND attgenerated = '' AND atttypid IN ('tsvector'::regtype, 'tsquery'::regtype)"""
+        JOIN pg_type t ON t.oid = atttypid
+    WHERE attrelid = to_regclass($1) AND attgenerated = ''
+        AND format_type(coalesce(nullif(typbasetype, 0), atttypid), NULL)
+            IN ('tsvector', 'tsquery', 'tsvector[]', 'tsquery[]')"""
 _ENCODING = re.compile(r"\s*(?:--[^\n]*\n\s*)*SET client_encoding = '\w+';")
 # Server-side programs, which a PostgreSQL dump defines before the rows.
 _PROGRAMS = re.compile(
@@ -144,7 +147,7 @@ class ShellState:
         self.end_grants()
         if not (self.is_script and _ENCODING.match(text)):  # the script has been decoded already
             self._execute_now(text, data)
-        if self.is_script and "'''" in text and (insert := _INSERT.search(text)):  # as a lexeme begins in a literal
+        if self.is_script and "''" in text and (insert := _INSERT.search(text)):  # as a lexeme begins in a literal
             self._warn_of_stems(insert[1])
 
     def _warn_of_stems(self, table: str) -> None:

@@ -745,6 +745,7 @@ _scalar(
     (TEXT, TEXT),
     DATE,
     parsing.parse_date,
+    operation=Operation.PARSE_DATE,
     summary="the value read by a template",
     is_stable_in_postgresql=True,
 )

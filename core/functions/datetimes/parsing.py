@@ -16,6 +16,7 @@ from datetime import UTC, date, datetime, timedelta
 
 from msgspec import Struct, field
 
+from phantomdb.core import context
 from phantomdb.core.errors.statements import DatetimeOutOfRange, FeatureNotSupported, InvalidDatetime
 from phantomdb.core.functions.datetimes import zones
 from phantomdb.core.functions.datetimes.fields import JULIAN_DAY_OF_ORDINAL_0
@@ -321,6 +322,8 @@ def _day(fields: _Fields, text: str) -> date:
             month, day = (told.month if month <= 1 else month), (told.day if day <= 1 else day)
     if not year and fields.values.keys().isdisjoint(("year", "century")):
         year = 1  # for PostgreSQL's 1 BC, since those who give no year ask for the month or the time of day
+        if fields.get("month") or fields.get("day"):
+            context.warn("a date without a year gets the year 1, where PostgreSQL takes 1 BC; give the year")
     try:
         return date(year, month, day)
     except (ValueError, OverflowError):

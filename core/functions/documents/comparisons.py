@@ -17,11 +17,13 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
+from phantomdb.core import context
 from phantomdb.core._ext.values.document import decode
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import DatatypeMismatch
 from phantomdb.core.functions.properties import Operation, Source
 from phantomdb.core.functions.registry import Like, Pattern, Volatility, scalar
+from phantomdb.core.roles import Role
 from phantomdb.core.values import (
     ANY,
     BOOL,
@@ -47,6 +49,7 @@ from phantomdb.core.values.order_bytes import any_bytes, json_bytes
 from phantomdb.core.values.ordering import any_key
 
 _ORDERS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
+_ADVICE = "give the field values of one type, or CAST it"
 _DATETIMES = (TIMESTAMPTZ, TIMESTAMP, DATE)
 _OBJECT_ID = re.compile(r"[0-9a-fA-F]{24}")
 _MONTH_OR_DAY = "jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec|mon|tue|wed|thu|fri|sat|sun"
@@ -66,6 +69,12 @@ _BEGINNINGS = [
         r"[\[{]": (JSON,),
     }.items()
 ]
+_ANY_BEGINNING = re.compile("|".join([_OBJECT_ID.pattern, *[one.pattern for one, _ in _BEGINNINGS]]), re.IGNORECASE)
+_CATEGORIES = {
+    kind: kinds
+    for kinds in ((Kind.INT, Kind.FLOAT, Kind.DECIMAL), (Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ))
+    for kind in kinds
+}
 
 
 def is_only_text(text: str) -> bool:
@@ -81,12 +90,30 @@ def _possible_types(text: str) -> list[Type]:
 def _readings_of(text: str) -> Iterator[object]:
     """The text itself, and then its value in each type that can parse it."""
     yield text
+    yield from _conversions(text)
+
+
+def _conversions(text: str, without: Sequence[Kind] = ()) -> Iterator[object]:
     if _OBJECT_ID.fullmatch(text):
         with suppress(TypeError):  # without PyMongo no document has an object id
             yield decode(bytes((Kind.OBJECT_ID,)) + bytes.fromhex(text))
     for type_ in _possible_types(text):
-        with suppress(PhantomError):
-            yield cast(text, TEXT, type_)
+        if type_.kind not in without:
+            with suppress(PhantomError):
+                yield cast(text, TEXT, type_)
+
+
+def other_readings(kind: Kind, *quoted: object) -> list[object]:
+    """The readings of quoted texts, or of arrays of them, beside the values that are not of this kind."""
+    found: list[object] = []
+    for text in quoted:
+        if isinstance(text, list):
+            found += other_readings(kind, *text)
+        elif isinstance(text, str):
+            found += () if kind is Kind.TEXT else (text,)
+            if _ANY_BEGINNING.match(text.strip()):
+                found += _conversions(text, _CATEGORIES.get(kind, (kind,)))
+    return found
 
 
 def _equal_values(value: object) -> Iterator[object]:
@@ -108,6 +135,11 @@ def _readings(types: Sequence[Type], *operands: Any) -> list[object] | None:
         for item in (operand,) if type_.element is None else operand:
             found += _readings_of(item) if type_.innermost == TEXT and isinstance(item, str) else _equal_values(item)
     return found
+
+
+def _readings_in_utc(types: Sequence[Type], *operands: object) -> list[object] | None:
+    with context.use(context.StatementContext(context.current().now)):
+        return _readings(types, *operands)
 
 
 def _promoted(value: object) -> object:
@@ -153,7 +185,10 @@ def _with_readings(function: Callable[..., object], types: Sequence[Type]) -> Ca
     return chosen if quoted else function
 
 
-def _ordered(test: Callable[..., bool], left: object, right: object) -> bool | None:
+def _ordered(
+    test: Callable[..., bool], unordered: Callable[[object, object], bool | None], left: object, right: object
+) -> bool | None:
+    """Compares two values. For those of two categories it calls `unordered`, and returns NULL."""
     if left is None or right is None:
         return None
     if type(left) is type(right) and type(left) in (int, str):
@@ -161,18 +196,20 @@ def _ordered(test: Callable[..., bool], left: object, right: object) -> bool | N
     if type(left) is datetime.datetime and type(right) is datetime.datetime and left.tzinfo and right.tzinfo:
         return test(left, right)
     first, second = _key(left), _key(right)
-    return test(first, second) if first[0] == second[0] else None
+    return test(first, second) if first[0] == second[0] else unordered(left, right)
 
 
-def _checked(test: Callable[..., bool], left: object, right: object) -> bool | None:
-    """_ordered() for where NULL would be taken for an answer."""
-    result = _ordered(test, left, right)
-    if result is None and left is not None and right is not None:
-        raise DatatypeMismatch(
-            f"a value of type {type_of(left)} cannot be compared with one of type {type_of(right)}; "
-            "give the field values of one type, or CAST it"
-        )
-    return result
+def _warn(_left: object, _right: object) -> None:
+    """Released versions did not refuse such values. A role of the catalog is not told: a policy may hide the row."""
+    if (running := context.running()) is not None and isinstance(running.role, Role):
+        context.warn(f"values of unlike types have no order, so their comparison is NULL; {_ADVICE}")
+
+
+def _refuse(left: object, right: object) -> None:
+    """For where NULL would be taken for an answer."""
+    raise DatatypeMismatch(
+        f"a value of type {type_of(left)} cannot be compared with one of type {type_of(right)}; {_ADVICE}"
+    )
 
 
 def _equal(left: object, right: object) -> bool | None:
@@ -183,10 +220,18 @@ def _is_same(left: object, right: object) -> bool:
     return left is right or bool(_equal(left, right))
 
 
+def _of_arrays(test: Callable[[object, object], bool | None], left: list[object], right: list[object]) -> bool | None:
+    """The first elements that differ decide, of which NULL is the greater; or else the lengths."""
+    for one, other in zip(left, right, strict=False):
+        if not _is_same(one, other):
+            return test(one is None, other is None) if one is None or other is None else test(one, other)
+    return test(len(left), len(right))
+
+
 def _extreme(test: Callable[..., bool], *values: object) -> object:
     best = None
     for value in values:
-        if best is None or _checked(test, value, best):
+        if best is None or _ordered(test, _refuse, value, best):
             best = value
     return best
 
@@ -233,17 +278,18 @@ def _define_comparison(name: str, result: Type, make: Callable[..., object], sho
     )
 
 
-_define(
-    "dynamic readings",
-    (Like.ANY,),
-    array(ANY),
-    _readings,
-    is_variadic=True,
-    is_strict=False,
-    takes_types=True,
-    operation=Operation.READINGS,
-    shown_as="{all}",
-)
+for _name, _read in {"dynamic readings": _readings, "dynamic readings in UTC": _readings_in_utc}.items():
+    _define(
+        _name,
+        (Like.ANY,),
+        array(ANY),
+        _read,
+        is_variadic=True,
+        is_strict=False,
+        takes_types=True,
+        operation=Operation.READINGS,
+        shown_as="{all}",
+    )
 _define("dynamic promoted", (ANY,), ANY, _promoted, operation=Operation.PROMOTE)
 _define("dynamic category", (ANY,), DOUBLE, lambda value: float(_key(value)[0]), shown_as="category({0})")
 scalar("dynamic rank", (ANY,), BYTES, any_bytes, summary="the place of a value in ORDER BY", is_internal=True)
@@ -251,14 +297,17 @@ scalar("dynamic rank", (ANY,), BYTES, any_bytes, summary="the place of a value i
 _TESTS: dict[str, Callable[[object, object], bool | None]] = {
     "dynamic =": _equal,
     "dynamic <>": lambda left, right: None if (is_equal := _equal(left, right)) is None else not is_equal,
-    **{f"dynamic {symbol}": partial(_ordered, test) for symbol, test in _ORDERS.items()},
-    **{f"checked {symbol}": partial(_checked, test) for symbol, test in _ORDERS.items()},
+    **{f"dynamic {symbol}": partial(_ordered, test, _warn) for symbol, test in _ORDERS.items()},
+    **{f"checked {symbol}": partial(_ordered, test, _refuse) for symbol, test in _ORDERS.items()},
 }
 for _name, _test in _TESTS.items():
     _mode, _symbol = _name.split()
     _define_comparison(
         _name, BOOL, partial(_with_readings, _test), f"({{0}} {_symbol} {{1}})", is_leakproof=_mode == "dynamic"
     )
+    if _symbol in _ORDERS:
+        _arrays, _shown = (array(ANY), array(ANY)), f"({{0}} {_symbol} {{1}})"
+        _define(f"{_mode} array {_symbol}", _arrays, BOOL, partial(_of_arrays, _test), shown_as=_shown)
     for _word in ("any", "all"):
         _shown = f"({{0}} {_symbol} {_word.upper()} ({{1}}))"
         _define_comparison(f"{_name} {_word}", BOOL, partial(_quantified, _test, _word == "any"), _shown)

@@ -139,6 +139,7 @@ scalar(
     JSON,
     _whole,
     summary="a document of a collection with its _id",
+    operation=Operation.DOCUMENT,
     is_internal=True,
     shown_as="{1}",
 )

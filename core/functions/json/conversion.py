@@ -25,25 +25,33 @@ def document_of(value: object, type_: Type) -> object:
     return converter(type_)(value)
 
 
+def exported(value: object, type_: Type) -> object:
+    """document_of() for files and the answers of HTTP, in which money is a number."""
+    return _named_converter(type_, type_.full_name, True)(value)
+
+
 def converter(type_: Type) -> Caster:
     """Returns the function that converts the values of a type. NULL and JSON's null become None."""
-    return _named_converter(type_, type_.full_name)
+    return _named_converter(type_, type_.full_name, False)
 
 
 @lru_cache(maxsize=1024)
-def _named_converter(type_: Type, _full_name: str) -> Caster:
-    convert = _converter_of_values(type_)
+def _named_converter(type_: Type, _full_name: str, is_exported: bool) -> Caster:
+    convert = _converter_of_values(type_, is_exported)
     return convert if convert in (unchanged, inner) else Strict(convert)
 
 
-def _converter_of_values(type_: Type) -> Caster:
+def _converter_of_values(type_: Type, is_exported: bool) -> Caster:
+    def of_part(part: Type) -> Caster:
+        return _named_converter(part, part.full_name, is_exported)
+
     if (row := type_.composite) is not None:
-        read, converters = fields_reader(row), list(map(converter, row.types))
+        read, converters = fields_reader(row), list(map(of_part, row.types))
         return lambda text: dict(zip(row.names, map(call, converters, read(text)), strict=True))
     if not type_.is_primitive:
-        return type_.data_type.to_json
+        return writer(type_) if type_.name == "money" and not is_exported else type_.data_type.to_json
     if type_.element is not None:
-        convert = converter(type_.element)
+        convert = of_part(type_.element)
         return list if convert is unchanged else lambda items: list(map(convert, items))
     match type_.kind:
         case Kind.ANY:

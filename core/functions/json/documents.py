@@ -12,6 +12,7 @@ from decimal import Decimal
 from functools import partial
 from typing import Literal, TypeGuard, TypeVar
 
+from phantomdb.core import context
 from phantomdb.core._ext.text.json_text import keys_in_order
 from phantomdb.core._ext.values import json_operators
 from phantomdb.core.errors.statements import InvalidParameterValue, InvalidTextRepresentation, NullValueNotAllowed
@@ -42,7 +43,11 @@ def _text_of(value: object) -> str | None:
     """The result of ->>: a string without quotes; None for JSON null."""
     if isinstance(value, str):
         return value
-    return None if value is None or isinstance(value, JsonNull) else write_json(value)
+    if value is None or isinstance(value, JsonNull):
+        return None
+    if (text := write_json(value)).startswith('"'):  # released versions have stored these texts in indexes
+        context.warn("->> gives a time, UUID or other value that JSON lacks in double quotes; store it as a string")
+    return text
 
 
 text_of: Callable[[object], str | None] = partial(json_operators.text_of, _text_of)

@@ -32,7 +32,6 @@ from phantomdb.core.plans.facts import (
     BATCHES,
     MODIFIES,
     RECORD,
-    ROUTINE,
     SCANS,
     SCORES,
     SUBQUERY,
@@ -116,7 +115,7 @@ class PreparedQuery(PreparedRun):
             self.query = limit_first(self.query)
         self._distributed: list[DistributedQuery[PreparedQuery] | None] = []  # empty until it is planned
         self._without_fragments: PreparedQuery | None = None
-        self.writes_beside_calls = bool(traits & ROUTINE and traits & (WRITES | MODIFIES))
+        self.writes_beside_calls = bool(traits & (WRITES | MODIFIES))  # a table's checks may have calls, too
         self.names, self.types = tuple(query.names), tuple([column.type for column in query.columns])
         self._forced: RowPlan | None = None
         self._exact: RowPlan | None = None

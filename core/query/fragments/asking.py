@@ -231,7 +231,7 @@ class PreparedFragment:
                 self._definition,
                 [count * share.hash_slots.bit_count() for count in counts],
                 encoded,
-                Session(rows.now, statement.timezone, statement.styles),
+                Session(rows.now, statement.timezone, statement.styles and statement.styles[:4]),
                 share.writes,
                 tracks_reads,
                 is_exact,

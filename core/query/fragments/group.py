@@ -51,6 +51,7 @@ from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.long_calls import enforcing
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.values import BIGINT, Type
+from phantomdb.core.values.styles import Styles
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.state import SessionState
@@ -148,7 +149,7 @@ class GroupQueries(QueryEngine):
                 timezone=session.timezone,
                 catalog=catalog,
                 cancellation=cancellation,
-                styles=session.styles,
+                styles=Styles(*session.styles) if session.styles else None,
             )
             with context.use(statement), enforcing(statement.cancellation):
                 last = run_within(

@@ -14,8 +14,6 @@ from datetime import datetime
 
 from msgspec import Struct
 
-from phantomdb.core.values.styles import Styles
-
 WRITES_BYTES = 16 << 20  # of a group's transaction for a request: well above what that brings
 
 
@@ -24,7 +22,7 @@ class Session(Struct, frozen=True, array_like=True):
 
     now: datetime
     timezone: str
-    styles: Styles | None
+    styles: tuple[str, ...] | None  # the fields of Styles that 0.3.0 knows; the others do not concern reading
 
 
 class Start(Struct, frozen=True, array_like=True, tag=0):

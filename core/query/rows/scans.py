@@ -16,7 +16,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterator, Sequence
-from datetime import UTC, date, datetime
 from functools import partial
 from itertools import takewhile
 from typing import TYPE_CHECKING, Any
@@ -25,7 +24,7 @@ from msgspec.structs import replace
 
 from phantomdb.core._ext.rows.row_collectors import AppendRows, DistinctRows, KeyedRows
 from phantomdb.core._ext.rows.row_expressions import ColumnValue, Constant, FunctionValue, RowExpression, RowFunction
-from phantomdb.core._ext.rows.row_operators import INNER, EachValue, FilterRows, NestedLoop, Operator
+from phantomdb.core._ext.rows.row_operators import INNER, EachValue, FilterRows, LimitRows, NestedLoop, Operator
 from phantomdb.core._ext.rows.row_reader import FROM_KEY, FROM_NOTHING, RowReader
 from phantomdb.core._ext.rows.row_reads import PointRead, RangeRead, UniqueRead
 from phantomdb.core._ext.values.key_tuple import KeyCodec
@@ -33,6 +32,7 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.indexes.access import START_COST, Access, KeyColumn
 from phantomdb.core.indexes.implication import is_told_by_equality
+from phantomdb.core.indexes.keys import OrderedKeys
 from phantomdb.core.indexes.layout import IndexLayout
 from phantomdb.core.indexes.selectivity import fraction_of_rest
 from phantomdb.core.indexes.terms import (
@@ -696,32 +696,6 @@ class _Scan:
                 for bounds in _ranges(access, is_reverse)
             ]
             operator = reads[0] if len(reads) == 1 else AppendRows(reads, [(), ()], ())
-            # A field that is read as one type of time may have others, whose keys are elsewhere. Reading a document
-            # from there raises FieldMismatch, as a scan would.
-            strays = [
-                RangeRead(
-                    rows(),
-                    keys.prefix,
-                    keys.codec,
-                    None if index is None else keys.codec,
-                    equal[:position],
-                    Constant(first),
-                    Constant(last),
-                    (True, True),
-                    tests,
-                    base,
-                    False,
-                    0,
-                    None,
-                    None,
-                    None,
-                    None,
-                )
-                for position, first, last in (_other_times(access) if layout.table.is_flexible else ())
-                if keys.types[position].kind is Kind.ANY
-            ]
-            if strays:
-                operator = AppendRows([*strays, operator], [()] * (len(strays) + 1), ())
         for loop, slot in loops:
             values: Operator = loop
             if self._may_rehearse():
@@ -729,7 +703,45 @@ class _Scan:
 
                 values = ReadAhead(loop, [slot], [operator])
             operator = NestedLoop(values, operator, INNER, (), ())
-        return operator
+        if not layout.table.is_flexible:
+            return operator
+        from phantomdb.core.query.rows.other_types import probes
+
+        nearest = partial(self._nearest, assembly, keys, None if index is None else index.keys.codec, base)
+        first = probes(
+            assembly, access, keys, partial(nearest, rows), partial(nearest, partial(layout.reader, engine, ())), layout
+        )
+        return AppendRows([*first, operator], [()] * (len(first) + 1), ()) if first else operator
+
+    def _nearest(
+        self,
+        assembly: Assembly,
+        keys: OrderedKeys,
+        index: KeyCodec | None,
+        base: int,
+        rows: Callable[[], RowReader],
+        position: int,
+        low: RowExpression | None,
+        high: RowExpression | None,
+        is_inclusive: bool,
+    ) -> Operator:
+        """The row that is nearest to a bound for one part of the key, for each value of the parts before it."""
+        access, loops = self.access, list[tuple[EachValue, int]]()
+        skipped = access.skipped if access.skipped in range(position) else None
+        equal = [
+            _key_value(assembly, access.equal[at], keys.conversions[at], loops)
+            for at in range(position)
+            if at != skipped
+        ]
+        bounds, is_reverse = (low, high, (is_inclusive, is_inclusive)), (low is None) != keys.reversed[position]
+        read: Operator = RangeRead(
+            rows(), keys.prefix, keys.codec, index, equal, *bounds, (), base, is_reverse, 1, skipped=skipped
+        )
+        if skipped is None:
+            read = LimitRows(read, Constant(1), None, lambda count, _: count)
+        for loop, _ in loops:
+            read = NestedLoop(loop, read, INNER, (), ())
+        return read
 
     def _first_rows(self, access: Access) -> int:
         """The number of rows to read at first if the query needs few; 0: it needs many, or an unknown number."""
@@ -767,20 +779,6 @@ def _key_value(
     else:
         compiled = assembly.expression(value)
     return compiled if convert is None else FunctionValue(convert, [compiled], True)
-
-
-def _other_times(access: Access) -> Iterator[tuple[int, date, date]]:
-    """For each part of a key that is searched for a date or timestamp, its position and the first and last value of
-    each of the two other such types."""
-    ends = {
-        Kind.DATE: (date.min, date.max),
-        Kind.TIMESTAMP: (datetime.min, datetime.max),
-        Kind.TIMESTAMPTZ: (datetime.min.replace(tzinfo=UTC), datetime.max.replace(tzinfo=UTC)),
-    }
-    bound = access.low or access.high
-    for position, value in enumerate(access.equal if bound is None else [*access.equal, bound.expression]):
-        if value.type.kind in ends:
-            yield from ((position, *ends[kind]) for kind in ends if kind is not value.type.kind)
 
 
 def _ranges(access: Access, is_reverse: bool) -> list[tuple[bool, bool] | tuple[()] | None]:

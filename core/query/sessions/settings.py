@@ -24,7 +24,12 @@ if TYPE_CHECKING:
 
 ExecutorName = Literal["row", "vector"]
 
-_DEFAULT_STYLES = {"datestyle": "ISO, MDY", "intervalstyle": "postgres", "bytea_output": "hex"}
+_DEFAULT_STYLES = {
+    "datestyle": "ISO, MDY",
+    "intervalstyle": "postgres",
+    "bytea_output": "hex",
+    "extra_float_digits": "",
+}
 _NO_CHANNELS: frozenset[str] = frozenset()
 EXTRA_CHECKS = frozenset(("shadowed_variables", "strict_multi_assignment", "too_many_rows"))
 
@@ -132,11 +137,13 @@ class Settings(SettingsFields):
         self._lock_owner.timeout_s = timeout_s
 
     def styles(self) -> Styles | None:
-        """Returns the formats of dates, intervals and bytes, or None if they are the defaults."""
+        """Returns the formats of dates, intervals, bytes and floats, or None if they are the defaults."""
         values = self.values
         if values.keys().isdisjoint(_DEFAULT_STYLES):
             return None
         chosen = [values.get(name, default) for name, default in _DEFAULT_STYLES.items()]
+        if chosen[-1] and int(chosen[-1]) > 0:
+            chosen[-1] = ""
         if chosen == list(_DEFAULT_STYLES.values()):
             return None
         from phantomdb.core.values.styles import Styles

@@ -21,6 +21,7 @@ from phantomdb.core.roles import Role
 from phantomdb.core.tables.collections import with_old_times
 from phantomdb.core.tables.rules import rules_of
 from phantomdb.frontends.document.calls.limits import check_of
+from phantomdb.frontends.document.datetimes import near_times
 from phantomdb.frontends.document.filters.compiler import PLAIN
 from phantomdb.frontends.document.storage.documents import Documents, PlainDocuments
 from phantomdb.frontends.document.storage.sizes import check_size
@@ -193,10 +194,12 @@ class FastCollection(FastChange):
     def _has_near_times(self, keys: OrderedKeys, value: datetime.datetime) -> bool:
         """Whether SQL may have stored times that equal the value under other keys."""
         documents = self.documents
-        return bool(documents.table.spread_by) or any(
-            list(documents.keys.scan(*within, False, 1))
-            for within in documents.datetime_ranges(keys, [[value]], None, None)
-        )
+        if documents.table.spread_by:
+            return True
+        for first, last in near_times(value, keys.types[0].kind):
+            if next(documents.keys.scan(*keys.range((), first, last), False, 1), None) is not None:
+                return True
+        return False
 
     def snapshot(self, session: Session) -> TransactionCore | None:
         """A snapshot, which the caller rolls back; None: the catalog has changed, or rules concern the session."""

@@ -153,12 +153,11 @@ class DocumentTable:
         found: set[ByteRange] = set()
         for position, alternatives in enumerate(equal):
             own = keys.types[position].kind
-            kinds = datetimes.KINDS if own is Kind.ANY else (own,)
             times = [value for value in alternatives if isinstance(value, datetime.date)]
             for chosen in self._combinations(keys, equal[:position]) if times and own is not Kind.DATE else ():
-                for value, kind in itertools.product(times, kinds):
-                    first = datetimes.first_of(value) + datetimes.MICROSECOND * (kind is kinds[0])
-                    found.add(keys.range(chosen, datetimes.as_kind(first, kind), _upper(value, kind)))
+                found.update(
+                    [keys.range(chosen, *ends) for value in times for ends in datetimes.near_times(value, own)]
+                )
         bounds = [bound for bound in (low, high) if bound is not None]
         if self.table.is_flexible and bounds and all(isinstance(bound, datetime.date) for bound in bounds):
             for chosen, kind in itertools.product(self._combinations(keys, equal), datetimes.KINDS[1:]):

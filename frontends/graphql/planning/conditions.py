@@ -159,7 +159,7 @@ def _of_one_type(operator: Operator) -> Operator:
     def build(builder: Builder, value: Expression, other: Expression) -> Expression:
         one, two = (builder.call("jsonb_typeof", [item]) for item in (value, other))
         shown = plan.Cast(JSON, value)  # not the field itself, whose dates are no strings
-        return plan.Call(BOOL, "and", (operator.build(builder, shown, other), builder.compare("=", one, two)))
+        return builder.case([(builder.compare("=", one, two), operator.build(builder, shown, other))], None)
 
     return replace(operator, build=build)
 

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
 from phantomdb.core.plans.collations import with_collation
-from phantomdb.core.values import INT, OBJECT_NAMES, REGTYPE, TEXT, VECTORS, Kind, Type
+from phantomdb.core.values import BIGINT, INT, OBJECT_NAMES, REGTYPE, TEXT, VECTORS, Kind, Type
 from phantomdb.frontends.sql.binding.json import calls as json_calls
 
 _POSITIONS = {"array_lower", "array_upper", "array_position", "generate_subscripts"}
@@ -39,6 +39,8 @@ def converted(builder: Builder, value: plan.Expression, target: Type, position: 
         value = builder.cast(value, REGTYPE)
     elif counts_from_zero(source) and source.element is not None and target.element is not None:
         target = replace(target, name="from zero")
+    elif target == INT and builder.is_sized_by_value(value):  # the plan may run again for a bigint
+        value = builder.cast(value, BIGINT)
     elif source.name == "char" and target == INT:
         return builder.call("ascii", [value], position)
     value = builder.cast(value, target, position=position)

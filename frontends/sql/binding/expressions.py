@@ -198,6 +198,10 @@ class ExpressionBinder(BaseExpressionBinder):
             return self.builder.call(BY_BYTES[operator], sides, position)
         if operator in COMPARISONS and (left.type.composite or other.type.composite):
             return self.rows.compared_whole(operator, left, other, position)
+        if operator == "#=":
+            from phantomdb.core.catalog.domain_values import within_domains
+
+            return within_domains(self.queries.names.catalog, self.builder.call(operator, [left, other], position))
         operands = json_calls.joined(self.builder, [left, other]) if operator == "||" else [left, other]
         return json_calls.labelled(operator, operands, self.builder.call(operator, operands, position))
 
@@ -487,7 +491,8 @@ class ExpressionBinder(BaseExpressionBinder):
             from phantomdb.core.access.calls import require_unrevoked
 
             require_unrevoked(self.queries.names.catalog, rights, domain.checks)
-        if (domain.checks or not domain.is_nullable) and facts(value).traits & VOLATILE:  # conditions would repeat it
+        allows_null = self.queries.names.catalog.allows_null(domain)
+        if (domain.checks or not allows_null) and facts(value).traits & VOLATILE:  # conditions would repeat it
             from phantomdb.core.catalog.domain_values import within_domains
 
             return within_domains(self.queries.names.catalog, value, domain.id)
@@ -502,7 +507,7 @@ class ExpressionBinder(BaseExpressionBinder):
             )
             for check in domain.checks
         ]
-        if not domain.is_nullable:
+        if not allows_null:
             conditions.append(
                 (f"domain {domain.name} does not allow null values", plan.Call(BOOL, "is not null", (value,)))
             )

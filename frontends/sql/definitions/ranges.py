@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.ranges import create_range
 from phantomdb.core.errors.statements import FeatureNotSupported, SyntaxFailure, WrongObjectType
+from phantomdb.core.plans.collations import with_default
 from phantomdb.core.values import Type
 from phantomdb.core.values.coercion import without_parameters
 from phantomdb.frontends.sql.binding.datatypes import domain_of, type_of
@@ -41,6 +42,8 @@ def bind_create_range(ddl: DdlContext, node: pg.CreateRangeStmt) -> None:
                 raise FeatureNotSupported(f"range types with their own {word} are not supported", position=position)
         else:
             raise SyntaxFailure(f'type attribute "{word}" not recognized', position=position)
+    if "collation" not in settings or option_text(settings["collation"]) == "default":
+        subtype = with_default(subtype, ddl.names.database.collation)
     ddl.add(lambda catalog: create_range(catalog, schema, name.name, subtype, multirange))
 
 

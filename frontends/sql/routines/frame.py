@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple, NoReturn
 
+from phantomdb.core import context
 from phantomdb.core.catalog.domain_values import has_domains_inside, require_domains
 from phantomdb.core.catalog.objects import Domain
 from phantomdb.core.errors.statements import (
@@ -23,8 +24,8 @@ from phantomdb.core.query.fast.attempts import NeedsSession
 from phantomdb.core.query.result import Result, Row
 from phantomdb.core.values import RECORD, TEXT, Composite, Type, array, composed
 from phantomdb.core.values.casts import caster, fields_of, keeps_values, output_text, record_of
+from phantomdb.core.values.coercion import FROM_ZERO, LOST_BOUND, can_cast, with_bounds_of
 from phantomdb.core.values.coercion import Context as CastContext
-from phantomdb.core.values.coercion import can_cast, with_bounds_of
 from phantomdb.frontends.sql._ext.frames import FrameFields
 from phantomdb.frontends.sql.routines.checks import check_widths
 
@@ -181,7 +182,7 @@ class Frame(FrameFields):
                 raise DatatypeMismatch("cannot return non-composite value from function returning composite type")
             if source.composite and result.composite and len(source.composite.types) != len(result.composite.types):
                 raise DatatypeMismatch("returned record type does not match expected record type")
-        return _needed(_converter(source, result))
+        return _needed(_with_bound_lost(_converter(source, result), source, result))
 
     def guard(self, slot: int, domain: int | None) -> None:
         """Has assignments to a variable tested against its domain, and against those of its fields."""
@@ -239,10 +240,22 @@ def _needed(convert: Conversion) -> Conversion | None:
     return None if keeps_values(convert) else convert
 
 
+def _with_bound_lost(convert: Conversion, source: Type, target: Type) -> Conversion:
+    """Adds a warning to the conversion if it shifts the subscripts of an array."""
+
+    def shifted(value: object) -> object:
+        context.warn(LOST_BOUND)
+        return convert(value)
+
+    return shifted if source.name == FROM_ZERO != target.name and target.element is not None else convert
+
+
 def _field_converter(source: Type, target: Type) -> Conversion:
     """Returns a function that makes a field of a row of a held value that is not NULL."""
     if target.composite is None:
-        return caster(source, target) if source is target else _converter(source, target)
+        return (
+            caster(source, target) if source is target else _with_bound_lost(_converter(source, target), source, target)
+        )
     return lambda value: sql_value(converted(value, source, target), target)
 
 

@@ -226,7 +226,9 @@ SETTINGS: dict[str, Setting] = {
     "default_transaction_isolation": Setting("serializable", _level, "isolation of transactions", _default_isolation),
     "default_transaction_read_only": switch("default_transaction_read_only", "off", "whether transactions only read"),
     "default_with_oids": Setting("off", _no_oids, "rows have no oids"),
-    "extra_float_digits": Setting("1", partial(whole, "extra_float_digits", -15, 3), "no effect: floats are exact"),
+    "extra_float_digits": Setting(
+        "1", partial(whole, "extra_float_digits", -15, 3), "below 1, floats are shown rounded", _scope
+    ),
     "hnsw.ef_search": Setting(
         "40", partial(whole, "hnsw.ef_search", 1, 1000), "above 40 it widens the search of an index of vectors"
     ),

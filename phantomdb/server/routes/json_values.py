@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 
-from phantomdb.core.functions.json.conversion import document_of
+from phantomdb.core.functions.json.conversion import exported
 from phantomdb.core.support.budgets import require_room_to_encode
 from phantomdb.core.values import JSON_TEXT, Kind, Type
 from phantomdb.core.values.casts import to_text
@@ -40,11 +40,11 @@ def _document(value: object) -> object:
 
 def _converter(type_: Type) -> Callable[[object], object] | None:
     if type_.innermost == JSON_TEXT:  # written anew, since an answer in lines cannot take its line feeds
-        return lambda value: msgspec.Raw(write_in_order(document_of(value, type_)).encode())
+        return lambda value: msgspec.Raw(write_in_order(exported(value, type_)).encode())
     if type_.innermost.list_type is not None:
         return type_.data_type.to_python
     if type_.needs_format:
-        return lambda value: document_of(value, type_)
+        return lambda value: exported(value, type_)
     if type_.kind in _PLAIN:
         return None
     if type_.kind in (Kind.FLOAT, Kind.DECIMAL):

@@ -37,6 +37,21 @@ def test_generated_columns_and_indexes_get_todays_stems(older: Path) -> None:
         db.verify()
 
 
+def test_a_process_that_cannot_rebuild_warns_the_statement(older: Path) -> None:
+    with phantomdb.open(older, read_only=True) as db, db.session() as session:
+        session.sql(FOUND.format("made"))
+        assert ["PyStemmer" in notice for notice in session.notices] == [True]
+
+
+def test_stats_name_a_table_that_was_made_with_another_stemmer_after_opening(monkeypatch: pytest.MonkeyPatch) -> None:
+    with phantomdb.open(":memory:") as db:
+        with monkeypatch.context() as leader:
+            leader.setattr(configurations, "version", lambda: "1, stems 9.9")
+            db.sql("CREATE TABLE page (words tsvector)")
+            assert db.stats()["upkeep_error"] is None
+        assert "all nodes" in db.stats()["upkeep_error"]
+
+
 def test_a_written_column_is_named_until_reindex(older: Path, caplog: pytest.LogCaptureFixture) -> None:
     for _ in range(2):
         caplog.clear()

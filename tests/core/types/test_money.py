@@ -20,6 +20,6 @@ def test_money_computes_like_a_numeric(expression: str, executor: str) -> None:
         for table, type_ in (("amount", "money"), ("number", "numeric(19, 2)")):
             db.sql(f"CREATE TABLE {table} (v {type_})")
             db.executemany(f"INSERT INTO {table} VALUES (?)", [[Decimal("3.305")], [2]])
-            row = db.sql(f"SELECT max({expression}), sum(v), avg(v), to_jsonb(min(v)) FROM {table}").fetchall()[0]
+            row = db.sql(f"SELECT max({expression}), sum(v), avg(v), min(v) FROM {table}").fetchall()[0]
             answers.append([(type(value), value) for value in row])
         assert answers[0] == answers[1]

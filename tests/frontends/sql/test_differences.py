@@ -43,6 +43,42 @@ def test_copy_fires_the_statement_triggers_of_the_table_that_it_names(session, t
     assert session.sql("SELECT count(*) FROM log").scalar() == fired
 
 
+@pytest.mark.parametrize("text", ["INSERT INTO big VALUES (?::int)", "SELECT n FROM big WHERE n = ?::int"])
+def test_a_repeated_cast_to_integer_refuses_a_bigint(session, text):
+    session.sql("CREATE TABLE big (n bigint PRIMARY KEY)")
+    for number in range(5):
+        session.sql(text, [number])
+    with pytest.raises(phantomdb.errors.NumericValueOutOfRange):
+        session.sql(text, [1 << 32])
+
+
+@pytest.mark.parametrize("step", ["NEW.words := {}", "INSERT INTO log VALUES ({})", "PERFORM same({})"])
+@pytest.mark.parametrize("array", ["TG_ARGV", "TG_ARGV[0:]"])
+def test_the_arguments_of_a_trigger_warn_when_their_subscripts_shift(session, step, array):
+    session.sql(f"""CREATE TABLE note (words text[]); CREATE TABLE log (words text[]);
+        CREATE FUNCTION same(a text[]) RETURNS text[] LANGUAGE plpgsql AS 'BEGIN RETURN a; END';
+        CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN {step.format(array)}; RETURN NEW; END';
+        CREATE TRIGGER keep BEFORE INSERT ON note FOR EACH ROW EXECUTE FUNCTION keep('a')""")
+    for _ in range(4):
+        session.sql("INSERT INTO note VALUES (NULL)")
+        assert has_warned(session, "begins at 0") is (array == "TG_ARGV")
+
+
+def test_a_date_without_a_year_warns_on_each_run(session):
+    for day in range(1, 9):
+        session.sql(f"UPDATE t SET name = to_date('03-0{day}', 'MM-DD') WHERE id = 1")
+        assert has_warned(session, "1 BC")
+    session.sql("SELECT to_timestamp('10:30', 'HH24:MI')::time")
+    assert not session.notices
+
+
+def test_a_volatile_document_warns_where_each_field_computes_it(session):
+    call = "jsonb_populate_record(NULL::t, jsonb_build_object('id', nextval('s')))"
+    assert session.sql(f"CREATE SEQUENCE s; SELECT id FROM {call}").scalar() == 1 and not session.notices
+    session.sql(f"SELECT {call}")
+    assert has_warned(session, "volatile argument")
+
+
 def test_cascade_drops_a_field_and_keeps_the_other_values(session):
     session.sql("""CREATE TYPE mood AS ENUM ('up'); CREATE TYPE entry AS (m mood, note text, n positive, ms mood[]);
         CREATE TABLE diary (m mood, one entry, many entry[]);
@@ -62,6 +98,7 @@ def test_a_table_from_a_query_has_the_domain_of_a_cast(session):
 
 def test_extensions_compute_what_they_do_in_postgresql(session):
     session.sql("CREATE EXTENSION citext; CREATE EXTENSION hstore; CREATE TYPE lot AS (n positive)")
+    assert state_of(session, "SELECT ROW(1)::lot #= 'n=>0'") == "23514"
     query = r"SELECT position('A'::citext IN 'ba'::citext), replace('a.bc'::citext, '.B'::citext, '<\&>'::citext)"
     assert session.sql(query).fetchall() == [(0, "a<.b>c")]
     assert state_of(session, "SELECT populate_record(NULL::lot, 'n=>0')") == "23514"

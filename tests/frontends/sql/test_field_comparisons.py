@@ -24,6 +24,9 @@ QUESTIONS: list[tuple[str, list[Any], list[int]]] = [
     ("v < date '2024-01-15'", [], [0]),
     ("v > 5", [], [4]),
     ("NOT v > 5", [], []),
+    ("_doc -> 'v' > '5'", [], [4]),
+    ("_doc #> '{v}' >= '\"2024\"'", [], [3]),
+    ("ARRAY[v] < ARRAY[timestamp '2024-01-15']", [], [0]),
     ("v BETWEEN '2024-01-12' AND '2024-01-16'", [], [1, 9]),
     ("v NOT BETWEEN SYMMETRIC '2024-01-16' AND '2024-01-12'", [], [0, 2, 3]),
     ("v = '2024-01-15'", [], [1, 9]),
@@ -125,6 +128,8 @@ def test_a_policy_admits_no_value_of_another_type(db: phantomdb.Database) -> Non
               CREATE POLICY recent ON events USING (v >= '2024-01-15'); SET ROLE guest""")
     assert db.sql("SELECT _id FROM events ORDER BY 1").fetchall() == [(1,), (2,), (3,)]
     assert [one["_id"] for one in db.collection("events").find()] == [1, 2, 3]
+    db.sql("RESET ROLE; ALTER POLICY recent ON events USING (v >= '2024-01-15 03:00'); SET ROLE guest")
+    assert db.sql("SET TIME ZONE 'Asia/Tokyo'; SELECT _id FROM events ORDER BY 1").fetchall() == [(2,), (3,)]
     with pytest.raises(InsufficientPrivilege):
         db.sql("INSERT INTO events (v) VALUES (true)")
 
@@ -180,6 +185,60 @@ def test_an_index_does_not_hide_a_time_of_another_type(db: phantomdb.Database) -
     assert db.sql(text).scalar() == 1
     db.sql("INSERT INTO events (_id, v) VALUES (500, ?)", [datetime(2010, 2, 1)])
     assert db.sql(text).scalar() == 2
+
+
+@pytest.mark.parametrize("index", [[("v", 1)], [("v", -1)], [("kind", 1), ("v", 1)]])
+@pytest.mark.parametrize(
+    ("usual", "stray", "text"),
+    [
+        (int, "07", "07"),
+        (str, 7, "7"),
+        (lambda n: datetime(2000 + n, 1, 1), "2007-01-01", "2007-01-01"),
+        (lambda n: f"{2000 + n}-01-01", datetime(2007, 1, 1), "2007-01-01"),
+    ],
+)
+def test_an_index_finds_a_stray_value_that_a_quoted_text_means(
+    db: phantomdb.Database, index: Any, usual: Any, stray: object, text: str
+) -> None:
+    events = db.collection("events")
+    events.insert_many([{"_id": key, "kind": 1, "v": usual(key)} for key in range(300)])
+    events.create_index(index)
+    query = "SELECT _id FROM events WHERE kind IN (1, 2) AND {} ORDER BY _id + 0"
+    assert "index" in str(db.sql("EXPLAIN " + query.format(f"v = '{text}'")).fetchall())
+    events.insert_one({"_id": 300, "kind": 2, "v": stray})  # too few changes for a new sample
+    for condition in ("v = $1", "v IN ($1, $1)", "v BETWEEN $1 AND $1", "v <= $1 AND _id % 293 = 7"):
+        assert db.sql(query.format(condition), [text]).fetchall() == [(7,), (300,)]
+        assert db.sql(query.format(condition.replace("$1", f"'{text}'"))).fetchall() == [(7,), (300,)]
+
+
+@pytest.mark.parametrize("executor", ["auto", pytest.param("vector", marks=pytest.mark.slow)])
+def test_each_run_warns_of_values_without_an_order(db: phantomdb.Database, executor: str) -> None:
+    db.collection("c").insert_many([{"v": 1}, {"v": "x"}])
+    with db.session() as session:
+        session.sql(f"SET phantomdb.executor = {executor}")
+        for _ in range(4):
+            assert session.sql("SELECT count(*) FROM c WHERE v < 5").scalar() == 1
+            assert ["unlike types" in notice for notice in session.notices] == [True]
+
+
+def test_graphql_selects_no_unlike_value_at_a_path_by_not(db: phantomdb.Database) -> None:
+    db.sql("CREATE TABLE h (id int PRIMARY KEY, j jsonb)")
+    db.executemany("INSERT INTO h VALUES (?, ?)", [[key, {"a": a}] for key, a in enumerate([1, 5, True, "x"])])
+    assert db.graphql('{ h(where: {not: {j: {at: [{path: ["a"], gt: 3}]}}}) { id } }').data == {"h": [{"id": 0}]}
+
+
+def test_a_range_of_an_index_has_the_integers_next_to_a_large_float(db: phantomdb.Database) -> None:
+    numbers = db.collection("numbers")
+    numbers.insert_many([{"_id": key, "v": v} for key, v in enumerate([2**61 - 1, float(2**61), 2**61 + 1])])
+    numbers.create_index("v")
+    assert [one["_id"] for one in numbers.find({"v": {"$gt": float(2**61)}})] == [2]
+    assert numbers.count_documents({"v": {"$lte": 2**61}}) == 2
+
+
+def test_the_text_of_a_time_in_a_document_warns_of_its_quotes(db: phantomdb.Database) -> None:
+    with db.session() as session:
+        session.sql("CREATE TABLE t AS SELECT ?::jsonb ->> 'at'", [{"at": date(2024, 1, 5)}])
+        assert ["double quotes" in notice for notice in session.notices] == [True]
 
 
 def test_an_update_keeps_the_ints_of_a_field_that_also_has_floats(db: phantomdb.Database) -> None:

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, SyntaxFailure, UndefinedFunction
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import EFFECTS, facts
 from phantomdb.core.values import BOOL, JSON, JSON_TEXT, TEXT, Composite, Type, array
 from phantomdb.frontends.sql.binding.datatypes import domain_of, name_of_type, type_of
 from phantomdb.frontends.sql.binding.json import calls as json_calls
@@ -51,16 +52,19 @@ def bind(
         raise FeatureNotSupported(f"a list of column definitions behind {function}", position=position)
     document = _document(builder, function, arguments[0], position)
     rows, columns = _members(builder, document, _defined(names, definitions), function in TYPING_SEVERAL)
-    domains = [domain_of(definition["ColumnDef"]["typeName"], names) for definition in definitions]
-    if any(domains):
-        from phantomdb.core.catalog.domain_values import within_domains  # a first statement does not load it
+    return _as_defined(names, rows, definitions), columns
 
-        items = [
-            plan.Item(item.column, within_domains(names.catalog, item.expression, domain.id)) if domain else item
-            for item, domain in zip(rows.items, domains, strict=True)
-        ]
-        rows = plan.Project(rows.input, tuple(items))
-    return rows, columns
+
+def _as_defined(names: Names, rows: plan.Project, definitions: list[pg.Node]) -> plan.Project:
+    """Has each column tested against the domain in its definition, and against those of its fields."""
+    from phantomdb.core.catalog.domain_values import within_domains  # a first statement does not load it
+
+    domains = [domain_of(definition["ColumnDef"]["typeName"], names) for definition in definitions]
+    items = [
+        plan.Item(item.column, within_domains(names.catalog, item.expression, domain.id if domain else None))
+        for item, domain in zip(rows.items, domains, strict=True)
+    ]
+    return plan.Project(rows.input, tuple(items))
 
 
 def _defined(names: Names, definitions: list[pg.Node]) -> list[tuple[str, Type]]:
@@ -84,9 +88,9 @@ def populated(
     if _is_any_record(arguments[0]):
         if not defined:
             raise SyntaxFailure(f"a column definition list is required for {function} of a record", position=position)
-        return _members(
-            builder, _document(builder, function, binder.bind(arguments[1]), position), defined, are_several
-        )
+        document = _document(builder, function, binder.bind(arguments[1]), position)
+        rows, columns = _members(builder, document, defined, are_several)
+        return _as_defined(binder.queries.names, rows, definitions), columns
     base, source = binder.bind_all(arguments)
     row = _row_type(function, base, position)
     if defined and row.id:
@@ -128,6 +132,8 @@ def populated_value(
     row, document = _row_type(function, base, position), _document(builder, function, source, position)
     if function in POPULATING_SEVERAL:
         document = bind_set_call(binder, _function("array_elements", document), [document], position)
+    elif facts(document).traits & EFFECTS:
+        document = builder.with_warning(document, f"{function}() repeats its volatile argument; call it in FROM")
     is_null = plan.Call(BOOL, "and", (builder.parts(base).is_null, plan.Call(BOOL, "is null", (document,))))
     fields = [_field(builder, document, name, type_, base) for name, type_ in zip(row.names, row.types, strict=True)]
     return builder.row(base.type, _within_domains(binder.queries.names.catalog, fields, row), is_null)

@@ -41,6 +41,16 @@ def test_texts_without_a_collation_have_the_databases(shop: ProgramSession, exec
     shop.sql("RESET phantomdb.executor")
 
 
+def test_citext_jsonb_and_ranges_of_texts_have_it_too(shop: ProgramSession) -> None:
+    shop.sql("""CREATE EXTENSION citext; CREATE TYPE span AS RANGE (subtype = text);
+        CREATE TABLE login (id citext PRIMARY KEY, name text, doc jsonb);
+        INSERT INTO login SELECT name, name, doc FROM person""")
+    for key in ("id", "name::citext", "doc", "doc -> 'n'", "span(name, NULL)"):
+        assert [name for (name,) in shop.sql(f"SELECT name FROM login ORDER BY {key}")] == ENGLISH, key
+    query = """SELECT max(id) FROM login WHERE id < 'F' AND doc < '{"n": "F"}' AND span('a', 'F') @> name"""
+    assert shop.sql(query).scalar() == shop.sql("SELECT name FROM login WHERE id = 'éMILE'").scalar() == "Émile"
+
+
 def test_the_fields_of_a_collection_have_one_order_in_all_languages(shop: ProgramSession) -> None:
     notes = shop.collection("note")
     notes.insert_many([{"k": name} for name in ENGLISH])

@@ -1,0 +1,44 @@
+"""Prepares the arguments of to_json() and its kin where their type alone does not say how they are written.
+
+That is so under IntervalStyle, bytea_output and extra_float_digits, and for a stored regclass, which shows its name.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from phantomdb.core.functions.properties import Operation
+from phantomdb.core.functions.registry import Like, Resolved
+from phantomdb.core.plans import members, plan
+from phantomdb.core.types.index import STORED_NAMES
+from phantomdb.core.values import Kind, Type, record
+
+if TYPE_CHECKING:
+    from phantomdb.core.plans.builder import Builder
+
+
+def writes_json(resolved: Resolved) -> bool:
+    """Whether a function whose result is json or jsonb makes it of values of any type."""
+    declared = resolved.declared
+    return Like.ANY in declared.arguments or (
+        declared.operation is Operation.WRITE_JSON and Like.ARRAY in declared.arguments
+    )
+
+
+def prepared(builder: Builder, value: plan.Expression) -> plan.Expression:
+    """The value as JSON shows it. Dates keep the form of ISO 8601, and floats stay numbers."""
+    type_, styles = value.type, builder.styles
+    if not (_has_stored_names(type_) or (styles and type_.data_type.styled_format(styles._replace(date="ISO")))):
+        return value
+    if type_.composite is not None:
+        fields, is_null = builder.parts(value)
+        shown = [prepared(builder, builder.resolve_type(field)) for field in fields]
+        return builder.row(record(type_.composite.names, [field.type for field in shown]), shown, is_null)
+    if type_.name in STORED_NAMES or type_.innermost.composite:
+        return members.shown(value)
+    text = builder.styled(value, by_element=True)
+    return builder.cast(text, type_) if type_.innermost.kind is Kind.FLOAT else text
+
+
+def _has_stored_names(type_: Type) -> bool:
+    return type_.name in STORED_NAMES if type_.composite is None else any(map(_has_stored_names, type_.composite.types))

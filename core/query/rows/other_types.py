@@ -1,0 +1,102 @@
+"""Keeps a read by index from missing the documents whose field has another type than the one it is read in.
+
+    WHERE n = '7'        n is read as a number, but the text "7" equals '7', too, and its key is elsewhere
+
+A scan meets such a document and raises FieldMismatch, so that the statement is bound again for values of any type. A
+read by index first probes the places where the keys of those documents would be, to the same effect.
+"""
+
+from __future__ import annotations
+
+import math
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from datetime import UTC, date, datetime
+from functools import partial
+from typing import TYPE_CHECKING
+from uuid import UUID
+
+from phantomdb.core._ext.rows.row_collectors import AppendRows
+from phantomdb.core._ext.rows.row_expressions import ColumnValue, Constant, FunctionValue, RowExpression
+from phantomdb.core._ext.rows.row_operators import INNER, EachValue, FilterRows, LimitRows, NestedLoop, Operator
+from phantomdb.core.indexes.terms import Choice
+from phantomdb.core.plans import plan
+from phantomdb.core.values import Kind
+
+if TYPE_CHECKING:
+    from phantomdb.core.indexes.access import Access
+    from phantomdb.core.indexes.keys import OrderedKeys
+    from phantomdb.core.query.rows.parts import Assembly
+    from phantomdb.core.tables.layout import TableLayout
+
+# (position in the key, low bound, high bound, whether they are inclusive) -> the row that is nearest to the bound
+Nearest = Callable[[int, RowExpression | None, RowExpression | None, bool], Operator]
+_TIMES = {
+    Kind.DATE: (date.min, date.max),
+    Kind.TIMESTAMP: (datetime.min, datetime.max),
+    Kind.TIMESTAMPTZ: (datetime.min.replace(tzinfo=UTC), datetime.max.replace(tzinfo=UTC)),
+}
+_ENDS: dict[Kind, tuple[object, object]] = {  # between which all keys are of this kind
+    **_TIMES,
+    **dict.fromkeys((Kind.INT, Kind.FLOAT, Kind.DECIMAL), (-math.inf, math.inf)),
+    Kind.TEXT: ("", chr(sys.maxunicode)),
+    Kind.UUID: (UUID(int=0), UUID(int=2**128 - 1)),
+    Kind.BOOL: (False, True),
+}
+
+
+def probes(
+    assembly: Assembly, access: Access, keys: OrderedKeys, document: Nearest, key: Nearest, layout: TableLayout
+) -> list[Operator]:
+    """The operators that precede the read; they give no rows. `document` decodes the fields of its row, and `key` does
+    not. A text that equals a shard key is not probed, since such a read must need only one group."""
+    is_sharded = bool(layout.table.spread_by)
+    is_by_shard_key = is_sharded and (access.index is None or access.index.is_primary)
+    bound, found = access.low or access.high, list[Operator]()
+    for position, value in enumerate(access.equal if bound is None else [*access.equal, bound.expression]):
+        if position >= len(keys.types) or position == access.skipped or keys.types[position].kind is not Kind.ANY:
+            continue
+        kind, is_equal, own = value.type.kind, position < len(access.equal), list[Operator]()
+        if kind in _TIMES and not (is_by_shard_key and access.is_unique):
+            own += [
+                document(position, Constant(first), Constant(last), True)
+                for other, (first, last) in _TIMES.items()
+                if other is not kind
+            ]
+        if (texts := list(_quoted(value))) and not (is_equal and is_by_shard_key):
+            slot = assembly.new_slot()
+            readings = FunctionValue(partial(_other_readings, kind), assembly.expressions(texts), False)
+            low = ColumnValue(slot) if is_equal or access.low else None
+            high = ColumnValue(slot) if is_equal or not access.low else None
+            own.append(_for_each(EachValue([readings], slot, repr, True), document(position, low, high, True)))
+            if kind in _ENDS and not is_sharded:  # to parse a text in all types costs far more than two seeks
+                least, greatest = map(Constant, _ENDS[kind])
+                others = _all([key(position, None, least, False), key(position, greatest, None, False)])
+                own = [_for_each(LimitRows(others, Constant(1), None, lambda count, _: count), _all(own))]
+        found += own
+    return [FilterRows(probe, [Constant(False)]) for probe in found]
+
+
+def _all(operators: Sequence[Operator]) -> Operator:
+    return AppendRows(operators, [()] * len(operators), ())
+
+
+def _for_each(outer: Operator, inner: Operator) -> Operator:
+    return NestedLoop(outer, inner, INNER, (), ())
+
+
+def _other_readings(kind: Kind, *texts: object) -> list[object]:
+    from phantomdb.core.functions.documents.comparisons import other_readings  # a field of one type never needs it
+
+    return other_readings(kind, *texts)
+
+
+def _quoted(value: plan.Expression) -> Iterator[plan.Expression]:
+    """The texts, or arrays of them, that the statement may have written without a type."""
+    if isinstance(value, Choice):
+        for item in () if value.is_document else value.items:
+            yield from _quoted(item)
+    elif isinstance(value, plan.Cast):
+        yield from _quoted(value.argument)
+    elif isinstance(value, plan.Literal | plan.Parameter) and value.type.innermost.is_text:
+        yield value
