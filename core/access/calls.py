@@ -22,6 +22,7 @@ from phantomdb.core.catalog.resolved import ObjectName
 from phantomdb.core.frontends.services import service
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
+from phantomdb.core.roles import AnyRole, Role
 from phantomdb.core.values import Type
 
 Call = plan.AnyCall | Support
@@ -114,6 +115,13 @@ def require_unrevoked(catalog: Catalog, rights: Rights, *definitions: object) ->
     for definition in definitions:
         for function in revoked_calls(catalog, rights, definition):
             raise denied(function)
+
+
+def require_unrevoked_in_domains(catalog: Catalog, role: AnyRole, type_: Type, domain: int | None) -> None:
+    """Does require_unrevoked() for the checks of the domains against which a value of the type is tested."""
+    if role is not Role.ADMIN and _has_revoked(catalog, rights := rights_of(catalog, role)):
+        domains = map(catalog.get, domains_inside(catalog, type_, domain))
+        require_unrevoked(catalog, rights, *[one.checks for one in domains if isinstance(one, Domain)])
 
 
 def require_unrevoked_in_write(

@@ -461,6 +461,9 @@ def _check_replacement(old: View, view: View) -> None:
     ):
         if name != new:
             raise InvalidDefinition(f'cannot change name of view column "{name}" to "{new}"', table=view.name)
+        row, new_row = kind.innermost.composite, new_kind.innermost.composite
+        if row and new_row and row.id and (row.id, kind.kind) == (new_row.id, new_kind.kind):
+            continue  # the row type of a table that has other columns now
         has_free_digits = kind.kind is new_kind.kind is Kind.DECIMAL and not (
             _is_declared(old.query, position) and _is_declared(view.query, position)
         )

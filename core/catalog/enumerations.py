@@ -95,14 +95,18 @@ class LabelRenaming(NamedTuple):
         """Returns the literal with the new label, the same object if it lacks the old one, or None for another node."""
         if not isinstance(literal, plan.Literal):
             return None
-        type_ = _enumeration_of(literal.type)
-        if type_ is None or type_.id != self.enumeration or (value := self._value(literal.value)) == literal.value:
-            return literal
-        return replace(literal, value=value)
+        value = self._value(literal.value, literal.type.innermost)
+        return literal if value is literal.value or value == literal.value else replace(literal, value=value)
 
-    def _value(self, value: object) -> object:
+    def _value(self, value: object, type_: Type) -> object:
+        if not any(isinstance(part, Enumeration) and part.id == self.enumeration for part in parts(type_)):
+            return value
         if isinstance(value, list):
-            return list(map(self._value, value))
+            return [self._value(item, type_) for item in value]
+        if (row := type_.composite) is not None and isinstance(value, str):
+            from phantomdb.core.values.casts import fields_of, record_of  # it loads the code of every type
+
+            return record_of(list(map(self._value, fields_of(value, row), [one.innermost for one in row.types])), row)
         return self.new if value == self.old else value
 
 
@@ -127,11 +131,11 @@ def rename_label(catalog: Catalog, enumeration: Enumeration, old: str, new: str)
                 )
     before, renaming = catalog, LabelRenaming(enumeration.id, old, new)
     renamed = replace(enumeration, labels=tuple([new if label == old else label for label in labels]))
-    catalog = replace_object(catalog, renamed).catalog
     work: list[RowWork] = []
-    for item in [catalog.objects[user.id] for user in users]:
+    for item in users:  # first, since a row is read by its old type
         if (after := with_parts_replaced(item, renaming.literal)) is not item:
             catalog = catalog.with_object(after)
+    catalog = replace_object(catalog, renamed).catalog
     for table in [catalog.table(user.id) for user in users if isinstance(user, Table)]:
         columns = [column for column in table.columns if _enumeration_of(column.type) == renamed]
         if not columns:

@@ -187,6 +187,8 @@ class _Writer:
                 type_oid(literal.type) == type_oid(expression.type) and expression.type.innermost.has_modifiers
             ):
                 return f"{value_text(literal)}::{lookup.type_text(self.catalog, expression.type, is_sized=True)}", _ATOM
+            case plan.Cast(argument=plan.Call(name="array", arguments=())) if expression.type.element is not None:
+                return f"ARRAY[]::{lookup.type_text(self.catalog, expression.type, is_sized=True)}", _ATOM
             case plan.Cast():
                 return self.cast(self.text(expression.argument), expression.type, expression.is_explicit), _ATOM
             case plan.Case():

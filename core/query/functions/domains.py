@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from phantomdb.core import context
+from phantomdb.core.access.calls import require_unrevoked_in_domains
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.domain_values import require_domains
 from phantomdb.core.functions.properties import Operation
@@ -17,6 +18,7 @@ def _tester(types: Sequence[Type]) -> Callable[[int, object], object]:
         caller = context.caller()  # ALTER tests rows against its new definitions
         catalog = context.current().catalog if caller is None else caller[1].catalog
         assert isinstance(catalog, Catalog)
+        require_unrevoked_in_domains(catalog, context.current().role, types[1], domain or None)
         require_domains(catalog, value, types[1], domain or None)
         return value
 

@@ -12,28 +12,17 @@ from phantomdb.core.catalog.objects import Policy, StoredExpression, Table
 from phantomdb.core.catalog.policies import conditions_of, without_policies
 from phantomdb.core.errors.statements import DuplicateObject, SyntaxFailure, UndefinedObject, WrongObjectType
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.builder import Builder
-from phantomdb.core.plans.facts import ROUTINE, facts
-from phantomdb.core.plans.rewrite import transform, walk
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.roles import PUBLIC
+from phantomdb.frontends.sql.access.policy_conditions import bind_condition
 from phantomdb.frontends.sql.access.roles import add, grantees
-from phantomdb.frontends.sql.binding.clauses import Clause
-from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
-from phantomdb.frontends.sql.binding.from_clause import FromBinder
-from phantomdb.frontends.sql.binding.names import Names
-from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.definitions.alterations import find
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written
 from phantomdb.frontends.sql.definitions.steps import DdlContext
-from phantomdb.frontends.sql.resolving.resolver import stored_expression
-from phantomdb.frontends.sql.routines.inlining import inlined
 from phantomdb.frontends.sql.syntax.parse import names_of
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
-
-_POLICY = Clause("policy expressions")
-_OF_SUBQUERIES = 1 << 24  # added to the numbers of their columns, so that none is the id of a stored one
 
 
 def bind_create_policy(ddl: DdlContext, node: pg.CreatePolicyStmt) -> None:
@@ -131,24 +120,4 @@ def _with_clauses(
 
 
 def _condition(ddl: DdlContext, table: Table, node: pg.Node, word: str) -> StoredExpression:
-    """Binds the condition behind USING or CHECK. The fields of collections have no known types here: a policy holds for
-    documents of any shape."""
-    names = Names(ddl.names.catalog, ddl.names.database.name, ddl.names.search_path, ddl.names.fields.kept())
-    names.keeps_views, names.used = True, ddl.names.used
-    queries = QueryBinder(Builder(), names)
-    own = FromBinder(queries, None).stored(table, table.name)
-    assert isinstance(own.plan, plan.Scan)
-    stored = {item.column.id: item.stored for item in own.plan.columns}
-
-    def numbered(part: object) -> object:
-        if not isinstance(part, plan.Column):
-            return part
-        return replace(part, id=stored.get(part.id, part.id + _OF_SUBQUERIES))
-
-    with queries.noting() as meanings:
-        bound = transform(ExpressionBinder(queries, own.scope, _POLICY).condition(node, "POLICY"), numbered)
-    written = Written.in_parentheses_after(ddl.statement, node, word)
-    condition = stored_expression(names, meanings, written, own.scope.relations, bound)
-    if facts(bound).traits & ROUTINE:
-        return replace(condition, bound=inlined(queries, bound, only_values=True), with_calls=bound)
-    return condition
+    return bind_condition(ddl.names, table, Written.in_parentheses_after(ddl.statement, node, word))

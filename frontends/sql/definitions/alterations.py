@@ -72,12 +72,12 @@ from phantomdb.frontends.sql.definitions.storage_parameters import (
     is_storage_parameter,
 )
 from phantomdb.frontends.sql.definitions.tables import read_validator
-from phantomdb.frontends.sql.definitions.trigger_conditions import with_whole_rows_followed
 from phantomdb.frontends.sql.definitions.views import (
     alter_view_defaults,
     alter_view_options,
     without_views_grouped_by_key,
 )
+from phantomdb.frontends.sql.definitions.whole_rows import with_whole_rows_followed
 from phantomdb.frontends.sql.partitions.statements import bind_partition_command, find_shown_index
 
 if TYPE_CHECKING:

@@ -32,7 +32,7 @@ def bind_when(queries: BaseQueryBinder, table: Table, written: Written) -> Store
     return x.condition(queries, written, x.Columns.of_trigger(table), x.WHEN)
 
 
-def with_whole_rows_followed(
+def with_conditions_followed(
     ddl: DdlContext, number: int, change_columns: Callable[[Catalog], Change], catalog: Catalog
 ) -> Change:
     """Adds, drops, renames or converts a column of a table, and binds the conditions over its whole rows again."""

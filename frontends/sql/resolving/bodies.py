@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function
-from phantomdb.core.catalog.resolved import ObjectName, Piece
+from phantomdb.core.catalog.resolved import Expansion, ObjectName, Piece
 from phantomdb.core.catalog.resolved.printer import body_text, path_of
 from phantomdb.core.catalog.signatures import signature_of
 from phantomdb.core.errors.statements import FeatureNotSupported
@@ -16,7 +19,10 @@ from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.definitions.nodes import Written
 from phantomdb.frontends.sql.resolving.resolver import Resolver
 from phantomdb.frontends.sql.routines.inlining import inside
-from phantomdb.frontends.sql.syntax.parse import split
+from phantomdb.frontends.sql.syntax.parse import change_in, split
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 
 def with_body_resolved(names: Names, function: Function, *, is_return: bool) -> Function:
@@ -38,10 +44,26 @@ def with_body_resolved(names: Names, function: Function, *, is_return: bool) -> 
             written = Written(node, statement)
             if is_return:
                 written = Written(node["SelectStmt"]["targetList"][0]["ResTarget"]["val"], statement, len("SELECT "))
-            pieces += [";\n", *resolver.pieces(written)]
+            own = resolver.pieces(written)
+            pieces += [";\n", *(_with_open_star(function, node, own) if statement is statements[-1] else own)]
     resolved = replace(resolver.result(pieces[1:]), is_return=is_return)
     schemas = {part.path[0] for part in parts(resolved) if isinstance(part, ObjectName)}
     if TEMPORARY_SCHEMA in schemas - {path_of(names.catalog, function)[0]}:
         raise FeatureNotSupported("it names a temporary object")
     function = replace(function, resolved=resolved)
     return replace(function, text=body_text(names.catalog, function))
+
+
+def _with_open_star(function: Function, node: pg.Node, pieces: Sequence[str | Piece]) -> Sequence[str | Piece]:
+    """Leaves the `*` as it is that gives a result of a named row type, so that both get a new column. In PostgreSQL
+    such a function fails after ADD COLUMN, but it did not in 0.3.0."""
+    items = (
+        change.get("returningList", [])
+        if (change := change_in(node))
+        else node.get("SelectStmt", {}).get("targetList", [])
+    )
+    stars = [piece for piece in pieces if isinstance(piece, Expansion) and piece.written == "*"]
+    fields = [item["ResTarget"]["val"].get("ColumnRef", {}).get("fields") for item in items]
+    if (row := function.result.composite) is None or not row.id or fields != [[{"A_Star": {}}]] or len(stars) != 1:
+        return pieces
+    return ["*" if piece is stars[0] else piece for piece in pieces]

@@ -31,6 +31,8 @@ if TYPE_CHECKING:
 
 _Columns = list[tuple[str, tuple[str | r.Piece, ...]]]  # of a `*`: the name and the text of each
 _WITH_OWN_PRECEDENCE = frozenset("+ - * / % ^ = <> != < <= > >= LIKE ILIKE NOT".split())
+_SHARED = frozenset("= <> < <= > >= ~~ !~~".split())
+_WITH_OPERATOR = ("AEXPR_OP", "AEXPR_OP_ANY", "AEXPR_OP_ALL", "AEXPR_IN", "AEXPR_LIKE")
 
 
 def resolve(
@@ -369,13 +371,19 @@ class Resolver:
         """Resolves the operator of an A_Expr or a SubLink, if it is a user's or an extension's."""
         edits, item, is_link = self.edits, self.meanings.objects.get(body), "subLinkType" in body
         extension = extension_used_by(self.meanings.values.get(body)) if body.get("kind") == "AEXPR_OP" else ""
+        path, first = names_of(body.get("name") or body.get("operName") or []), edits.at(body.get("location"))
+        compared = "" if item or extension else self._compared_type(node, path)
+        extension = extension or EXTENSION_OF_TYPE.get(compared, "")
         if item is None and not extension:
             return
-        path, first = names_of(body.get("name") or body.get("operName") or []), edits.at(body["location"])
         word = edits.word(first)
         last = edits.closing(first) if word == "OPERATOR" else first + (word == "NOT")
-        span = edits.span(node) if word in _WITH_OWN_PRECEDENCE else ()
-        if not path or body.get("kind") == "AEXPR_IN" or span is None:
+        is_in = not path or body.get("kind") == "AEXPR_IN"
+        whole: pg.Node = node
+        if is_in and is_link and word == "NOT":  # the parser puts a NOT around it
+            whole = {"BoolExpr": {"boolop": "NOT_EXPR", "args": [node], "location": body["location"]}}
+        span = edits.span(whole) if is_in or word in _WITH_OWN_PRECEDENCE else ()
+        if (is_in and item is not None) or span is None:
             if item is None:
                 return
             spelled = f"OPERATOR({'.'.join(path_of(self.names.catalog, item))})"
@@ -385,21 +393,40 @@ class Resolver:
             return r.BuiltIn("", "", (text,), extension) if item is None else text
 
         written = edits.written(first, last)
-        name = r.BuiltIn(
-            written,
-            written if word != "OPERATOR" else f"OPERATOR({path[-1]})",
-            ("OPERATOR(", f"{path[-1]})"),
-            extension,
-        )
+        rest = f"{path[-1]})" if not is_in else "<>) ALL" if word == "NOT" else "=) ANY"
+        name = r.BuiltIn(written, written if word != "OPERATOR" else f"OPERATOR({rest}", ("OPERATOR(", rest), extension)
+        if is_in and span and not is_link:
+            edits.replace(last + 1, last + 1, r.BuiltIn("(", "(", ("(ARRAY[",), extension))
+            edits.replace(span[1], span[1], r.BuiltIn(")", ")", ("]::", f"{compared}[])"), extension))
         edits.replace(first, last, name if item is None else self._name(item, written))
         if span:  # OPERATOR() has another precedence
-            is_quantified = is_link or body.get("kind") in ("AEXPR_OP_ANY", "AEXPR_OP_ALL")
+            is_quantified = is_link or is_in or body.get("kind") in ("AEXPR_OP_ANY", "AEXPR_OP_ALL")
             edits.before(span[0], bracket("((" if span[0] < first else "("))
             edits.after(span[1], bracket(")" if is_quantified else "))"))
             if span[0] < first:
                 edits.after(first - 1, bracket(")"))
             if not is_quantified:
                 edits.before(last + 1, bracket("("))
+
+    def _compared_type(self, node: pg.Node, path: Sequence[str]) -> str:
+        """Returns the type of an extension whose values an operator compares, if any. Here all types share these
+        operators. In PostgreSQL, without the schema, those of text would silently stand in for those of citext."""
+        if path and path[-1] not in _SHARED:
+            return ""
+        if (use := node.get("A_Expr")) is None:
+            link = node["SubLink"]
+            targets = link["subselect"]["SelectStmt"].get("targetList", ())
+            sides = [link["testexpr"], targets[0]["ResTarget"]["val"]] if "testexpr" in link and targets else []
+        elif use["kind"] not in _WITH_OPERATOR or "lexpr" not in use or _has_escape(use["rexpr"]):
+            return ""
+        else:
+            sides = [use["lexpr"], *(use["rexpr"]["List"]["items"] if "List" in use["rexpr"] else [use["rexpr"]])]
+        values = [self.meanings.values.get(part(one)[1]) for one in sides if "A_Const" not in one]
+        types = [None if value is None else value.type for value in values]
+        if use is not None and use["kind"] in ("AEXPR_OP_ANY", "AEXPR_OP_ALL") and "A_Const" not in use["rexpr"]:
+            types[-1] = types[-1] and types[-1].element
+        found = {"" if type_ is None or type_.element else type_.name for type_ in types}
+        return found.pop() if len(found) == 1 else ""
 
     def _typed(self, body: pg.TypeCast | pg.ColumnDef) -> None:
         names, type_name = self.names, body["typeName"]
@@ -420,6 +447,10 @@ class Resolver:
     def _collation(self, body: pg.CollateClause) -> None:
         if self.names.catalog.get((collation := self.names.collation(body["collname"])).id) == collation:
             self._put_name(self.edits.at(body["location"]) + 1, names_of(body["collname"]), collation)
+
+
+def _has_escape(pattern: pg.Node) -> bool:
+    return "FuncCall" in pattern and names_of(pattern["FuncCall"]["funcname"])[-1] == "like_escape"
 
 
 def _is_star(node: pg.Node) -> bool:

@@ -368,6 +368,23 @@ def test_what_a_routed_statement_leaves_stays_with_its_session(
     assert db.sql(f"SELECT {found}, lastval()").fetchone() == (True, taken)
 
 
+def test_a_session_moves_with_its_transactions(db: Any, tenants: list[tuple[int, int]]) -> None:
+    text = f"SELECT {HERE}, current_setting('app.last'), count(*) FROM task WHERE org = ?"
+    with db.session() as session:
+        session.sql("SET app.last = 0")
+
+        def node_of(org: int) -> Any:
+            before = session.sql("SHOW app.last").scalar()
+            with session.transaction() as txn:
+                node, last, _ = txn.sql(text, [org]).fetchone()
+                taken = session.sql(f"SET app.last = {org}; SELECT nextval('task_n_seq')").scalar()
+            assert (last, session.sql(text, [org]).fetchone()[1]) == (before, str(org))
+            assert session.sql("SELECT lastval()").scalar() == taken
+            return node
+
+        until_at_their_nodes(tenants, node_of)
+
+
 def test_a_session_with_a_role_has_it_at_every_node(db: Any, tenants: list[tuple[int, int]]) -> None:
     db.sql("CREATE ROLE guest; GRANT SELECT ON task TO guest")
     db.sql("ALTER TABLE task ENABLE ROW LEVEL SECURITY")

@@ -35,6 +35,15 @@ def address(server: Server) -> str:
     return f"phantomdb://127.0.0.1:{server.node[1]}"
 
 
+def test_the_stored_settings_of_a_role_hold_in_each_protocol(server: Server) -> None:
+    server.db.sql("""CREATE POLICY some_only ON note AS RESTRICTIVE USING (id::text IS DISTINCT FROM
+        current_setting('app.hidden', true)); ALTER ROLE member SET app.hidden = 1""")
+    http, mongo = (server.client(kind, "member") for kind in (Http, Mongo))
+    for _ in range(4):
+        assert http.sql("SELECT id FROM note")["rows"] == [[3]]
+        assert mongo.command(count="note")["n"] == 1
+
+
 def test_a_key_with_a_role_obeys_its_rules_in_each_protocol(server: Server) -> None:
     http, node, mongo = (server.client(kind, "member") for kind in (Http, Node, Mongo))
     for _ in range(4):  # the server learns fast paths for repeated statements

@@ -178,3 +178,35 @@ def test_a_default_is_shown_with_the_modifiers_of_its_cast(default: str, value: 
         db.sql(f"CREATE TABLE t (a text DEFAULT {default})")
         assert db.sql("SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef").scalar() == default
         assert db.sql("INSERT INTO t DEFAULT VALUES RETURNING a").scalar() == value
+
+
+def test_a_whole_row_follows_the_columns_of_its_table() -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("""CREATE TABLE t (a int, spare int); CREATE ROLE r; GRANT SELECT ON t TO r;
+            CREATE FUNCTION fits(t) RETURNS bool LANGUAGE plpgsql AS 'BEGIN RETURN $1.a > 0; END';
+            ALTER TABLE t ADD CHECK (fits(t)), ENABLE ROW LEVEL SECURITY; ALTER TABLE t DROP spare;
+            CREATE POLICY p ON t USING (to_jsonb(t) ->> 'hidden' IS NULL);
+            CREATE VIEW below AS SELECT t FROM t; CREATE VIEW above AS SELECT to_jsonb(t) FROM below;
+            CREATE FUNCTION every() RETURNS SETOF t BEGIN ATOMIC SELECT * FROM t; END;
+            ALTER TABLE t ADD b bool; ALTER TABLE t RENAME b TO hidden; INSERT INTO t VALUES (1, true)""")
+        assert db.sql("TABLE above").scalar() == {"a": 1, "hidden": True}
+        assert db.sql("SELECT * FROM public.every()").fetchall() == [(1, True)]
+        assert state_of(db, "INSERT INTO t VALUES (0)") == "23514"
+        assert db.sql("SET ROLE r; TABLE t").fetchall() == []
+
+
+def test_a_label_is_renamed_inside_a_constant_row() -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql("""CREATE TYPE e AS ENUM ('a'); CREATE TYPE pair AS (one e, many e[], plain text);
+            CREATE VIEW v AS SELECT '(a,{a},a)'::pair::text; ALTER TYPE e RENAME VALUE 'a' TO 'b'""")
+        assert db.sql("TABLE v").scalar() == "(b,{b},a)"
+        assert "(b,{b},a)" in db.sql("SELECT pg_get_viewdef('v')").scalar()
+
+
+@pytest.mark.parametrize("test", ["= 'ab'", "IN ('ab', 'c')", "LIKE 'a%'", "NOT IN (SELECT 'c'::citext)"])
+def test_a_dump_has_the_schema_of_a_comparison_of_citext(test: str) -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql(f"CREATE EXTENSION citext; CREATE VIEW v AS SELECT 'Ab'::citext {test}")
+        assert test in db.sql("SELECT pg_get_viewdef('v')").scalar()
+        dumped = db.sql("SET search_path = ''; SELECT pg_get_viewdef('public.v')").scalar()
+        assert "OPERATOR(public." in dumped and db.sql(dumped).scalar() is True
