@@ -31,6 +31,7 @@ from phantomdb.frontends.document.errors import (
 )
 from phantomdb.frontends.document.expressions.base import CHECK
 from phantomdb.frontends.document.expressions.compiler import compile_evaluate
+from phantomdb.frontends.document.filters.columns import ColumnOperands
 from phantomdb.frontends.document.filters.compiler import Filter, compile_filter
 from phantomdb.frontends.document.indexes.access import Sort
 from phantomdb.frontends.document.paths import get
@@ -178,6 +179,7 @@ class Aggregation:
             session.engine.workspace,
             self._find,
             self._aggregate,
+            operands=self._operands,
         )
         check_stages(pipeline)
         self._statistics = statistics_stage(pipeline[0][STATISTICS]) if pipeline and STATISTICS in pipeline[0] else None
@@ -375,6 +377,13 @@ class Aggregation:
         documents = documents_of(self.session, self._rows, table)
         documents.check = self._check
         return documents
+
+    def _operands(self, name: str) -> ColumnOperands | None:
+        assert self._rows is not None
+        if find_view(self.session, self._rows.catalog, name) is not None:
+            return None
+        table = table_in(self.session, self._rows, name)
+        return None if table is None or table.is_flexible else document_table(self.session.engine, table).operands
 
     def _lookup_worth(self, name: str, path: str) -> int:
         assert self._rows is not None

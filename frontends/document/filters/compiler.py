@@ -71,6 +71,7 @@ class Filter(Struct, dict=True):
     # With $text, all the above is for the documents that it finds. Inside $or, others may match `otherwise`.
     text: TextQuery | None = None
     otherwise: Filter | None = None
+    source: Mapping[str, object] | None = None  # from which it was compiled
 
     @cached_property
     def matcher(self) -> Matcher:
@@ -114,6 +115,7 @@ def compile_filter(
                 (Conjunct(name, "eq", value),),
                 ((name, value),),
                 is_id=name == "_id",
+                source=filter_,
             )
     return _compile(filter_, variables if isinstance(variables, dict) else dict(variables or {}), allows_text)
 
@@ -131,6 +133,7 @@ def _compile(filter_: Mapping[str, object], variables: Variables, allows_text: b
         reader.calls_python,
         choices=tuple(terms.choices),
         variables=variables,
+        source=filter_,
     )
     if reader.text is not None:
         if not (allows_text and uses_text(filter_)):

@@ -14,6 +14,7 @@ from phantomdb.frontends.document import scores
 from phantomdb.frontends.document.errors import CommandNotSupported, of_some_depth
 from phantomdb.frontends.document.expressions.base import Evaluate, Variables, fail
 from phantomdb.frontends.document.expressions.compiler import now
+from phantomdb.frontends.document.filters.columns import ColumnOperands
 from phantomdb.frontends.document.filters.text import uses_text
 from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.sorting import compile_sort_key
@@ -43,6 +44,7 @@ class Context(Struct, dict=True):
     read: Read | None = None
     aggregate: Callable[[str, Pipeline, Variables], Iterator[Document]] | None = None
     has_scores: bool = False
+    operands: Callable[[str], ColumnOperands | None] | None = None  # how find() converts the values for a table
 
     def __post_init__(self) -> None:
         self.variables.setdefault("NOW", now())
@@ -62,6 +64,7 @@ class Context(Struct, dict=True):
             self.workspace,
             self.read,
             self.aggregate,
+            operands=self.operands,
         )
 
     @property

@@ -8,6 +8,7 @@ from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import FailedToParse
 from phantomdb.frontends.document.expressions.base import fail
 from phantomdb.frontends.document.expressions.compiler import compile_evaluate
+from phantomdb.frontends.document.filters.columns import ColumnOperands
 from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.filters.conjuncts import is_regex
 from phantomdb.frontends.document.operands import whole
@@ -76,11 +77,14 @@ def lookup_stage(argument: object, context: Context) -> Stage:
     target_steps = tuple(target.split("."))
 
     hashed: DocumentsByField | None = None  # of one run
+    operands: ColumnOperands | None = None  # for `hashed`, which must find what find() does
 
     def matches(document: Document) -> Iterable[Document]:
         if find is None:
             return ()
         wanted = local_values(document, steps) or [None]
+        if operands is not None:
+            wanted = [operands.operand(str(foreign), value) for value in wanted]
         filter_ = equality(str(foreign), wanted)
         if hashed is not None and hashed.is_whole and hashed.serves(wanted):
             return hashed.find(wanted, filter_)
@@ -100,8 +104,8 @@ def lookup_stage(argument: object, context: Context) -> Stage:
         joined = lambda document: run_inner(matches(document))
 
     def run(documents: Iterable[Document]) -> Iterator[Document]:
-        nonlocal hashed
-        hashed = None
+        nonlocal hashed, operands
+        hashed = operands = None
         worth = (
             -1
             if find is None or local is None or context.lookup_worth is None
@@ -110,6 +114,7 @@ def lookup_stage(argument: object, context: Context) -> Stage:
         for index, document in enumerate(documents):
             if index == worth and find is not None:
                 hashed = DocumentsByField(find(str(name), {}), str(foreign))
+                operands = None if context.operands is None else context.operands(str(name))
             scope = context.scope(document)
             inner.variables.update(context.variables)
             inner.variables.update({key: part(document, scope) for key, part in let.items()})

@@ -346,13 +346,19 @@ class RowDocuments(Documents):
         self._last_row: Row | None = None  # that insert() or replace() has stored
         self._mark = 0  # of the transaction before the writer's first change
         self.log = None if table.table.cap is None else CappedLog(rows, table.table)
+        self._filters: tuple[Filter, Filter] | None = None  # the last one, as given and as converted
+
+    def _converted(self, filter_: Filter) -> Filter:
+        if self._filters is None or self._filters[0] is not filter_:
+            self._filters = filter_, self.table.converted(filter_)
+        return self._filters[1]
 
     def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Hint = None) -> AccessPath:
         self._keep_time(filter_)
         return choose(
             self.rows.transaction.core,
             self.table,
-            filter_,
+            self._converted(filter_),
             sort,
             limit,
             hint,
@@ -360,7 +366,7 @@ class RowDocuments(Documents):
         )
 
     def read_single(self, access: AccessPath, filter_: Filter, wanted: Sequence[str] | None) -> Iterator[Match]:
-        test, encoded = filter_.matcher.find, self.table.encoded
+        test, encoded = self._converted(filter_).matcher.find, self.table.encoded
         for row_key, row in self._rows(access):
             self.examined_count += 1
             if self.check is not None and (filter_.calls_python or self.examined_count % MOST_BATCH == 0):

@@ -42,8 +42,10 @@ from phantomdb.core.values.coercion import can_cast
 from phantomdb.core.values.dynamic_types import type_of
 from phantomdb.core.values.json_text import store_in_order as json_of_document
 from phantomdb.frontends.document import datetimes, values
+from phantomdb.frontends.document.collation import collated
 from phantomdb.frontends.document.errors import ImmutableField, InvalidIdField, TypeMismatch, UnknownField
-from phantomdb.frontends.document.filters.compiler import Filter, Tree
+from phantomdb.frontends.document.filters.columns import ColumnOperands
+from phantomdb.frontends.document.filters.compiler import Filter, Tree, compile_filter
 from phantomdb.frontends.document.filters.conjuncts import Conjunct
 from phantomdb.frontends.document.filters.validators import Validator
 from phantomdb.frontends.document.indexes.labels import label_of
@@ -86,6 +88,15 @@ class DocumentTable:
         self.keys = engine.tables.committed_keys()
         self.shapes: Bounded[Hashable, Any] = Bounded(CACHED_SHAPES)
         self.locale = default_locale(self.table)
+        self.operands = ColumnOperands({})
+
+    def converted(self, filter_: Filter) -> Filter:
+        """The filter with its values in the types of the columns."""
+        source = filter_.source
+        if source is None or not self.operands.types or (typed := self.operands.filter(source)) is source:
+            return filter_
+        with collated(filter_.locale):
+            return compile_filter(typed, filter_.variables, allows_text=True)
 
     # ---- indexes, for access.py
 
@@ -277,7 +288,7 @@ class CollectionTable(DocumentTable):
         nulls = [self._null_at(keys, position) for position in range(len(equal))]
         return itertools.product(
             *[
-                [null if value is None else _lower(value) for value in some]
+                [null if value is None else _lower(value) for one in some for value in _equal_numbers(one)]
                 for some, null in zip(equal, nulls, strict=True)
             ]
         )
@@ -321,6 +332,9 @@ class SqlTable(DocumentTable):
         self.has_own_id = ID in self.names
         self._key_positions = layout.key_positions
         self._with_documents = documents_reader([column.type for column in self.table.columns])
+        types = {column.name: column.type for column in self.table.columns}
+        key = [] if self.has_own_id else [self.names[position] for position in self._key_positions]
+        self.operands = ColumnOperands(types | {f"{ID}.{name}" if len(key) > 1 else ID: types[name] for name in key})
 
     def encoded(self, row_key: bytes, row: Row) -> bytes:
         return self.encoded_change(row_key, row if self._with_documents is None else self._with_documents(row))
@@ -473,6 +487,13 @@ def _dated(value: object) -> object:
     if isinstance(value, datetime.date):
         return datetime.datetime(value.year, value.month, value.day, tzinfo=datetime.UTC)
     return value
+
+
+def _equal_numbers(value: object) -> tuple[object, ...]:
+    """The value, and a large whole number as both int and float: the float has the key of its shortest digits."""
+    if isinstance(value, int | float) and 2**53 < abs(value) < 2**63 and float(value) == value:
+        return int(value), float(value)
+    return (value,)
 
 
 def _native(value: object) -> Value:
