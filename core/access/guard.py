@@ -121,7 +121,7 @@ class Guard:
     def query_of(self, view: View) -> plan.Query:
         """The query of a view as its owner reads it, for a statement that does not pass the guard."""
         self._require_views_below(view)
-        query = renumbered(view.query, plan.extra_column, _common_tables.__next__)
+        query = renumbered(view.query_to_run(), plan.extra_column, _common_tables.__next__)
         return replace(query, plan=self._read(query.plan, _Reading(references(query), view)))
 
     def part_of(self, view: View, expressions: T) -> T:
@@ -249,7 +249,7 @@ class Guard:
         shown = [item for item in scan.columns if item.source != plan.ROW_KEY]
         self._require_view("select", view, [item.stored for item in shown if item.column.id in reading.named])
         self._require_views_below(view)
-        query = renumbered(view.query, plan.extra_column, _common_tables.__next__)
+        query = renumbered(view.query_to_run(), plan.extra_column, _common_tables.__next__)
         if scan.as_of is not None:
             self.rights.require_past(view, "AS OF")
             query = transform(
@@ -425,7 +425,8 @@ class Guard:
 
     def _shown_by(self, view: View, target: plan.Scan, rows: plan.Node) -> plan.Node:
         """The rows of the table that the view shows."""
-        shown = shown_rows(replace(view, query=renumbered(view.query, plan.extra_column, _common_tables.__next__)))
+        query = renumbered(view.query_to_run(), plan.extra_column, _common_tables.__next__)
+        shown = shown_rows(replace(view, query=query))
         conditions = shown.over(target, shown.conditions)
         if not conditions:
             return rows

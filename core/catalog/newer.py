@@ -110,7 +110,7 @@ _FIELDS_6 = {
     **dict.fromkeys(("plan.Insert", "plan.Update", "plan.Delete"), frozenset({"is_of_partition"})),
     "Database": frozenset({"collation", "lc_collate", "lc_ctype"}),
     "Collation": frozenset({"overrides_default"}),
-    "Table": frozenset({"stemmer"}),
+    "Table": frozenset({"stemmer", "has_unquoted_texts"}),
     "Column": frozenset({"has_other_stems"}),
 }
 _RELEASED_TYPE_NAMES = RESERVED - {"money", "jsonpath", "json"} | {

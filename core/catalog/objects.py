@@ -246,6 +246,10 @@ class Index(PublicStruct, frozen=True):
         return not self.structure
 
     @property
+    def has_expressions(self) -> bool:
+        return self.predicate is not None or any(part.expression for part in self.columns)
+
+    @property
     def is_exclusion(self) -> bool:
         return bool(self.columns[0].exclusion)
 
@@ -449,6 +453,7 @@ class Table(PublicStruct, frozen=True):
     storage: StorageParameters = ()
     primary_key_storage: StorageParameters = ()
     stemmer: str = ""  # the version that has made its stems: core/indexes/stems.py
+    has_unquoted_texts: bool = False  # core/indexes/quoted_texts.py
 
     def column(self, name: str) -> Column | None:
         return next((column for column in self.columns if column.name == name), None)
@@ -571,6 +576,16 @@ class View(IgnoresLastField, PublicStruct, frozen=True):
     defaults: tuple[tuple[int, StoredExpression], ...] = ()
     storage: StorageParameters = ()  # of a partition
     resolved: Resolved | None = None
+
+    def query_to_run(self) -> Query:
+        """The query for a statement that uses the view: a quoted time beside a field is the same for every reader."""
+        from phantomdb.core.plans.facts import DYNAMIC, facts
+
+        if not facts(self.query.plan).traits & DYNAMIC:
+            return self.query
+        from phantomdb.core.plans.dynamic_comparisons import in_utc
+
+        return in_utc(self.query)
 
     def has_trigger_instead(self, event: str) -> bool:
         return any(trigger.is_instead and trigger.is_on(event) for trigger in self.triggers)

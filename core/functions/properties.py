@@ -77,6 +77,7 @@ class Operation(StrEnum):
     ROW_FIELD = auto()
     FIELD = auto()
     FIELD_AS_TEXT = auto()
+    WITH_QUOTES = auto()  # its argument as 0.3.0 computed it: core/indexes/quoted_texts.py
     PATH = auto()  # the part of a document at an array of steps, or at its further arguments; also as text
     KIND_OF = auto()  # of jsonb, as are the next four
     ELEMENT_COUNT = auto()

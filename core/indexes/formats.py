@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import Index, IndexState, Place, StoredExpression, Table
+from phantomdb.core.catalog.objects import Column, Index, IndexState, Place, StoredExpression, Table
 from phantomdb.core.catalog.sharding import with_shard_prefix
 from phantomdb.core.catalog.work import (
     BuildIndex,
@@ -29,12 +29,12 @@ from phantomdb.core.catalog.work import (
     RowWork,
 )
 from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedObject
-from phantomdb.core.indexes import stems
+from phantomdb.core.indexes import quoted_texts, stems
 from phantomdb.core.indexes.keys import format_at
 from phantomdb.core.indexes.method import expression_of
 from phantomdb.core.indexes.registry import check_operator_class, is_built_in, method_named, method_of, structures_for
 from phantomdb.core.plans import plan
-from phantomdb.core.storage.limits import FORMAT_OF_TYPES
+from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS, FORMAT_OF_TYPES, FORMAT_VERSION
 from phantomdb.core.types.keys import key_format
 from phantomdb.core.types.registry import is_registered
 from phantomdb.core.values import ANY, Kind, Type
@@ -86,6 +86,8 @@ def with_key_formats(before: Catalog, change: Change, allowed_format: int) -> Ch
             indexes.append(index)
         after = replace(_with_key(table, formats) if is_written_anew else table, indexes=tuple(indexes))
         after = stems.with_stemmer(after, old)
+        if allowed_format >= FORMAT_OF_DEFINITIONS:
+            after = quoted_texts.with_todays_texts(after, old)
         if old is not None and needs_rewrite:
             work = [RewriteRows(old, after), *[item for item in work if item != MoveRows(number)]]
         if after != catalog.get(number):
@@ -195,9 +197,9 @@ def is_outdated(index: Index, table: Table) -> bool:
     return _renewed(index, table) != index
 
 
-def outdated(table: Table) -> Iterator[int]:
+def outdated(table: Table, allowed_format: int = FORMAT_VERSION) -> Iterator[int]:
     """The ids of a table's outdated keys that this process can build again: its own for the primary key, then those of
-    indexes, then STEMS."""
+    indexes, then STEMS and QUOTED_TEXTS."""
     if not all(is_registered(column.type) for column in table.columns):  # today's formats are unknown
         return
     if table.key_formats != _key_formats(table):
@@ -207,6 +209,8 @@ def outdated(table: Table) -> Iterator[int]:
             yield index.id
     if stems.has_outdated_stems(table):
         yield stems.STEMS
+    if allowed_format >= FORMAT_OF_DEFINITIONS and quoted_texts.is_quoted(table):
+        yield quoted_texts.QUOTED_TEXTS
 
 
 def rebuilt(catalog: Catalog, table_id: int, number: int) -> Change:
@@ -216,7 +220,11 @@ def rebuilt(catalog: Catalog, table_id: int, number: int) -> Change:
     if not isinstance(table, Table) or number not in outdated(table):
         return Change(catalog)
     if number == stems.STEMS:
-        return _stemmed_again(catalog, table)
+        after = stems.with_marks(replace(table, stemmer=stems.todays_stemmer()), stems.written_columns(table))
+        return _computed_again(catalog, after, stems.stemming_indexes(table), stems.generated_columns(table))
+    if number == quoted_texts.QUOTED_TEXTS:
+        after, generated = replace(table, has_unquoted_texts=True), quoted_texts.generated_columns(table)
+        return _computed_again(catalog, after, quoted_texts.indexes_with_texts(table), generated)
     if number == table.id:
         # The rewrite makes all entries anew, which only today's formats allow.
         indexes = tuple([_renewed(index, table) for index in table.indexes])
@@ -229,14 +237,13 @@ def rebuilt(catalog: Catalog, table_id: int, number: int) -> Change:
     return Change(catalog.with_object(replace(table, indexes=indexes)), tuple(work))
 
 
-def _stemmed_again(catalog: Catalog, table: Table) -> Change:
+def _computed_again(catalog: Catalog, table: Table, stale: list[Index], generated: list[Column]) -> Change:
     """Indexes come first, since a change of a row finds its old entries by computing them."""
     work: list[RowWork] = []
-    stemming = [index for index in stems.stemming_indexes(table) if index.state is not IndexState.DROPPING]
-    indexes = tuple([_rebuilding(index, table, work) if index in stemming else index for index in table.indexes])
-    work += [FillColumn(table.id, column.id) for column in stems.generated_columns(table)]
-    after = replace(table, indexes=indexes, stemmer=stems.todays_stemmer())
-    return Change(catalog.with_object(stems.with_marks(after, stems.written_columns(table))), tuple(work))
+    stale = [index for index in stale if index.state is not IndexState.DROPPING]
+    indexes = tuple([_rebuilding(index, table, work) if index in stale else index for index in table.indexes])
+    work += [FillColumn(table.id, column.id) for column in generated]
+    return Change(catalog.with_object(replace(table, indexes=indexes)), tuple(work))
 
 
 def _renewed(index: Index, table: Table) -> Index:

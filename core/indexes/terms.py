@@ -26,6 +26,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from phantomdb.core._ext.rows.row_expressions import Constant, EvaluationContext
+from phantomdb.core._ext.values.document import decode
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.objects import IndexColumn, Table
 from phantomdb.core.errors import PhantomError
@@ -61,7 +62,8 @@ from phantomdb.core.values import (
 )
 
 MOST_ELEMENTS = 100  # of a constant array that planning looks at one by one
-_OF_A_SCALAR = pattern(r"\d+[:-]\d\d[:-]|[\da-f]{8}-|\\x|-?[iI]nfinity$|NaN$")
+_OBJECT_ID = pattern(r"[0-9a-f]{24}")
+_OF_A_SCALAR = pattern(r"-?\d+([:-]\d\d[:-]| (year|mon|day))|[\da-f]{8}-|\\x|-?[iI]nfinity$|NaN$")
 # No alternative may follow the start. A quantifier, also after a comment in parentheses, may drop its last letter.
 _ANCHORED = pattern(r"(?![^|]*\|)\^([\w /@:,=-]+)(?![*?{(])")
 _LOCAL_TIMES = ((Kind.TIMESTAMP, TIMESTAMPTZ), (Kind.DATE, TIMESTAMPTZ), (Kind.DATE, TIMESTAMP))  # (from, to)
@@ -695,11 +697,14 @@ def document_values(value: Any, is_text: bool) -> list[Any]:
 
 def _scalars_written_as(text: str) -> Iterator[object]:
     """The values of a program's document that JSON lacks, and may write as this string."""
+    if _OBJECT_ID.fullmatch(text):
+        with suppress(TypeError):  # without PyMongo no document has an object id
+            yield decode(bytes((Kind.OBJECT_ID,)) + bytes.fromhex(text))
     if not _OF_A_SCALAR.match(text):
         return
     from phantomdb.core.values.casts import caster
 
-    for type_ in (DATE, TIMESTAMP, TIMESTAMPTZ, TIME, UUID_TYPE, BYTES, DOUBLE):
+    for type_ in (DATE, TIMESTAMP, TIMESTAMPTZ, TIME, INTERVAL, UUID_TYPE, BYTES, DOUBLE):
         with suppress(PhantomError):
             yield caster(TEXT, type_)(text)
 

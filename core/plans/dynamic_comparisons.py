@@ -19,16 +19,17 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from phantomdb.core.errors.statements import UndefinedFunction
-from phantomdb.core.functions.documents.comparisons import is_only_text
+from phantomdb.core.functions.documents.comparisons import has_other_readings_in_utc, is_only_text, may_be_time
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts, is_dynamic_comparison
-from phantomdb.core.plans.rewrite import transform
+from phantomdb.core.plans.rewrite import transform, walk
 from phantomdb.core.values import ANY, BOOL, DOUBLE, TEXT, Kind, array
 from phantomdb.core.values.coercion import compared_type
 
 T = TypeVar("T")
 _ORDERS = ("<", "<=", ">", ">=")
+_QUANTIFIED = {f"dynamic {symbol} {word}" for symbol in (*_ORDERS, "=", "<>") for word in ("any", "all")}
 _MEMBERSHIPS = {Operation.EQUAL: "= any", Operation.IN: "= any", Operation.NOT_EQUAL: "<> all"}
 _EQUALITIES = (*_MEMBERSHIPS, Operation.DISTINCT, Operation.NOT_DISTINCT)
 _MAY_BE_DATETIME = (Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.ANY)
@@ -40,16 +41,36 @@ def rewrite_all(tree: T, *, is_check: bool = False) -> T:
     return transform(tree, partial(_of_part, is_check))
 
 
-def in_utc(condition: plan.Expression) -> plan.Expression:
-    """A policy's condition, rewritten so that its quoted texts mean the same for every reader, who could otherwise move
-    a bound in time by SET TimeZone or DateStyle."""
+def in_utc(definition: T) -> T:
+    """A policy's condition or a view's query, rewritten so that its quoted texts mean the same for every reader, who
+    could otherwise move a bound in time by SET TimeZone or DateStyle."""
 
     def fixed(part: plan.Part) -> plan.Part:
         if isinstance(part, plan.Call) and part.operation is Operation.READINGS:
             return plan.Call(part.type, "dynamic readings in UTC", part.arguments)
+        if isinstance(part, plan.Call) and part.name in _QUANTIFIED and part.arguments[1].type.element == TEXT:
+            return plan.Call(part.type, f"{part.name} in UTC", part.arguments)
         return part
 
-    return transform(rewrite_all(condition), fixed)
+    return transform(rewrite_all(definition), fixed) if _quoted_times(definition) else definition
+
+
+def utc_warnings(definition: object) -> list[str]:
+    """A warning for each quoted time of a new policy or view that in_utc() reads otherwise than its creator does."""
+    return [
+        f"beside a field of documents, a view or policy reads '{text}' in UTC and the default DateStyle; "
+        f"write timestamptz '{text}' to read it as this session does"
+        for text in _quoted_times(definition)
+        if has_other_readings_in_utc(text)
+    ]
+
+
+def _quoted_times(definition: object) -> list[str]:
+    constants = [
+        part.value for part in walk(definition) if isinstance(part, plan.Literal) and part.type.innermost == ANY
+    ]
+    items = [item for value in constants for item in (value if isinstance(value, list) else [value])]
+    return sorted({item for item in items if isinstance(item, str) and may_be_time(item)})
 
 
 def _of_part(is_check: bool, part: plan.Part) -> plan.Part:

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from functools import partial
 from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import (
@@ -60,7 +61,7 @@ from phantomdb.core.plans.plan import (
     Subquery,
     SubqueryKind,
 )
-from phantomdb.core.plans.rewrite import chain
+from phantomdb.core.plans.rewrite import chain, columns_of
 from phantomdb.core.values import BIGINT, INT, TIMESTAMP, Kind, Type, Value, coercion
 from phantomdb.core.values.ordering import float_key, is_plain, sort_key
 
@@ -224,6 +225,13 @@ class _Compiler:
             last = chain.pop()
             compiled = self.call(last, [compiled, *self.all(last.arguments[1:], depth)])
         return compiled
+
+    def with_quotes(self, call: Call, depth: int) -> RowExpression:
+        from phantomdb.core.functions.json.documents import with_quotes
+
+        inputs = {number: position for position, number in enumerate(columns_of(call))}
+        compute = partial(with_quotes, compile_expression(call.arguments[0], inputs, self.context))
+        return FunctionValue(compute, [ColumnValue(self.columns[number]) for number in inputs], False)
 
     def call(self, call: Call, arguments: list[RowExpression]) -> RowExpression:
         overload, result = call.overload, call.type
@@ -478,6 +486,7 @@ _SPECIAL: dict[Operation, Callable[[_Compiler, Call, int], RowExpression]] = {
     Operation.BETWEEN: _Compiler.between,
     Operation.COALESCE: _Compiler.coalesce,
     Operation.CHOICE: _Compiler.choice,
+    Operation.WITH_QUOTES: _Compiler.with_quotes,
 }
 
 

@@ -144,9 +144,10 @@ class QueryEngine:
             if any(column.generated or not column.type.innermost.is_primitive for column in table.columns) or any(
                 part.expression for index in table.indexes for part in index.columns
             ):
+                from phantomdb.core.indexes.quoted_texts import is_quoted
                 from phantomdb.core.indexes.stems import holds_stems
 
-                if holds_stems(table):
+                if holds_stems(table) or is_quoted(table):
                     return True
             keyed = [part.type_in(table) for index in table.indexes for part in index.columns]
             keyed += [column.type for column in table.columns if column.id in table.key_columns]

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import DatabaseClosed, PhantomError
 from phantomdb.core.indexes.formats import outdated, rebuilt
+from phantomdb.core.indexes.quoted_texts import QUOTED_TEXTS
 from phantomdb.core.indexes.stems import STEMS, stems_warning, with_marks
 
 if TYPE_CHECKING:
@@ -37,7 +38,8 @@ class _Session(Protocol):
 def rebuild_outdated(engine: QueryEngine, open_session: Callable[[str], _Session]) -> None:
     """`open_session`: gives a session of the admin in the database of that name."""
     catalog = engine.tables.catalogs.as_of(0)
-    keys = [(item, key) for item in catalog.objects.values() if isinstance(item, Table) for key in outdated(item)]
+    tables = [item for item in catalog.objects.values() if isinstance(item, Table)]
+    keys = [(table, key) for table in tables for key in outdated(table, engine.store.allowed_format())]
     for table, number in keys:
         database = catalog.objects[catalog.schema_by_id(table.schema).database]
         try:
@@ -80,7 +82,8 @@ def _report(engine: QueryEngine, table: Table, number: int, error: PhantomError)
 
     name = next((index.name for index in table.indexes if index.id == number), table.primary_key_name)
     cause = " ".join(filter(None, (f"{error}.", getattr(error, "detail", None))))
-    what = "a generated column or index with stems" if number == STEMS else f'index "{name}"'
+    computed = {STEMS: "stems", QUOTED_TEXTS: "texts of ->>"}.get(number)
+    what = f"a generated column or index with {computed}" if computed else f'index "{name}"'
     message = (
         f'{what} of table "{table.name}" has an outdated format and could not be built again: {cause} '
         f'No row is lost. Mend the cause, then run REINDEX TABLE "{table.name}"'

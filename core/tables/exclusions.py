@@ -28,6 +28,7 @@ from phantomdb.core.catalog.objects import Index, Table
 from phantomdb.core.indexes.intervals.method import Intervals, Probe
 from phantomdb.core.indexes.keys import ByteRange, Row, after
 from phantomdb.core.indexes.layout import IndexLayout, compiled
+from phantomdb.core.indexes.quoted_texts import index_as_written
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
 from phantomdb.core.tables import violations
@@ -75,7 +76,7 @@ class Exclusion:
         definition = index.index
         self.number, self.is_deferrable = definition.id, definition.is_deferrable
         self.inputs = tuple(sorted(index.inputs))
-        self._parts = Intervals().parts(definition, self._layout.table)
+        self._parts = Intervals().parts(index_as_written(definition, self._layout.table), self._layout.table)
         self._evaluators = [compiled(part.expression, self._layout.positions) for part in self._parts]
         self._operators = [column.exclusion for column in definition.columns]
         self._tests = [  # each takes a pair of values

@@ -37,6 +37,7 @@ from phantomdb.core.catalog.objects import (
     Column,
     Index,
     IndexState,
+    StoredExpression,
     Table,
 )
 from phantomdb.core.indexes.keys import ID_BYTES, ByteRange, OrderedKeys, Row, picker
@@ -125,7 +126,7 @@ class TableLayout:
 
         shared = {} if other is None else other._indexes_for(table)
         self.indexes: tuple[IndexLayout, ...] = tuple(
-            shared.get(id(index)) or method_of(index, table).layout(index, table, self.positions)
+            shared.get(id(index)) or self._index_layout(index)
             for index in table.stored_indexes
             if index.state is not IndexState.DROPPING
         )
@@ -147,7 +148,7 @@ class TableLayout:
             for check in sorted(table.checks, key=lambda check: check.name)
         )
         self.generated = tuple(
-            (position, self._compiled(column.generated.bound))
+            (position, self._generated(column.generated))
             for position, column in enumerate(columns)
             if column.generated is not None
         )
@@ -171,6 +172,21 @@ class TableLayout:
                 for at, column in enumerate(columns)
             ],
         )
+
+    def _index_layout(self, index: Index) -> IndexLayout:
+        method = method_of(index, self.table)
+        if not index.has_expressions:
+            return method.layout(index, self.table, self.positions)
+        from phantomdb.core.indexes.quoted_texts import index_as_written
+
+        layout = method.layout(index_as_written(index, self.table), self.table, self.positions)
+        layout.index = index
+        return layout
+
+    def _generated(self, expression: StoredExpression) -> RowExpression:
+        from phantomdb.core.indexes.quoted_texts import as_written
+
+        return self._compiled(as_written(expression, self.table).bound)
 
     def _indexes_for(self, table: Table) -> dict[int, IndexLayout]:
         """The layouts of indexes that also hold in another definition, by the identity of the index. A partitioned

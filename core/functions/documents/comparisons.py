@@ -14,6 +14,7 @@ import operator
 import re
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
+from decimal import Decimal
 from functools import partial
 from typing import Any
 
@@ -39,6 +40,7 @@ from phantomdb.core.values import (
     TIMESTAMP,
     TIMESTAMPTZ,
     UUID_TYPE,
+    JsonNull,
     Kind,
     Type,
     array,
@@ -50,6 +52,7 @@ from phantomdb.core.values.ordering import any_key
 
 _ORDERS = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 _ADVICE = "give the field values of one type, or CAST it"
+_OF_JSON = (str, int, float, Decimal, dict, list, JsonNull)
 _DATETIMES = (TIMESTAMPTZ, TIMESTAMP, DATE)
 _OBJECT_ID = re.compile(r"[0-9a-fA-F]{24}")
 _MONTH_OR_DAY = "jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec|mon|tue|wed|thu|fri|sat|sun"
@@ -80,6 +83,15 @@ _CATEGORIES = {
 def is_only_text(text: str) -> bool:
     """Whether a quoted text has no other reading, in any session."""
     return not (_OBJECT_ID.fullmatch(text) or _possible_types(text))
+
+
+def may_be_time(text: str) -> bool:
+    """Whether a quoted text may have a reading that depends on the session's TimeZone or DateStyle."""
+    return TIMESTAMPTZ in _possible_types(text)
+
+
+def has_other_readings_in_utc(text: str) -> bool:
+    return may_be_time(text) and _readings((TEXT,), text) != _readings_in_utc((TEXT,), text)
 
 
 def _possible_types(text: str) -> list[Type]:
@@ -134,6 +146,18 @@ def _readings(types: Sequence[Type], *operands: Any) -> list[object] | None:
             return None
         for item in (operand,) if type_.element is None else operand:
             found += _readings_of(item) if type_.innermost == TEXT and isinstance(item, str) else _equal_values(item)
+    return found
+
+
+def _json_readings(types: Sequence[Type], *operands: Any) -> list[object]:
+    """The JSON values, or the elements of arrays of them, and for a string also the values that JSON lacks and writes
+    so, such as times."""
+    found: list[object] = []
+    for type_, operand in zip(types, operands, strict=True):
+        for item in (operand,) if type_.element is None else operand:
+            found.append(item)
+            if isinstance(item, str) and _ANY_BEGINNING.match(item):
+                found += _conversions(item, (Kind.DECIMAL, Kind.BOOL, Kind.JSON))
     return found
 
 
@@ -241,7 +265,7 @@ def _first_equal(value: object, *others: object) -> int:
 
 
 def _quantified(
-    test: Callable[[object, object], bool | None], is_any: bool, types: Sequence[Type]
+    test: Callable[[object, object], bool | None], is_any: bool, read: Callable[..., object], types: Sequence[Type]
 ) -> Callable[..., object]:
     """ANY or ALL. The value may be readings, and the elements of an array of texts count as quoted."""
     are_quoted = types[1].element == TEXT
@@ -250,7 +274,7 @@ def _quantified(
     def quantified(value: object, items: list[object] | None) -> bool | None:
         if items is None:
             return None
-        results = {compare(value, _readings((TEXT,), item) if are_quoted else item) for item in items}
+        results = {compare(value, read((TEXT,), item) if are_quoted else item) for item in items}
         return is_any if is_any in results else None if None in results else not is_any
 
     return quantified
@@ -290,6 +314,19 @@ for _name, _read in {"dynamic readings": _readings, "dynamic readings in UTC": _
         operation=Operation.READINGS,
         shown_as="{all}",
     )
+for _name, _type in {"dynamic readings of json": ANY, "json readings": JSON}.items():
+    _define(
+        _name,
+        (Like.ANY,),
+        array(_type),
+        _json_readings,
+        is_variadic=True,
+        is_strict=False,
+        takes_types=True,
+        operation=Operation.READINGS,
+        shown_as="{all}",
+    )
+_define("json lacks", (JSON,), BOOL, lambda value: not isinstance(value, _OF_JSON), is_leakproof=True)
 _define("dynamic promoted", (ANY,), ANY, _promoted, operation=Operation.PROMOTE)
 _define("dynamic category", (ANY,), DOUBLE, lambda value: float(_key(value)[0]), shown_as="category({0})")
 scalar("dynamic rank", (ANY,), BYTES, any_bytes, summary="the place of a value in ORDER BY", is_internal=True)
@@ -310,7 +347,10 @@ for _name, _test in _TESTS.items():
         _define(f"{_mode} array {_symbol}", _arrays, BOOL, partial(_of_arrays, _test), shown_as=_shown)
     for _word in ("any", "all"):
         _shown = f"({{0}} {_symbol} {_word.upper()} ({{1}}))"
-        _define_comparison(f"{_name} {_word}", BOOL, partial(_quantified, _test, _word == "any"), _shown)
+        _make = partial(_quantified, _test, _word == "any")
+        _define_comparison(f"{_name} {_word}", BOOL, partial(_make, _readings), _shown)
+        if _mode == "dynamic":
+            _define_comparison(f"{_name} {_word} in UTC", BOOL, partial(_make, _readings_in_utc), _shown)
 
 _OTHERS: dict[str, tuple[Type, Callable[..., object], str]] = {
     "is distinct from": (BOOL, lambda left, right: not _is_same(left, right), "({0} IS DISTINCT FROM {1})"),

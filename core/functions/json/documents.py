@@ -6,13 +6,14 @@ None that stands for null inside a document.
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Callable, Sequence
+from contextvars import ContextVar
 from decimal import Decimal
 from functools import partial
 from typing import Literal, TypeGuard, TypeVar
 
-from phantomdb.core import context
 from phantomdb.core._ext.text.json_text import keys_in_order
 from phantomdb.core._ext.values import json_operators
 from phantomdb.core.errors.statements import InvalidParameterValue, InvalidTextRepresentation, NullValueNotAllowed
@@ -27,6 +28,7 @@ _INDEX = pattern(r"[ \t\n\r\f\v]*[+-]?[0-9]+", re.ASCII)
 _CONTAINERS, _NUMBERS = (dict, list), (int, float, Decimal)
 _FEW_ELEMENTS = 8
 _INDENT = "    "
+_KEEPS_QUOTES = ContextVar("keeps_quotes", default=False)
 # "set" adds or replaces a value; "replace" only replaces; "before" and "after" insert without replacing
 Change = Literal["set", "replace", "before", "after", "delete"]
 
@@ -45,9 +47,17 @@ def _text_of(value: object) -> str | None:
         return value
     if value is None or isinstance(value, JsonNull):
         return None
-    if (text := write_json(value)).startswith('"'):  # released versions have stored these texts in indexes
-        context.warn("->> gives a time, UUID or other value that JSON lacks in double quotes; store it as a string")
-    return text
+    text = write_json(value)
+    return json.loads(text) if text.startswith('"') and not _KEEPS_QUOTES.get() else text
+
+
+def with_quotes(compute: Callable[[Sequence[T]], object], *row: T) -> object:
+    """The result of `compute` for a row, while text_of() keeps the quotes of a value that JSON lacks, as in 0.3.0."""
+    token = _KEEPS_QUOTES.set(True)
+    try:
+        return compute(row)
+    finally:
+        _KEEPS_QUOTES.reset(token)
 
 
 text_of: Callable[[object], str | None] = partial(json_operators.text_of, _text_of)

@@ -66,7 +66,7 @@ def search_candidates(
     premises, accesses = Premises(both, sources), list[Access]()
     unranked = [(one, None) for one in table.indexes if one.serves_reads and not one.is_ordered]
     for index, order in orders or unranked:
-        if (covered := premises.covered(index)) is None:
+        if (covered := premises.covered(index)) is None or _has_quotes(index, table):
             continue
         method = method_of(index, table)
         if order is not None:
@@ -101,12 +101,25 @@ def _accesses(request: Request, implies: Callable[[Index], list[plan.Expression]
     for index in table.stored_indexes:
         if not index.serves_reads or (covered := implies(index)) is None:
             continue
+        if _has_quotes(index, table):
+            from phantomdb.core.indexes.quoted_texts import quoted_access
+
+            accesses += filter(None, [quoted_access(index, request, covered)])
+            continue
         if (access := method_of(index, table).match(index, request, covered)) is not None:
             accesses.append(access)
         if request.may_skip and index.is_ordered:
             left = [condition for condition in request.conditions if condition not in covered]
             skips.append(skip_access(request, access or Access(index), index.columns, left))
     return accesses + [access for access in skips if access is not None]
+
+
+def _has_quotes(index: Index, table: Table) -> bool:
+    if table.has_unquoted_texts or not index.has_expressions:
+        return False
+    from phantomdb.core.indexes.quoted_texts import may_mislead
+
+    return may_mislead(index, table)
 
 
 def is_any_keyed(table: Table, sources: Iterable[plan.Source]) -> bool:

@@ -19,9 +19,11 @@ from uuid import UUID
 from phantomdb.core._ext.rows.row_collectors import AppendRows
 from phantomdb.core._ext.rows.row_expressions import ColumnValue, Constant, FunctionValue, RowExpression
 from phantomdb.core._ext.rows.row_operators import INNER, EachValue, FilterRows, LimitRows, NestedLoop, Operator
+from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.indexes.terms import Choice
 from phantomdb.core.plans import plan
-from phantomdb.core.values import Kind
+from phantomdb.core.values import BIGINT, Kind
+from phantomdb.core.values.field_values import MAX_FLOAT_INT
 
 if TYPE_CHECKING:
     from phantomdb.core.indexes.access import Access
@@ -73,6 +75,14 @@ def probes(
                 least, greatest = map(Constant, _ENDS[kind])
                 others = _all([key(position, None, least, False), key(position, greatest, None, False)])
                 own = [_for_each(LimitRows(others, Constant(1), None, lambda count, _: count), _all(own))]
+        if kind is Kind.FLOAT:
+            high_end = [access.high.expression] if access.low and access.high and not is_equal else []
+            if numbers := [number for one in (value, *high_end) for number in _maybe_large(one)]:
+                path = tuple(
+                    map(str, (access.index.columns if access.index else layout.table.key_parts)[position].path)
+                )
+                test = FunctionValue(partial(_require_small, path), assembly.expressions(numbers), False)
+                own.append(EachValue([test], assembly.new_slot(), repr, True))
         found += own
     return [FilterRows(probe, [Constant(False)]) for probe in found]
 
@@ -89,6 +99,30 @@ def _other_readings(kind: Kind, *texts: object) -> list[object]:
     from phantomdb.core.functions.documents.comparisons import other_readings  # a field of one type never needs it
 
     return other_readings(kind, *texts)
+
+
+def _maybe_large(value: plan.Expression) -> Iterator[plan.Expression]:
+    """The floats, or arrays of them, that may be rounded integers."""
+    if isinstance(value, Choice):
+        for item in value.items:
+            yield from _maybe_large(item)
+    elif isinstance(value, plan.Cast):
+        yield from (value,) if value.argument.type.innermost == BIGINT else ()
+    elif isinstance(value, plan.Literal) and _is_large(value.value):
+        yield value
+
+
+def _is_large(value: object) -> bool:
+    if isinstance(value, list | tuple):
+        return any(map(_is_large, value))
+    return isinstance(value, float) and MAX_FLOAT_INT <= abs(value) <= 2**63
+
+
+def _require_small(path: tuple[str, ...], *numbers: object) -> list[object]:
+    """Raises FieldMismatch for a float that stands for several integers, whose keys are not its own."""
+    if _is_large(numbers):
+        raise FieldMismatch(path)
+    return []
 
 
 def _quoted(value: plan.Expression) -> Iterator[plan.Expression]:

@@ -193,7 +193,7 @@ class RowSource:
             if self.compiler.as_of is not None:
                 raise GraphQLError(f"{self.entity.name} is a view, which only an admin can read with asOf")
             return plan.ViewScan(relation.id, tuple(plan.ScanColumn(item.column, item.stored + 1) for item in columns))
-        schema, query = self.compiler.schema, relation.query
+        schema, query = self.compiler.schema, relation.query_to_run()
         if schema.catalog.has_roles:
             from phantomdb.core.access.guard import guard_for_views, is_of_roles
 

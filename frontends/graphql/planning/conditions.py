@@ -19,6 +19,7 @@ from graphql import GraphQLError
 from msgspec import Struct
 from msgspec.structs import replace
 
+from phantomdb.core.functions.documents.comparisons import is_only_text
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
 from phantomdb.core.values import ANY, BOOL, JSON, JSON_TEXT, TEXT, Kind, Type, array, with_documents
@@ -65,7 +66,30 @@ def operand_beside(builder: Builder, value: Expression, operand: Expression) -> 
 
 
 def _compare(symbol: str) -> Callable[[Builder, Expression, Expression], Expression]:
-    return lambda builder, value, other: builder.compare(symbol, value, operand_beside(builder, value, other))
+    def build(builder: Builder, value: Expression, other: Expression) -> Expression:
+        if symbol in ("=", "<>") and _has_readings(value, other):
+            return _among_readings("= any" if symbol == "=" else "<> all", value, other)
+        return builder.compare(symbol, value, operand_beside(builder, value, other))
+
+    return build
+
+
+def _has_readings(value: Expression, operand: Expression) -> bool:
+    """Whether a JSON operand may be a string that stands for a time, a UUID or the like in a document."""
+    if operand.type.innermost != JSON or value.type not in (ANY, JSON):
+        return False
+    if isinstance(value, plan.Column) and value.type == JSON:  # a whole column of a table
+        return False
+    if isinstance(operand, plan.Literal) and operand.type == JSON:
+        return isinstance(operand.value, str) and not is_only_text(operand.value)
+    return True
+
+
+def _among_readings(name: str, value: Expression, *operands: Expression) -> Expression:
+    readings = plan.Call(
+        array(value.type), "dynamic readings of json" if value.type == ANY else "json readings", operands
+    )
+    return plan.Call(BOOL, name, (value, readings))
 
 
 def has_key(builder: Builder, value: Expression, key: object, type_: Type) -> Expression:
@@ -82,8 +106,12 @@ def _in(builder: Builder, value: Expression, items: Expression) -> Expression:
         element = items.type.element
         assert element is not None
         listed = [operand_beside(builder, value, value_of(builder, item, element)) for item in items.value]
+        if any(_has_readings(value, item) for item in listed):
+            return _among_readings("= any", value, *listed)
         one, *others = builder.unify([value, *listed], "in")
         return plan.Call(BOOL, "in", (one, *others))
+    if _has_readings(value, items):
+        return _among_readings("= any", value, items)
     return builder.call("= any", [value, items])
 
 
@@ -119,6 +147,7 @@ _ORDER = {
     "gt": Operator("value", "Greater.", _compare(">")),
     "gte": Operator("value", "Greater or equal.", _compare(">=")),
 }
+_SYMBOLS = {"lt": "<", "lte": "<=", "gt": ">", "gte": ">="}
 _ARRAY = {
     "has": Operator("one", "Contains this element.", lambda builder, value, one: builder.call("= any", [one, value])),
     "hasAll": Operator("value", "Contains all of these elements.", _call("@>")),
@@ -153,13 +182,18 @@ _TEXT = {
 }
 
 
-def _of_one_type(operator: Operator) -> Operator:
+def _of_one_type(operator: Operator, symbol: str) -> Operator:
     """A comparison of JSON values of one type: 5 is not less than "a", although it sorts before "a"."""
 
     def build(builder: Builder, value: Expression, other: Expression) -> Expression:
         one, two = (builder.call("jsonb_typeof", [item]) for item in (value, other))
         shown = plan.Cast(JSON, value)  # not the field itself, whose dates are no strings
-        return builder.case([(builder.compare("=", one, two), operator.build(builder, shown, other))], None)
+        test = operator.build(builder, shown, other)
+        if not isinstance(other, plan.Literal) or isinstance(other.value, str):  # a time counts as a string, too
+            readings = plan.Call(array(ANY), "dynamic readings of json", (other,))
+            converted = plan.Call(BOOL, f"dynamic {symbol}", (plan.Cast(ANY, shown), readings))
+            test = builder.case([(plan.Call(BOOL, "json lacks", (shown,)), converted)], test)
+        return builder.case([(builder.compare("=", one, two), test)], None)
 
     return replace(operator, build=build)
 
@@ -186,7 +220,7 @@ AT = "at"  # for a JSON value: conditions on the value at a path in it
 PATH_OPERATORS = {
     **_EQUALITY,
     **_LISTS,
-    **{name: _of_one_type(operator) for name, operator in _ORDER.items()},
+    **{name: _of_one_type(operator, _SYMBOLS[name]) for name, operator in _ORDER.items()},
     **{name: operator for name, operator in _TEXT.items() if name != "contains"},
 }
 

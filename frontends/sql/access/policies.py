@@ -120,4 +120,6 @@ def _with_clauses(
 
 
 def _condition(ddl: DdlContext, table: Table, node: pg.Node, word: str) -> StoredExpression:
-    return bind_condition(ddl.names, table, Written.in_parentheses_after(ddl.statement, node, word))
+    condition = bind_condition(ddl.names, table, Written.in_parentheses_after(ddl.statement, node, word))
+    ddl.warn_of_quoted_times(condition.bound)
+    return condition

@@ -343,15 +343,16 @@ class FromBinder:
         """Returns the query of a view for a statement that does not pass the guard: a role's view still reads only what
         that role may."""
         names = self.queries.names
+        query = view.query if names.runs_as is None else view.query_to_run()  # a definition stores it as it is
         if not names.catalog.has_roles or view.partition is not None:
-            return view.query
+            return query
         if names.runs_as is None:
             return read_through(view, view.query) if view.owned_by else view.query
         from phantomdb.core.access.guard import guard_for_views, is_of_roles
 
         if is_of_roles(view):
             return guard_for_views(names.catalog, names.runs_as).query_of(view)
-        return view.query
+        return query
 
     def _sequence(self, sequence: SequenceObject, alias: str) -> FromItem:
         """Returns the state of a sequence, as one row."""

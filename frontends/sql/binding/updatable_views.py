@@ -93,7 +93,8 @@ class UpdatableView(Struct, frozen=True):
 def updatable(catalog: Catalog, view: View, position: int | None = None) -> UpdatableView:
     """Returns the view with its table. Raises ViewNotUpdatable if the view does not show the rows of one table."""
     # the columns of its subqueries must not be taken for those of the statement, or for stored ones
-    query = renumbered(transform(view.query, with_cast_hidden), plan.extra_column, lambda: plan.extra_column(BOOL).id)
+    query = transform(view.query_to_run(), with_cast_hidden)
+    query = renumbered(query, plan.extra_column, lambda: plan.extra_column(BOOL).id)
     shown = shown_rows(replace(view, query=query), position)
     return UpdatableView(view, catalog.table(shown.scan.table), *shown, catalog)
 

@@ -100,7 +100,7 @@ def bind_refresh(ddl: DdlContext, node: pg.RefreshMatViewStmt) -> None:
             )
             view = again if again is not None and is_same else view
     builder = Builder()
-    source = view.query
+    source = view.query_to_run()
     if "skipData" not in node and catalog.has_roles:
         guard = guard_for_views(catalog, table.owned_by or Role.ADMIN)
         source = guard.query_of(replace(view, owned_by=table.owned_by))

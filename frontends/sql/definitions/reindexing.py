@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
+from phantomdb.core import context
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import parts as parts_of
 from phantomdb.core.catalog.objects import Index, Table
@@ -16,6 +17,7 @@ from phantomdb.core.indexes.formats import outdated, rebuilt
 from phantomdb.core.indexes.registry import method_of
 from phantomdb.core.plans import plan
 from phantomdb.core.query.notices import warning
+from phantomdb.core.storage.limits import FORMAT_VERSION
 from phantomdb.frontends.sql.definitions.alterations import find, find_index
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName
 from phantomdb.frontends.sql.definitions.steps import DdlContext
@@ -48,10 +50,12 @@ def bind_reindex(ddl: DdlContext, node: pg.ReindexStmt) -> None:
     elif ddl.rights is not None:
         ddl.require_owner(ddl.names.schema(node["name"]) if is_schema else ddl.names.database)
         tables = list(filter(ddl.rights.owns, tables))
+    caller = context.caller()
+    allowed_format = FORMAT_VERSION if caller is None else caller[0].engine.store.allowed_format()
     steps = [
         partial(rebuilt, table_id=table.id, number=key)
         for table in tables
-        for key in outdated(table)
+        for key in outdated(table, allowed_format)
         if number in (None, key)
     ]
     steps += [

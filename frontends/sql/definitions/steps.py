@@ -21,6 +21,8 @@ from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Owned, Table
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import InsufficientPrivilege
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import DYNAMIC, facts
+from phantomdb.core.query.notices import warning
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.names import Names
 
@@ -91,6 +93,14 @@ class DdlContext:
         self.queries, self.statement, self.names = queries, statement, queries.names
         self.definition = Definition(tag)
         self.rights = self.names.rights  # of a role of CREATE ROLE
+
+    def warn_of_quoted_times(self, definition: plan.Node | plan.Expression) -> None:
+        """Warns if a new view or policy will read a time otherwise than this session does."""
+        if facts(definition).traits & DYNAMIC:
+            from phantomdb.core.plans.dynamic_comparisons import utc_warnings
+
+            for text in utc_warnings(definition):
+                self.notice(warning(text))
 
     def require_owner(self, item: Owned) -> None:
         """Raises InsufficientPrivilege unless the session owns the object that the statement names. The session itself

@@ -134,7 +134,7 @@ class Member:
         self._had_leader_at = time.monotonic()
         self._led_term = -1  # the last term of consensus in which this node led
         self._resumed: Term | None = None  # the last term whose upkeep has begun
-        self._rebuilt: Term | None = None  # ... in which outdated indexes were looked for
+        self._rebuilt: tuple[Term | None, int] = None, 0  # ... and the format in which outdated indexes were looked for
         works = {
             "members": self._tend,
             "health": self.health.watch,
@@ -478,8 +478,9 @@ class Member:
             return
         is_new, self._resumed = term is not self._resumed, term
         has_lost, self._has_lost_follower = self._has_lost_follower, False
-        if term is not self._rebuilt and self._allowed_format() >= FORMAT_OF_TYPES:
-            self._rebuilt = term
+        allowed = self._allowed_format()
+        if (term is not self._rebuilt[0] or allowed > self._rebuilt[1]) and allowed >= FORMAT_OF_TYPES:
+            self._rebuilt = term, allowed
             threading.Thread(target=_rebuild_outdated, args=(database,), name="phantomdb-rebuild", daemon=True).start()
         if needs_upkeep(database.store.engine):
             upkeep = database.queries.upkeep  # its thread begins

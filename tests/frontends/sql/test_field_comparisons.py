@@ -235,13 +235,32 @@ def test_a_range_of_an_index_has_the_integers_next_to_a_large_float(db: phantomd
     assert numbers.count_documents({"v": {"$lte": 2**61}}) == 2
 
 
-def test_the_text_of_a_time_in_a_document_warns_of_its_quotes(db: phantomdb.Database) -> None:
-    with db.session() as session:
-        session.sql("CREATE TABLE t AS SELECT ?::jsonb ->> 'at'", [{"at": date(2024, 1, 5)}])
-        assert ["double quotes" in notice for notice in session.notices] == [True]
-
-
 def test_an_update_keeps_the_ints_of_a_field_that_also_has_floats(db: phantomdb.Database) -> None:
     db.collection("c").insert_many([{"_id": 1, "n": 1}, {"_id": 2, "n": 2.0}])
     db.sql("UPDATE c SET n = n * 2 + 1, old = n, half = n * 0.5")
     assert repr([list(one.values())[1:] for one in db.collection("c").find()]) == "[[3, 1, 0.5], [5.0, 2.0, 1.0]]"
+
+
+def test_an_index_tells_a_large_integer_from_its_float(db: phantomdb.Database) -> None:
+    numbers = db.collection("numbers")
+    numbers.insert_many([{"_id": key, "v": v} for key, v in enumerate([2**53, 2**53 + 1, 1.5, float(2**61)])])
+    numbers.create_index("v")
+    assert db.sql("SELECT _id FROM numbers WHERE v = ?", [2**53 + 1]).fetchall() == [(1,)]
+    assert db.sql(f"SELECT _id FROM numbers WHERE v IN (0, {2**53 + 1})").fetchall() == [(1,)]
+    assert [one["_id"] for one in numbers.find({"v": 2**61})] == [3]
+
+
+@pytest.mark.parametrize("bound", ["'2024-01-15 03:00'", "ANY ('{2024-01-15 03:00}')"])
+def test_no_reader_moves_the_time_of_a_view(db: phantomdb.Database, bound: str) -> None:
+    db.collection("mail").insert_many([{"_id": hour, "at": datetime(2024, 1, 15, hour)} for hour in (0, 5)])
+    db.sql(f"""
+        CREATE VIEW late AS SELECT _id FROM mail WHERE at >= {bound}; CREATE VIEW above AS TABLE late;
+        CREATE ROLE guest; GRANT ALL ON late, above TO guest""")
+    with db.session() as session:
+        session.sql("SET TimeZone = 'Asia/Tokyo'")
+        session.sql(f"CREATE VIEW other AS SELECT _id FROM mail WHERE at >= {bound}")
+        assert ["in UTC" in notice for notice in session.notices] == [True]
+        for role in ("NONE", "guest"):
+            session.sql(f"SET ROLE {role}")
+            assert session.sql("TABLE late UNION ALL TABLE above").fetchall() == [(5,), (5,)]
+        assert session.sql("DELETE FROM late RETURNING _id").fetchall() == [(5,)]
