@@ -29,6 +29,8 @@ RANGE_TOOLS := httpx hypothesis msgpack psycopg psycopg-binary pytest pytest-xdi
 MEMORY = $(shell findmnt -bno AVAIL,OPTIONS /dev/shm 2>/dev/null | awk '$$1 > 4e9 && !/noexec/ { print "/dev/shm"; exit }')
 IN_MEMORY = TMPDIR="$(or $(TMPDIR),$(MEMORY),/tmp)"
 JOBS ?= logical
+# Slow tests often wait, for elections and time-outs.
+test-slow: JOBS = $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
 # Random cases are the same in every run. A test that takes ten minutes hangs: it fails, with the stacks of its threads.
 PYTEST = $(IN_MEMORY) HYPOTHESIS_PROFILE=ci $(BIN)/pytest -q -n $(JOBS) --dist worksteal --durations=10 \
   -o faulthandler_timeout=600 -o faulthandler_exit_on_timeout=true

@@ -21,10 +21,8 @@ CORRECTED = {
 }
 
 
-@pytest.mark.long
-@pytest.mark.parametrize(
-    "folder", ["client", *(pytest.param(name, marks=pytest.mark.sample) for name in ("dbapi", "sqlalchemy"))]
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("folder", [pytest.param("client", marks=pytest.mark.long), "dbapi", "sqlalchemy"])
 def test_the_tests_of_the_last_release_pass(folder: str, tmp_path: Path) -> None:
     release = tmp_path / NEWEST
     unpack(NEWEST, release, "tests", "docs", "clients", "README.md", "pyproject.toml")

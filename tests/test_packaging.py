@@ -152,8 +152,7 @@ def modules() -> set[str]:
     }
 
 
-@pytest.mark.long
-@pytest.mark.sample
+@pytest.mark.slow
 def test_wheel_holds_each_module_once(wheel: Path) -> None:
     names = [name for name in zipfile.ZipFile(wheel).namelist() if ".dist-info/" not in name]
     assert {name.split("/")[0] for name in names} <= {"__future__", "phantomdb"}
@@ -169,6 +168,7 @@ def test_wheel_holds_each_module_once(wheel: Path) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.needs("installation")
 def test_sdist_compiles(sdist: Path, wheel: Path, tmp_path: Path) -> None:
     """With nothing from elsewhere."""
     (tmp_path / "wheel").mkdir()
@@ -176,8 +176,7 @@ def test_sdist_compiles(sdist: Path, wheel: Path, tmp_path: Path) -> None:
     assert set(zipfile.ZipFile(made).namelist()) == set(zipfile.ZipFile(wheel).namelist())
 
 
-@pytest.mark.long
-@pytest.mark.sample
+@pytest.mark.slow
 def test_sdist_holds_sources_once(sdist: Path) -> None:
     with tarfile.open(sdist) as archive:
         members = archive.getmembers()
@@ -202,8 +201,7 @@ def test_sdist_holds_sources_once(sdist: Path) -> None:
         assert names.count(needed) == 1, needed
 
 
-@pytest.mark.long
-@pytest.mark.sample
+@pytest.mark.slow
 def test_wheel_installs_and_works_elsewhere(wheel: Path, tmp_path: Path) -> None:
     home = tmp_path / "environment"
     venv.create(home, with_pip=True)

@@ -105,8 +105,7 @@ async def awaited() -> None:
 """
 
 
-@pytest.mark.long  # without its cache, mypy reads the whole package
-@pytest.mark.sample
+@pytest.mark.slow  # without its cache, mypy reads the whole package
 def test_mypy_finds_the_typos_and_nothing_else(tmp_path: Path) -> None:
     program = tmp_path / "program.py"
     program.write_text(PROGRAM, "utf-8")

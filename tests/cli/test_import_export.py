@@ -597,7 +597,6 @@ def peak_mib(*arguments: str | Path) -> int:
 
 
 @pytest.mark.long
-@pytest.mark.sample
 def test_import_and_export_of_many_rows_take_bounded_memory(tmp_path: Path) -> None:
     """And more rows take hardly more, with budgets of 48 MiB: neither way holds the rows."""
     peaks, sizes = [], []

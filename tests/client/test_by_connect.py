@@ -21,7 +21,7 @@ FILES = {
     "frontends/sql/test_parameters.py": "",
 }
 
-pytestmark = [pytest.mark.long, pytest.mark.sample]
+pytestmark = pytest.mark.long
 
 
 @pytest.mark.parametrize("name", FILES)

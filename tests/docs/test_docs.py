@@ -203,8 +203,7 @@ def test_types_are_read_as_their_page_says() -> None:
     assert len(said) > 20 and read == said
 
 
-@pytest.mark.long
-@pytest.mark.sample
+@pytest.mark.slow
 def test_the_demo_passes_its_own_checks(tmp_path: Path) -> None:
     """Without a terminal; each line it prints with a tick is a check of its own."""
     plot = tmp_path / "plot.png"

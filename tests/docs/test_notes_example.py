@@ -19,7 +19,7 @@ from tests.support.paths import ROOT
 from tests.support.server.console import Browser
 from tests.support.waiting import PATIENCE_S
 
-pytestmark = [pytest.mark.long, pytest.mark.sample, pytest.mark.variants("sharded")]
+pytestmark = [pytest.mark.long, pytest.mark.variants("sharded")]
 FOLDER = ROOT / "docs" / "examples" / "notes"
 
 

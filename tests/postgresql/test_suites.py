@@ -34,7 +34,7 @@ def runner(tests: Path) -> Iterator[Runner]:
         yield made
 
 
-@pytest.mark.long
+@pytest.mark.slow
 @pytest.mark.parametrize("name", KNOWN)
 def test_nothing_differs_but_what_is_listed(tests: Path, runner: Runner, name: str) -> None:
     path, listed = sources.path_of(tests, name), KNOWN[name]

@@ -173,10 +173,10 @@ def test_both_executors_agree_on_a_sample_of_each_function(executors: Executors,
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("part", range(4 * PARTS))
-def test_both_executors_agree_on_all_types_of_each_function(executors: Executors, part: int) -> None:
+@pytest.mark.seeds(4 * PARTS)
+def test_both_executors_agree_on_all_types_of_each_function(executors: Executors, seed: int) -> None:
     everything = [signature for choices in SIGNATURES.values() for signature in choices]
-    _require_agreement(executors, everything[part :: 4 * PARTS], seed=random.randrange(10**6), count=24)
+    _require_agreement(executors, everything[seed % (4 * PARTS) :: 4 * PARTS], seed=seed, count=24)
 
 
 # Numerics change their scale on the way, so these combine several steps.

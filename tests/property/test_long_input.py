@@ -279,11 +279,11 @@ def test_long_and_malformed_input_gets_an_answer_or_a_coded_error_in_time(monkey
                     sweep.try_operator(name, keys)
 
         before = signal.signal(signal.SIGVTALRM, sweep.on_timer)
+        gc.collect()
         gc.freeze()  # collecting what earlier tests have left would count for some call
         try:
             sql.session.run(run)
         finally:
-            gc.unfreeze()
             signal.signal(signal.SIGVTALRM, before)
     assert not sweep.faults, "\n".join(f"{name}: {fault}" for name, fault in sweep.faults.items())
     assert sweep.called == {overload.name for overload in overloads}

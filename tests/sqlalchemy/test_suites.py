@@ -141,7 +141,6 @@ def sqlalchemy(packages: Path, *tests: str, driver: str = "phantomdb") -> int:
     return run_of_sqlalchemy(next(packages.glob("sqlalchemy-*")), list(tests), driver, "requirements:Requirements")
 
 
-@pytest.mark.sample
 def test_a_sample_of_sqlalchemys_suite_passes(packages: Path) -> None:
     assert (
         sqlalchemy(
@@ -170,7 +169,6 @@ def test_sqlalchemys_asyncio_suite_passes(packages: Path) -> None:
     assert sqlalchemy(packages, "test/ext/asyncio", driver="phantomdb+asyncio") > 100
 
 
-@pytest.mark.sample
 def test_a_sample_of_alembics_suite_passes(packages: Path) -> None:
     assert run_of_sqlalchemy(next(packages.glob("alembic-*")), ["tests/test_postgresql.py"]) > 100
 
@@ -179,7 +177,6 @@ def test_alembics_suite_passes(packages: Path) -> None:
     assert run_of_sqlalchemy(next(packages.glob("alembic-*")), ["tests"]) > 600
 
 
-@pytest.mark.sample
 def test_the_sql_suite_of_pandas_passes(tmp_path: Path) -> None:
     """But for the tests that read a file which the package does not have."""
     import pandas

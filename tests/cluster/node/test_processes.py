@@ -278,7 +278,6 @@ class Clients:
 
 
 @pytest.mark.long
-@pytest.mark.sample
 @pytest.mark.parametrize("seed", range(3))
 def test_registers_stay_linearizable_while_nodes_are_killed_stopped_and_cut_off(cluster: Cluster, seed: int) -> None:
     random, clients = Random(seed), Clients(cluster, seed)

@@ -115,7 +115,6 @@ def cluster(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[tuple[li
 
 
 @pytest.mark.long
-@pytest.mark.sample
 def test_writes_take_effect_once_through_a_transfer_a_silence_and_a_kill(cluster: tuple[list[Server], str]) -> None:
     (servers, url), counts, is_over = cluster, [0] * 4, threading.Event()
 

@@ -67,9 +67,7 @@ def under_faults(folder: Path, seed: int, rounds: int, is_ipv6: bool) -> None:
     assert len(leaders) == len({*leaders}) > 5
 
 
-@pytest.mark.parametrize(
-    ("seed", "rounds", "is_ipv6"), [pytest.param(0, 1, False, marks=pytest.mark.sample), (1, 4, False), (2, 4, True)]
-)
+@pytest.mark.parametrize(("seed", "rounds", "is_ipv6"), [(0, 1, False), (1, 4, False), (2, 4, True)])
 def test_every_isolation_level_keeps_its_promises(tmp_path: Path, seed: int, rounds: int, is_ipv6: bool) -> None:
     inside(under_faults, tmp_path, seed, rounds, is_ipv6)
 
@@ -96,7 +94,7 @@ def large_and_slow(folder: Path, megabytes: int) -> None:
     assert network.status()["term"] == term, network.role_changes()
 
 
-@pytest.mark.parametrize("megabytes", [pytest.param(4, marks=pytest.mark.sample), 32])
+@pytest.mark.parametrize("megabytes", [4, 32])
 def test_a_large_commit_passes_slow_links_and_deposes_nobody(tmp_path: Path, megabytes: int) -> None:
     """The larger one takes longer than a commit waits without progress."""
     inside(large_and_slow, tmp_path, megabytes)
@@ -117,6 +115,5 @@ def on_ipv6(folder: Path) -> None:
         assert db.sql("SELECT id FROM t3").fetchall() == [(1,)]
 
 
-@pytest.mark.sample
 def test_an_ipv6_cluster_shows_its_addresses_forwards_requests_and_fails_over(tmp_path: Path) -> None:
     inside(on_ipv6, tmp_path)

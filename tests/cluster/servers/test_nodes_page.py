@@ -30,7 +30,6 @@ def browser(tmp_path: Path) -> Iterator[Browser]:
 
 
 @pytest.mark.long
-@pytest.mark.sample
 def test_the_nodes_page_transfers_leadership_on_a_click(browser: Browser) -> None:
     browser.open("/#/nodes")
     browser.wait("nodes", lambda: "Survives the failure of 1 node." in browser.text())

@@ -183,7 +183,6 @@ def test_many_centres_among_duplicates_and_extremes_give_the_rows_of_a_sort(db: 
 
 
 @pytest.mark.long
-@pytest.mark.sample
 def test_new_topics_are_found_under_a_filter_that_excludes_the_nearest(db: phantomdb.Database) -> None:
     """Most rows are under the single centre of a small table, and the others in a set that has not seen their like."""
     random_ = np.random.default_rng(3)

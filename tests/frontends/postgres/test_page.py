@@ -24,7 +24,6 @@ COMMANDS = {
 
 @pytest.mark.long
 @pytest.mark.needs("node")
-@pytest.mark.sample
 def test_the_example_of_each_client_runs(db: phantomdb.Database, port: int, programs: Path, tmp_path: Path) -> None:
     subprocess.run(
         ["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", tmp_path, "pg@8"], check=True, timeout=600

@@ -137,7 +137,6 @@ def url(driver: str) -> str:
     return f"--dburi=postgresql+{driver}://postgres@127.0.0.1:PORT/main"
 
 
-@pytest.mark.sample
 def test_a_sample_of_asyncpgs_suite_passes(run: Run) -> None:
     assert run("asyncpg", *files("cache_invalidation", "codecs", "cursor", "transaction", "utils")) > 40
 
@@ -146,7 +145,6 @@ def test_asyncpgs_suite_passes(run: Run) -> None:
     assert run("asyncpg", *OF_ASYNCPG) > 263
 
 
-@pytest.mark.sample
 def test_a_sample_of_psycopg2s_suite_passes(run: Run) -> None:
     assert run("psycopg2", *files("dates", "fast_executemany", "quote", "types_basic", "with")) > 120
 
@@ -155,7 +153,6 @@ def test_psycopg2s_suite_passes(run: Run) -> None:
     assert run("psycopg2", "tests") > 642
 
 
-@pytest.mark.sample
 def test_a_sample_of_sqlalchemys_suite_passes(run: Run) -> None:
     assert (
         run(

@@ -202,7 +202,6 @@ def test_storage_that_is_silent_does_not_keep_a_server_alive(tmp_path: Path, mon
 
 
 @pytest.mark.long
-@pytest.mark.sample
 def test_the_console_shows_the_backups(tmp_path: Path) -> None:
     with served(TABLE, backup_to=str(tmp_path / "b")) as client:
         browser = Browser(str(client.base_url).rstrip("/"), tmp_path / "chromium")

@@ -51,7 +51,6 @@ def test_only_an_admin_lists_keys_and_takes_roles(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.sample
 def test_the_activity_page_cancels_a_statement(client: Client, tmp_path: Path) -> None:
     browser = Browser(str(client.base_url).rstrip("/"), tmp_path / "profile")
 

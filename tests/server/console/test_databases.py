@@ -45,7 +45,6 @@ def choose(browser: Browser, database: str) -> None:
     browser.wait("link", lambda: database in browser.run("return document.getElementById('to-graphiql').href"))
 
 
-@pytest.mark.sample
 @pytest.mark.parametrize(
     ("database", "schema", "name"), [("trial", "public", "offer"), ("main", "old", "offer"), ("trial", "old", "item")]
 )

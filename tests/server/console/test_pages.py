@@ -96,8 +96,7 @@ def browser(client: Client, tmp_path_factory: pytest.TempPathFactory) -> Iterato
     found.driver.quit()
 
 
-@pytest.mark.long
-@pytest.mark.sample
+@pytest.mark.slow
 def test_a_query_is_run_and_charted_by_keyboard_alone(browser: Browser) -> None:
     ready(browser).query("SELECT carrier, count(*) FROM flight WHERE id < 100 GROUP BY 1 ORDER BY 1")
     browser.wait("answer", lambda: browser.cells() == [["AA", "33"], ["DL", "33"], ["UA", "33"]])
@@ -110,8 +109,7 @@ def test_a_query_is_run_and_charted_by_keyboard_alone(browser: Browser) -> None:
     assert browser.wait("chart", lambda: browser.run(shown)) == "Bars by carrier, 3 places: count from 33 to 33"
 
 
-@pytest.mark.long
-@pytest.mark.sample
+@pytest.mark.slow
 def test_without_libraries_queries_run_from_a_plain_field(browser: Browser, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(console, "VENDOR", console.STATIC / "missing")
     browser.open()
@@ -129,8 +127,7 @@ def test_without_libraries_queries_run_from_a_plain_field(browser: Browser, monk
     assert not browser.run("return performance.getEntriesByType('resource').some(({name}) => name.includes('vendor'))")
 
 
-@pytest.mark.long
-@pytest.mark.sample
+@pytest.mark.slow
 def test_an_error_is_marked_where_it_is(browser: Browser) -> None:
     ready(browser).query("SELECT '🦊', name\nFROM airline WHERE nam = 'x'")
     browser.wait("error", lambda: 'column "nam" does not exist' in browser.text())
@@ -138,8 +135,7 @@ def test_an_error_is_marked_where_it_is(browser: Browser) -> None:
     assert browser.run(f"return {marked}.map(mark => mark.textContent)") == ["nam"]
 
 
-@pytest.mark.long
-@pytest.mark.sample
+@pytest.mark.slow
 def test_the_plan_button_shows_the_plan_as_a_tree(browser: Browser) -> None:
     ready(browser).press(
         "SELECT a.name FROM flight JOIN airline a USING (carrier) WHERE id < 9", browser.keys.ESCAPE, browser.keys.TAB
@@ -155,8 +151,7 @@ def test_the_plan_button_shows_the_plan_as_a_tree(browser: Browser) -> None:
     assert any("Scan on airline" in text for _, text in nodes)
 
 
-@pytest.mark.long
-@pytest.mark.sample
+@pytest.mark.slow
 def test_names_are_completed(browser: Browser) -> None:
     """The editor asks for completions once after typing, and on a busy machine may get none, so this types again."""
     ready(browser)
@@ -172,8 +167,7 @@ def test_names_are_completed(browser: Browser) -> None:
     browser.wait("completion", is_completed)
 
 
-@pytest.mark.long
-@pytest.mark.sample
+@pytest.mark.slow
 def test_rows_are_read_page_by_page_and_changed_in_place(browser: Browser, client: Client) -> None:
     ready(browser, "/#/data/main/public/flight")
     browser.wait("rows", lambda: len(browser.cells()) == 100)
@@ -211,8 +205,7 @@ def test_rows_are_read_page_by_page_and_changed_in_place(browser: Browser, clien
     browser.wait("airline", lambda: browser.cells() == [["DL", "Delta"]])
 
 
-@pytest.mark.long
-@pytest.mark.sample
+@pytest.mark.slow
 def test_changes_are_seen_as_they_happen(browser: Browser, client: Client) -> None:
     ready(browser, "/#/data/main/public/airline")
     browser.wait("subscription", lambda: browser.run("return document.querySelector('.live').ariaPressed") == "true")
@@ -228,8 +221,7 @@ def test_changes_are_seen_as_they_happen(browser: Browser, client: Client) -> No
     client.sql("UPDATE airline SET name = 'Delta' WHERE carrier = 'DL'")
 
 
-@pytest.mark.long
-@pytest.mark.sample
+@pytest.mark.slow
 def test_documents_are_shown_and_edited(browser: Browser, client: Client) -> None:
     client.post(
         "/collections/city/insert_many",
@@ -261,8 +253,7 @@ def test_documents_are_shown_and_edited(browser: Browser, client: Client) -> Non
     assert found[0]["name"] == "Neu-Ulm" and found[1] == {"_id": 2, "name": "Köln", "big": 2**60 + 1}
 
 
-@pytest.mark.long
-@pytest.mark.sample
+@pytest.mark.slow
 def test_dates_of_documents_are_written_as_in_mongodbs_shell(browser: Browser) -> None:
     ready(browser)
     given = ['ISODate("2020-01-01")', 'new Date("2020-01-01T01:02")', 'ISODate("2020-01-01T00:00:00+02:00")', "Date(5)"]
@@ -279,8 +270,7 @@ def test_dates_of_documents_are_written_as_in_mongodbs_shell(browser: Browser) -
     ]
 
 
-@pytest.mark.long
-@pytest.mark.sample
+@pytest.mark.slow
 def test_calls_of_mongodbs_shell_are_translated(browser: Browser) -> None:
     ready(browser)
     given = [
@@ -304,8 +294,7 @@ def test_calls_of_mongodbs_shell_are_translated(browser: Browser) -> None:
     ]
 
 
-@pytest.mark.long
-@pytest.mark.sample
+@pytest.mark.slow
 def test_an_edit_conflict_shows_both_versions(browser: Browser, client: Client) -> None:
     """Both versions are there to see, and the next try is for the new one."""
 
@@ -344,8 +333,7 @@ def test_an_edit_conflict_shows_both_versions(browser: Browser, client: Client) 
     browser.wait("refusal", lambda: "Somebody else has removed it" in browser.text())
 
 
-@pytest.mark.long
-@pytest.mark.sample
+@pytest.mark.slow
 def test_arrays_are_changed_as_json(browser: Browser, client: Client) -> None:
     client.sql("CREATE TABLE tag (id integer PRIMARY KEY, names text[])")
     client.sql("INSERT INTO tag VALUES (1, ARRAY['a', NULL])")
@@ -355,8 +343,7 @@ def test_arrays_are_changed_as_json(browser: Browser, client: Client) -> None:
     browser.wait("changed row", lambda: client.rows("SELECT names FROM tag") == [[['b"', None, "c"]]])
 
 
-@pytest.mark.long
-@pytest.mark.sample
+@pytest.mark.slow
 def test_graphql_queries_and_subscriptions_run_in_the_page(browser: Browser, client: Client) -> None:
     ready(browser)
     browser.run("document.querySelector('[value=graphql]').click()")
@@ -369,8 +356,7 @@ def test_graphql_queries_and_subscriptions_run_in_the_page(browser: Browser, cli
     client.sql("DELETE FROM airline WHERE carrier = 'ZZ'")
 
 
-@pytest.mark.long
-@pytest.mark.sample
+@pytest.mark.slow
 def test_html_in_names_and_values_is_shown_as_text(browser: Browser) -> None:
     ready(browser)
     browser.run("[...document.querySelectorAll('#catalog a')].find(link => link.textContent.includes('img')).click()")
@@ -386,8 +372,7 @@ def test_html_in_names_and_values_is_shown_as_text(browser: Browser) -> None:
     assert browser.run("return [document.images.length, document.title]") == [1, "Query · PhantomDB"]
 
 
-@pytest.mark.long
-@pytest.mark.sample
+@pytest.mark.slow
 @pytest.mark.parametrize(("width", "is_dark"), [(1280, False), (320, True)])
 def test_the_console_is_accessible_and_loads_nothing_foreign(
     client: Client, tmp_path: Path, width: int, is_dark: bool
@@ -434,8 +419,7 @@ def test_the_console_is_accessible_and_loads_nothing_foreign(
         browser.driver.quit()
 
 
-@pytest.mark.long
-@pytest.mark.sample
+@pytest.mark.slow
 def test_graphiql_works_under_its_policy(browser: Browser) -> None:
     browser.open("/graphiql")
     browser.wait("editor", lambda: browser.run("return document.querySelector('.graphiql-editor .CodeMirror')"))

@@ -9,7 +9,7 @@ import pytest
 from tests.support.server.console import BAD, SETUP, Browser, click, ready
 from tests.support.server.served import Client, served
 
-pytestmark = [pytest.mark.long, pytest.mark.sample]
+pytestmark = pytest.mark.long
 NOTES = f"""
 CREATE EXTENSION vector;
 CREATE TABLE note (id integer PRIMARY KEY, body text, "{BAD}" text, embedding vector(100));

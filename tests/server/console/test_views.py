@@ -15,7 +15,7 @@ import phantomdb
 from tests.support.server.console import SETUP, Browser, click, ready
 from tests.support.server.served import Client, served, serving
 
-pytestmark = [pytest.mark.long, pytest.mark.sample]
+pytestmark = pytest.mark.long
 FLIGHTS = "/#/data/main/public/flight"
 
 

@@ -34,7 +34,6 @@ def nodes(tmp_path: Path) -> Iterator[dict[str, Server]]:
         yield started
 
 
-@pytest.mark.sample
 def test_a_read_restarts_when_its_node_is_killed(nodes: dict[str, Server], monkeypatch: pytest.MonkeyPatch) -> None:
     urls = list(nodes)
     client = spark_client.Client.of({"url": ",".join(urls), "partitions": "3"}, 600)

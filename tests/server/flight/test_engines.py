@@ -10,10 +10,9 @@ from tests.support.server.flight import ACCOUNTS, ROOT, SPARK_JOB, TOTAL, run, t
 from tests.support.server.protocols import Server
 
 pytestmark = pytest.mark.long(split=True)
-in_ci = pytest.mark.sample
 
 
-@pytest.mark.parametrize("engine", [pytest.param("sail", marks=in_ci), "jvm"])
+@pytest.mark.parametrize("engine", ["sail", "jvm"])
 def test_spark_reads_one_moment_and_writes_rows(server: Server, engine: str) -> None:
     server.db.sql("CREATE TABLE numbers (id bigint PRIMARY KEY)")
     with transfers(server.db):
@@ -34,7 +33,7 @@ def test_spark_reads_one_moment_and_writes_rows(server: Server, engine: str) -> 
     ), "it is pushed down"
 
 
-@pytest.mark.parametrize("name", [pytest.param("polars", marks=in_ci), pytest.param("dask", marks=in_ci), "ray"])
+@pytest.mark.parametrize("name", ["polars", "dask", "ray"])
 def test_each_engines_example_reads_the_whole_sum(server: Server, name: str) -> None:
     with transfers(server.db):
         printed = run(

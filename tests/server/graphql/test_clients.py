@@ -23,7 +23,7 @@ from tests.support.paths import environment
 CLIENTS = Path(__file__).parent / "clients"
 PACKAGES = ("graphql@16.15.0", "graphql-http@1.23.1", "graphql-ws@6.4.3", "ws@8.23.4")
 
-pytestmark = [pytest.mark.long, pytest.mark.sample, pytest.mark.needs("node")]
+pytestmark = [pytest.mark.long, pytest.mark.needs("node")]
 
 
 @pytest.fixture(scope="module")

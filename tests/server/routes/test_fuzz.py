@@ -145,7 +145,7 @@ class Sender:
 
 @pytest.mark.parametrize(
     ("part", "requests_min"),
-    [pytest.param(0, 900, marks=pytest.mark.sample), *((part, REQUESTS // PARTS) for part in range(1, PARTS + 1))],
+    [(0, 900), *((part, REQUESTS // PARTS) for part in range(1, PARTS + 1))],
 )
 def test_random_requests_get_well_formed_answers(part: int, requests_min: int) -> None:
     """Each gets an answer in time, of the form that was promised."""

@@ -275,7 +275,6 @@ with phantomdb.open(sys.argv[1], query_memory_bytes=64 << 20, block_cache_bytes=
 
 
 @pytest.mark.long
-@pytest.mark.sample
 def test_a_large_table_is_copied_in_bounded_memory(tmp_path: Path) -> None:
     """It has 400 MB as Arrow."""
     import pyarrow as pa

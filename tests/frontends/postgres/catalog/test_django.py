@@ -77,7 +77,7 @@ def test_a_django_project_migrates_and_runs(port: int) -> None:
 @pytest.mark.parametrize(
     "labels, least",
     [
-        pytest.param("introspection indexes update queries.test_explain", 90, marks=pytest.mark.sample, id="sample"),
+        pytest.param("introspection indexes update queries.test_explain", 90, id="sample"),
         pytest.param(QUERIES, 1800, id="queries"),
         pytest.param("schema model_fields constraints indexes inspectdb", 850, id="schema"),
         pytest.param("postgres_tests.test_search", 50, id="search"),
