@@ -12,14 +12,12 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core import context
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import VALUE_ID, Domain
 from phantomdb.core.errors.statements import CheckViolation, NotNullViolation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import Evaluator, compile_expression
-from phantomdb.core.roles import Role
 from phantomdb.core.values import INT, Composite, Type, dimensions_of
 
 if TYPE_CHECKING:
@@ -65,10 +63,6 @@ def require_domains(catalog: Catalog, value: Any, type_: Type, domain: int | Non
     """Raises NotNullViolation or CheckViolation if a domain does not allow the value, or a part of it."""
     found = None if domain is None else catalog.get(domain)
     if isinstance(found, Domain) and not is_of_elements(found, type_):
-        if catalog.has_functions and found.checks and (role := context.current().role) is not Role.ADMIN:
-            from phantomdb.core.access import calls, rights
-
-            calls.require_unrevoked(catalog, rights.rights_of(catalog, role), found.checks)
         _require(catalog, found, value)
         domain = None
     if value is None or (domain is None and not has_domains_inside(catalog, type_)):

@@ -163,7 +163,7 @@ def bind_call(binder: BaseExpressionBinder, body: pg.FuncCall) -> plan.Expressio
         and isinstance(call, plan.Call)
         and (call.overload.names_relation or name.removeprefix("to_") in OBJECT_NAMES)
     ):
-        from phantomdb.frontends.sql.access.sequence_names import with_checked_name
+        from phantomdb.frontends.sql.access.checked_names import with_checked_name
 
         call = with_checked_name(names, call)
     if name == "populate_record":

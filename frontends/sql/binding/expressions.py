@@ -414,7 +414,7 @@ class ExpressionBinder(BaseExpressionBinder):
             is_array = "A_ArrayExpr" in argument
             value = self._items(argument["A_ArrayExpr"], has_type=True) if is_array else self.bind(argument)
             if target.names_object and self.queries.names.rights is not None:
-                from phantomdb.frontends.sql.access.sequence_names import checked_name
+                from phantomdb.frontends.sql.access.checked_names import checked_name
 
                 value = checked_name(self.queries.names, value, target.name)
             if self.clause.shows_modifiers and is_untyped(value) and _has_shown_modifiers(target):

@@ -195,6 +195,10 @@ class Frame(FrameFields):
         domain = None if number is None else self.rows.catalog.get(number)
         if isinstance(domain, Domain) and domain.type.element is not None:
             type_ = domain.type  # a variable's type grows with its dimensions
+        if self.rows.catalog.has_roles:
+            from phantomdb.core.access.calls import require_unrevoked_in_domains
+
+            require_unrevoked_in_domains(self.rows.catalog, self.session.scope.role, type_, number)
         require_domains(self.rows.catalog, sql_value(value, type_), type_, number)
 
 
