@@ -185,7 +185,7 @@ def in_process(*arguments: Any) -> Outcome:
 
 
 def main() -> int:
-    parser = Parser(__doc__, tiny="--scale 0.005")
+    parser = Parser(__doc__, tiny="--scale 0.01")
     parser.add_argument("--scale", type=float, default=1.0)
     parser.add_argument("--data", type=Path, help="a folder that has the Parquet files of this scale already")
     parser.add_argument("--option", action="append", default=[], metavar="NAME=NUMBER", help="for phantomdb.open()")

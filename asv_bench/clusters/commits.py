@@ -2,7 +2,7 @@
 
     python -m asv_bench.clusters.commits [times] [recovery] [--commits 300] [--folder DIR]
 
-times      Two clusters of three nodes, one of them spread, take turns with each commit. The client is at the root's
+times      Two clusters of three nodes, one of them sharded, take turns with each commit. The client is at the root's
            leader; a statement by one key goes to its row's leader, as with any client of connect().
 recovery   Five nodes. Each in turn coordinates transfers, is killed, and is started again. Clients of another node
            write a row in each group, and each row of the transfers. The figures are those of the slowest.
@@ -78,7 +78,7 @@ def times(folder: Path, commits: int) -> None:
             client.sql("CREATE TABLE in_root (id text PRIMARY KEY, value text)")
             for table, key in itertools.product(("in_root", "bench_item"), itertools.chain(*groups)):
                 client.sql(f"INSERT INTO {table} VALUES (?, '')", [key])
-        print("| median | | not spread | spread | ratio |\n|---|---|---|---|---|")
+        print("| median | | not sharded | sharded | ratio |\n|---|---|---|---|---|")
         for (name, table, count), measure in itertools.product(KINDS, (commit, statement)):
             rounds = []
             for number in range(commits + commits // 10):

@@ -1,4 +1,4 @@
-"""Large work on spread tables: a first GROUP BY, and a transaction whose coordinator gets kill -9.
+"""Large work on sharded tables: a first GROUP BY, and a transaction whose coordinator gets kill -9.
 
     python -m asv_bench.clusters.large group-by [--rows 1000000] [--nodes 3] [--rounds 5] [--folder DIR]
     python -m asv_bench.clusters.large transaction [--megabytes 500] [--folder DIR]
@@ -122,9 +122,9 @@ def killed_transaction(folder: Path, megabytes: int, *, is_decided: bool) -> str
         while not (
             db.kv.get(b"decided") if is_decided else figure_of(others[0], "io", "wchar") - written > megabytes * 500_000
         ):
-            if writer.done():
+            if writer.done() and not (is_decided and db.kv.get(b"decided")):
                 raise RuntimeError(f"the transaction ended before the kill: {writer.result()}")
-            time.sleep(0.05)
+            time.sleep(0.005)
         peak, spilled = figure_of(coordinator, "status", "VmHWM"), figure_of(coordinator, "io", "wchar")
         coordinator.kill()
         if spilled < figure_of(others[0], "io", "wchar"):

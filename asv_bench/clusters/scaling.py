@@ -133,17 +133,21 @@ def grow_and_shrink(cluster: Cluster, rows: int, seconds: float) -> None:
             )
         transfers, at_rest = Transfers(url, rows), 0.0
         clients = [threads.submit(transfers.work) for _ in range(4)]
-        try:
-            while len(transfers.times) < 100 and not any(map(Future.done, clients)):
+
+        def take_at_least(count: int) -> tuple[int, int, float, float]:
+            while len(transfers.times) < count and not any(map(Future.done, clients)):
                 time.sleep(0.1)
             for client in filter(Future.done, clients):
                 client.result()
-            transfers.take()
+            return transfers.take()
+
+        try:
+            take_at_least(100)
             print("| nodes | time | `run()` | failed | p99 | against rest | longest |\n|---|---|---|---|---|---|---|")
             for name, phase in (("3", rest), ("3 to 5", grow), ("5", rest), ("5 to 3", shrink), ("3", rest)):
                 began = time.monotonic()
                 phase()
-                count, failed, p99, longest = transfers.take()
+                count, failed, p99, longest = take_at_least(2)
                 at_rest = at_rest or p99
                 print(
                     f"| {name} | {time.monotonic() - began:.0f} s | {count:,} | {failed} | {p99 * 1e3:.0f} ms | "

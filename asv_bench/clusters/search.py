@@ -1,4 +1,4 @@
-"""What a search of a spread table costs: trips, bytes between nodes, and processor time.
+"""What a search of a sharded table costs: trips, bytes between nodes, and processor time.
 
     python -m asv_bench.clusters.search [--rows 20000] [--groups 4]
 

@@ -387,7 +387,7 @@ def measured(lines: Sequence[Line]) -> dict[str, list[float]]:
 
 def main() -> None:
     suites = {"schemas": schemas, "orders": orders, "orm": orm}
-    parser = Parser(__doc__, tiny="--rows 100")
+    parser = Parser(__doc__, tiny="--rows 250")
     parser.add_argument("suites", nargs="*", default=list(suites))
     parser.add_argument("--rows", type=int, default=3000)
     parser.add_argument("--kinds", help="a file with other kinds of tables, in the form of KINDS")

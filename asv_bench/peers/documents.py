@@ -228,6 +228,6 @@ def documents(p):
 PHASES = {"documents": documents}
 
 if __name__ == "__main__":
-    parser = options(__doc__, PHASES, budget=5, tiny="--docs 2000")
+    parser = options(__doc__, PHASES, budget=5, tiny="--docs 10000 --scale 1 --budget 0.01")
     parser.add_argument("--docs", type=int, default=100_000)
     main(parser, PHASES)
