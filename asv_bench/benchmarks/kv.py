@@ -1,7 +1,7 @@
 """The raw keyspace: points, batches, ranges, transactions, opening, and what it takes in memory and on disk.
 
 Each timed call does `OPERATIONS` operations on keys of 16 and values of 100 bytes, half of them compressible, as in
-kv_peers.py; divide by that for the time of one. Durability is "none" unless the name says otherwise, so that the disk's
+peers/kv.py; divide by that for the time of one. Durability is "none" unless the name says otherwise, so that the disk's
 sync rate does not drown what is measured.
 """
 
