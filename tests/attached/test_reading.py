@@ -30,6 +30,7 @@ def files(db: Any, suffix: str) -> set[str]:
     return {name for name in os.listdir(db.path) if name.endswith(suffix)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("partitions", "durability"), [(1, "none"), (3, "none"), (1, "commit")])
 def test_all_processes_agree_with_a_model_through_flushes_and_compactions(
     tmp_path: Path, small: dict[str, Any], partitions: int, durability: str

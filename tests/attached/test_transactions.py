@@ -72,6 +72,7 @@ def sqlstate_of(future: Future[Any]) -> str:
     return getattr(future.exception(), "sqlstate", "")
 
 
+@pytest.mark.slow
 @both_durabilities
 def test_a_writer_waits_for_the_row_and_sees_the_commit(clients: tuple[Client, Client]) -> None:
     a, b = clients
@@ -162,6 +163,7 @@ def test_write_skew_is_refused(clients: tuple[Client, Client]) -> None:
     assert isinstance(b.start("COMMIT").exception(), RetryableConflict)
 
 
+@pytest.mark.slow
 def test_a_sequence_counts_in_order_and_without_gaps(clients: tuple[Client, Client]) -> None:
     a, b = clients
     a("CREATE SEQUENCE s")
@@ -175,6 +177,7 @@ def test_a_sequence_counts_in_order_and_without_gaps(clients: tuple[Client, Clie
     assert [b("SELECT nextval('s')"), a("SELECT nextval('s')")] == [[(3,)], [(13,)]]
 
 
+@pytest.mark.slow
 def test_a_table_without_a_key_keeps_the_order_of_its_inserts(one: Owned, clients: tuple[Client, Client]) -> None:
     a, b = clients
     a("CREATE TABLE log (n int)")
@@ -200,6 +203,7 @@ def test_the_statistics_of_statements_are_summed(clients: tuple[Client, Client])
     assert clients[0]("SELECT calls FROM pg_stat_statements WHERE query = 'SELECT max(v) FROM t'") == [(2,)]
 
 
+@pytest.mark.slow
 @both_durabilities
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot", "read committed"])
 def test_no_increment_is_lost(one: Owned, first: AttachedDatabase, second: AttachedDatabase, isolation: Any) -> None:
@@ -255,6 +259,7 @@ def test_a_transaction_that_waits_after_its_end_has_no_table_locks(
     assert table.listed() == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["serializable", "read committed"])
 def test_a_transaction_beyond_memory_commits_whole(
     first: AttachedDatabase, second: AttachedDatabase, isolation: Any

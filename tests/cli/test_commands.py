@@ -17,7 +17,7 @@ import phantomdb
 from phantomdb import cli
 from phantomdb.cli.output import size, text_of, time_of
 
-pytestmark = pytest.mark.variants("lowest", "newest")
+pytestmark = [pytest.mark.slow, pytest.mark.variants("lowest", "newest")]
 
 
 class Result:

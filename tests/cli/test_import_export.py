@@ -28,7 +28,7 @@ from phantomdb.core.values import Interval
 from tests.support.paths import environment
 from tests.support.server.served import shared_database
 
-pytestmark = pytest.mark.variants("lowest", "newest")
+pytestmark = [pytest.mark.slow, pytest.mark.variants("lowest", "newest")]
 
 Row = Sequence[Any]
 
@@ -172,7 +172,6 @@ def same(one: Any, other: Any) -> bool:
     return repr(one) == repr(other)  # NaN, -0.0
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["csv", "tsv", "text", "jsonl", "parquet", "arrow"])
 def test_every_type_survives_export_and_import(command: Command, tmp_path: Path, kind: str) -> None:
     # Parquet has no intervals
@@ -195,7 +194,6 @@ def test_every_type_survives_export_and_import(command: Command, tmp_path: Path,
     ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["csv", "jsonl", "parquet", "arrow"])
 def test_an_empty_table_survives_export_and_import(command: Command, tmp_path: Path, kind: str) -> None:
     command.sql("CREATE TABLE t (a int, b text); CREATE TABLE t2 (a int, b text)")
@@ -464,7 +462,6 @@ def test_columns_go_by_the_header(command: Command, tmp_path: Path) -> None:
     assert 'table t has no column "z" to put data into; it has a, b, c' in command.errors
 
 
-@pytest.mark.slow
 def test_import_into_an_existing_table_needs_append_or_replace(command: Command, tmp_path: Path) -> None:
     file = write(tmp_path / "t.csv", "a\n1\n")
     assert command("import", file) == 0
@@ -533,7 +530,6 @@ def test_a_foreign_key_violation_in_a_batched_import_names_its_line(command: Com
     assert "Key (a)=(2) is not present" in command.errors and "nothing was imported" in command.errors
 
 
-@pytest.mark.slow
 def test_errors_in_a_large_import_name_the_line_or_key(command: Command, tmp_path: Path) -> None:
     """One that goes past the transaction."""
     command.sql("CREATE TABLE t (a int PRIMARY KEY, b int NOT NULL, c int CHECK (c >= 0))")

@@ -31,8 +31,6 @@ from tests.support.frontends import installed
 from tests.support.server.served import serving
 from tests.support.waiting import PATIENCE_S
 
-pytestmark = pytest.mark.slow
-
 
 def refused(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], *arguments: str | Path) -> str:
     """What `phantomdb serve` says when it does not begin."""
@@ -76,6 +74,7 @@ def test_programs_of_this_machine_share_its_folder(tmp_path: Path) -> None:
         assert own.sql("SELECT count(*) FROM item").fetchone() == (0,)
 
 
+@pytest.mark.slow
 def test_sighup_stops_the_server_cleanly(tmp_path: Path) -> None:
     as_usual = "import signal; signal.signal(signal.SIGHUP, signal.SIG_DFL)"  # even if nohup holds the tests
     with serving(tmp_path, before=as_usual) as (process, address):
@@ -91,6 +90,7 @@ def status_of_a_start(folder: Path, before: str) -> int:
     return subprocess.run(command, capture_output=True, timeout=30, check=False).returncode
 
 
+@pytest.mark.slow
 def test_sigterm_inside_a_weakref_callback_at_startup_still_stops_the_server(tmp_path: Path) -> None:
     """It comes while the server starts, inside the callback of a weak reference."""
     dropped = """
@@ -109,6 +109,7 @@ run.application = application"""
     assert status_of_a_start(tmp_path, dropped) == 0, "it does not wait for its deadline"
 
 
+@pytest.mark.slow
 def test_sigterm_during_class_creation_at_startup_exits_with_status_0(tmp_path: Path) -> None:
     """It comes while the server starts, as an import creates a class."""
     wrapped = """
@@ -154,6 +155,7 @@ def test_invalid_option_values_are_refused_by_name(
     assert "durability must be one of" in refused(monkeypatch, capsys, tmp_path, "--durability", "never")
 
 
+@pytest.mark.slow
 def test_limits_given_on_the_command_line_are_enforced(tmp_path: Path) -> None:
     deep, schema = "{ item { id } }", "{ __schema { queryType { name } } }"
     with (
@@ -179,6 +181,7 @@ def test_limits_given_on_the_command_line_are_enforced(tmp_path: Path) -> None:
         assert [httpx.get(f"{url}/health", timeout=60).status_code for _ in range(2)] == [503, 503]
 
 
+@pytest.mark.slow
 def test_a_websocket_message_over_the_body_limit_closes_the_socket(tmp_path: Path) -> None:
     with (
         serving(tmp_path, "--body-bytes-max", "10000") as (_, url),
@@ -241,6 +244,7 @@ async def greet(url: str, trusting: ssl.SSLContext) -> str | bytes:
         return await client.recv()
 
 
+@pytest.mark.slow
 def test_everything_is_spoken_over_tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """HTTP, WebSockets and the protocol of a frontend; and nothing without it."""
     certificate, key = certificate_in(tmp_path)
@@ -274,6 +278,7 @@ def test_everything_is_spoken_over_tls(tmp_path: Path, monkeypatch: pytest.Monke
                         pass
 
 
+@pytest.mark.slow
 def test_bad_certificates_are_refused_before_opening(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -299,6 +304,7 @@ def test_bad_certificates_are_refused_before_opening(
     assert not (tmp_path / "db").exists()
 
 
+@pytest.mark.slow
 def test_another_address_is_served_with_keys_from_any_file(tmp_path: Path) -> None:
     """Keys may lie elsewhere than the database."""
     made = keys.add(tmp_path, "a", Role.READER)
@@ -338,6 +344,7 @@ def test_help_fits_on_a_screen(monkeypatch: pytest.MonkeyPatch, capsys: pytest.C
         )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("held", ["stream", "statement"])
 def test_shutdown_ends_in_time_despite_stuck_clients(tmp_path: Path, held: str) -> None:
     """A client does not read on, or its statement has no end."""
@@ -359,6 +366,7 @@ def test_shutdown_ends_in_time_despite_stuck_clients(tmp_path: Path, held: str) 
             assert process.wait(60) == 0  # without a deadline it takes minutes
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "before",
     [

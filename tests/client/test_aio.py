@@ -60,6 +60,7 @@ def test_an_awaited_transaction_commits_or_rolls_back(url: str) -> None:
     asyncio.run(program())
 
 
+@pytest.mark.slow
 def test_a_cancelled_task_stops_its_statement(url: str) -> None:
     slow = "SELECT count(*) FROM generate_series(1, 3000000) x, generate_series(1, 3000000) y WHERE (x + y) % 7 = 1"
 

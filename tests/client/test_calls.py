@@ -64,6 +64,7 @@ def db(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Any]:
         yield stack.enter_context(RemoteDatabase(Target(Servers([Server(str(tmp_path / "socket"))]), "test")))
 
 
+@pytest.mark.slow
 def test_load_with_create_makes_a_missing_table_and_appends_to_an_existing_one(db: Any, tmp_path: Path) -> None:
     frame = pd.DataFrame({"Item": ["cup", "pen"], "price": [2.5, 1.0], "day": pd.to_datetime(["2024-05-01"] * 2)})
     (tmp_path / "sale.csv").write_text("item;price\ncup;2,5\n", "utf-8")
@@ -483,6 +484,7 @@ def test_a_queued_statement_can_be_cancelled_before_it_starts(tmp_path: Path) ->
         server.close()
 
 
+@pytest.mark.slow
 def test_adding_and_removing_api_keys_affects_open_connections(tmp_path: Path) -> None:
     from phantomdb.core.roles import Role
     from phantomdb.server import keys
@@ -536,6 +538,7 @@ def test_run_retries_a_conflict_raised_by_begin(monkeypatch: pytest.MonkeyPatch)
     assert len(begun) == 6
 
 
+@pytest.mark.slow
 def test_contending_run_calls_rarely_retry(tmp_path: Path) -> None:
     tries = 0
 
@@ -599,6 +602,7 @@ def test_a_transaction_gives_back_its_locks(db: Any) -> None:
     assert db.sql("SELECT pg_try_advisory_lock(5)").scalar()
 
 
+@pytest.mark.slow
 def test_another_thread_can_fetch_a_scan_while_its_connection_is_in_use(db: Any) -> None:
     """The rest of a result comes over the connection that its thread goes on to use."""
     db.kv.write([(b"%05d" % number, b"") for number in range(20_000)])

@@ -187,6 +187,7 @@ def losing(db: Any, monkeypatch: pytest.MonkeyPatch, *, is_sent: bool, then: Cal
     monkeypatch.setattr(transport, "exchange", lost)
 
 
+@pytest.mark.slow
 def test_calls_take_effect_once_while_links_keep_breaking(server: Node, db: RemoteDatabase) -> None:
     """In the middle of calls, most of all: the earlier connection is ended before a call runs again."""
     with ThreadPoolExecutor() as pool:
@@ -231,6 +232,7 @@ CALLS: dict[str, tuple[Callable[[Any], Any], Any]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_sent", [True, False])
 @pytest.mark.parametrize("name", CALLS)
 def test_a_call_without_an_answer_is_done_once(

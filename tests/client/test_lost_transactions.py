@@ -27,6 +27,7 @@ WRITES: dict[str, Callable[[Any], Any]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["serializable", "read committed"])
 @pytest.mark.parametrize("write", WRITES)
 def test_nothing_runs_in_a_lost_transaction(served: Served, relay: Relay, write: str, isolation: Any) -> None:

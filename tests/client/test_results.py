@@ -41,6 +41,7 @@ def test_the_first_row_costs_one_page(relay: Relay, query: str) -> None:
         assert first_bytes < relay.answered_bytes / 8
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("read", [0, 150, COUNT + 1])
 @pytest.mark.parametrize("query", QUERIES)
 def test_all_rows_are_there_after_some_were_fetched(served: Served, query: str, read: int) -> None:

@@ -69,6 +69,7 @@ def served(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Served]:
 # -------------------------------------------------------------------- encryption
 
 
+@pytest.mark.slow
 def test_another_machine_comes_encrypted_and_with_a_key(served: Served) -> None:
     key = keys.add(served.folder, "shop", Role.WRITER)
     with pytest.raises(Unauthorized, match="encrypted"):
@@ -103,6 +104,7 @@ def test_without_any_key_other_machines_stay_out(served: Served) -> None:
         served.connect(served.far, "", served.public)
 
 
+@pytest.mark.slow
 def test_a_renewed_key_counts_for_the_next_connection(served: Served) -> None:
     old = keys.add(served.folder, "shop", Role.WRITER)
     with served.connect(served.far, old, served.public) as db:
@@ -309,6 +311,7 @@ def test_a_damaged_value_gets_an_error(served: Served, damaged: bytes) -> None:
 # -------------------------------------------------------------------- those who are let in
 
 
+@pytest.mark.slow
 def test_unsent_answers_stay_bounded_while_a_client_does_not_read(served: Served) -> None:
     """It sends many calls at once; their answers are large."""
     count, size = 300, 1 << 20
@@ -422,6 +425,7 @@ def test_cached_texts_downloads_and_cancellations_of_a_connection_are_bounded(se
     line.close()
 
 
+@pytest.mark.slow
 def test_a_client_that_sends_too_much_at_once_waits(served: Served) -> None:
     """One call waits for a lock, and those behind it are large."""
     count, text = 100, "x" * (4 << 20)

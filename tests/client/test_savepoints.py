@@ -29,6 +29,7 @@ def undone(txn: Any) -> Iterator[None]:
         raise ZeroDivisionError
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot", "read committed"])
 @pytest.mark.parametrize("is_first", [True, False])
 def test_definitions_and_settings_are_undone(db: Any, isolation: str, is_first: bool) -> None:

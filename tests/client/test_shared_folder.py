@@ -23,6 +23,8 @@ from phantomdb.client.errors import Unauthorized
 from phantomdb.core.errors import DatabaseLocked, ForkedProcess, PhantomError, StorageError
 from tests.support.waiting import PATIENCE_S, until
 
+pytestmark = pytest.mark.slow
+
 PROGRAM = """
 import sys, phantomdb
 with phantomdb.connect(sys.argv[1]) as db:
@@ -186,7 +188,6 @@ def end_program(folder: Path) -> None:
     subprocess.run([sys.executable, "-c", program, folder], check=True)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "use",
     [

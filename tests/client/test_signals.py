@@ -82,6 +82,7 @@ def signalled(db: Any, handler: Callable[[], None]) -> Iterator[None]:
         signal.signal(signal.SIGUSR1, before)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "error",
     [
@@ -107,6 +108,7 @@ def test_what_a_handler_raises_ends_the_call(db: RemoteDatabase, error: BaseExce
     assert db._connection().transport is link
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "wait",
     [
@@ -133,6 +135,7 @@ def test_a_signal_stops_a_wait_for_a_lock(db: RemoteDatabase, wait: Callable[[An
     assert db.sql("SELECT n FROM item").scalar() == 1
 
 
+@pytest.mark.slow
 def test_an_interrupted_load_adds_no_rows(db: RemoteDatabase, tmp_path: Path) -> None:
     """All of it or nothing is there."""
     file = tmp_path / "item.csv"

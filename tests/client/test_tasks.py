@@ -57,6 +57,7 @@ def running(db: AsyncDatabase) -> int:
 # -------------------------------------------------------------------- sessions
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "wrapped",
     [lambda call: call, lambda call: asyncio.wait_for(call, GUARD_S), asyncio.gather, asyncio.create_task],
@@ -260,6 +261,7 @@ async def after_begin(db: AsyncDatabase, _kept: list[Any]) -> None:
         await db.sql("ROLLBACK")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["anyio", "asyncio"])
 @pytest.mark.parametrize("work", [in_transaction, in_run, between_statements, in_one_text, after_begin])
 def test_a_cancelled_block_leaves_no_lock(served: Served, work: Callable[..., Awaitable[None]], how: str) -> None:

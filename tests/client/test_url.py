@@ -121,6 +121,7 @@ def holder(folder: Path, how: str) -> subprocess.Popen[str]:
     return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["ends", "is killed", "forks"])
 def test_the_server_stays_as_long_as_the_program_or_its_forked_child(tmp_path: Path, how: str) -> None:
     with holder(tmp_path, how) as program:

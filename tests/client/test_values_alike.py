@@ -31,7 +31,7 @@ import phantomdb
 from phantomdb.core.values import JSON_NULL, Interval
 from phantomdb.protocol.values import unpacked
 
-pytestmark = pytest.mark.variants("no-shortcuts")
+pytestmark = [pytest.mark.slow, pytest.mark.variants("no-shortcuts")]
 
 
 class Status(str, enum.Enum):  # noqa: UP042 - its str() is not its value

@@ -13,6 +13,8 @@ from phantomdb.core.tables import work
 from tests.support.exclusion_schedules import DOUBLE_BOOKINGS, SCHEDULES, TABLE, book, hours
 from tests.support.lock_schedules import SETUP, Client, Clients
 
+pytestmark = pytest.mark.slow
+
 globals().update(SCHEDULES)
 
 

@@ -20,6 +20,8 @@ from phantomdb.core.storage.transactions import Isolation
 from phantomdb.core.tables.agreement import check_tables
 from phantomdb.frontends.sql.frontend import SqlSession
 
+pytestmark = pytest.mark.slow
+
 THREADS, STEPS = 4, 40
 LEVELS = pytest.mark.parametrize("level", ["serializable", "snapshot", "read committed"])
 

@@ -53,6 +53,7 @@ def failure_of(action: Any, *arguments: str) -> str:
     return "wait" if is_timeout(caught.value) else "conflict"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("levels", list(itertools.product([OPTIMISTIC, READ_COMMITTED], repeat=2)))
 @pytest.mark.parametrize(
     ("held", "asked"),
@@ -79,6 +80,7 @@ def test_the_second_goes_on_and_commits_after_the_first(
     assert db.sql(ROW).fetchall() == [(11,)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("level", [OPTIMISTIC, READ_COMMITTED])
 @pytest.mark.parametrize(
     ("held", "asked"),
@@ -99,6 +101,7 @@ def test_a_commit_that_would_break_the_lock_fails(db: Any, level: str, held: str
     assert db.sql("SELECT * FROM account WHERE id = 1").fetchall() == [(1, 101, 11)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("level", [OPTIMISTIC, "snapshot", READ_COMMITTED])
 @pytest.mark.parametrize(
     ("held", "asked", "change"),

@@ -148,6 +148,7 @@ def read_write_close(path: Path, seconds: float, *, readers: int = 4, **options:
             assert done[number] <= found <= begun[number]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
     [{}, {"partitions": 4, "block_cache_bytes": 0}, {"durability": "commit"}],
@@ -170,6 +171,7 @@ def test_readers_see_right_values_in_long_runs(tmp_path: Path, round_: int, part
     )
 
 
+@pytest.mark.slow
 def test_closing_waits_for_operations_in_progress(tmp_path: Path) -> None:
     for round_ in range(8):
         read_write_close(tmp_path / f"db{round_}", 0.02 * round_, readers=2)

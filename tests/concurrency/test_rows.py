@@ -231,6 +231,7 @@ def many_sessions(path: Path, *, steps: int, seed: int, **options: Any) -> None:
         again.check()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("partitions", [1, 4])
 def test_many_sessions_keep_tables_consistent(tmp_path: Path, partitions: int) -> None:
     many_sessions(tmp_path / "db", steps=15, seed=1, partitions=partitions, durability="none")

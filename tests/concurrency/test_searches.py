@@ -14,6 +14,7 @@ from phantomdb.testing.local_groups import LocalGroups
 from tests.support.searches import assert_searches, change, create
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "is_sharded", [False, pytest.param(True, marks=pytest.mark.own_store("LocalGroups needs the files of the root"))]
 )

@@ -6,6 +6,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 PROGRAM = """
 import os, sys, threading, phantomdb
 try:
@@ -28,6 +30,7 @@ with phantomdb.open(sys.argv[1], durability="none", log_segment_bytes=65536, mem
 """
 
 
+@pytest.mark.slow
 def test_threads_that_wait_for_a_log_segment_release_only_their_own_gil(tmp_path: Path) -> None:
     done = subprocess.run(
         [sys.executable, "-c", PROGRAM, str(tmp_path / "data")],

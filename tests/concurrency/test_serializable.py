@@ -192,6 +192,7 @@ def list_append(path: Path, threads: int, transactions: int, seed: int, **option
     return len(history), sum(worker.refused for worker in workers)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
     [{}, {"partitions": 4}, {"durability": "commit", "partitions": 2}],
@@ -257,6 +258,7 @@ def test_write_skew_is_refused_only_at_serializable(db: phantomdb.Database, sett
             assert db.kv.multi_get([b"alice", b"bob"]) == [b"off", b"on"]
 
 
+@pytest.mark.slow
 def test_blocks_are_not_freed_while_validation_reads_them(tmp_path: Path) -> None:
     """Without a cache a block goes as soon as nobody inside the guard reads it, also while a commit looks at it.
     Freeing happens every now and then: the one key that changed is each time another of those that were read."""
@@ -394,6 +396,7 @@ def test_absent_keys_and_empty_ranges_are_validated(db: phantomdb.Database, sett
             txn.commit()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reverse", [False, True])
 def test_a_scan_conflicts_within_what_it_read_and_nowhere_else(
     db: phantomdb.Database, settle: Callable[[], None], reverse: bool

@@ -249,6 +249,7 @@ def test_wrong_targets_and_a_closed_original_are_refused(tmp_path: Path) -> None
         db.copy()
 
 
+@pytest.mark.slow
 def test_a_power_cut_leaves_a_whole_copy_or_one_that_does_not_open() -> None:
     disk, images = MemoryFileSystem(), []
     with phantomdb.open("/data", file_system=disk) as db:

@@ -210,6 +210,7 @@ def test_a_batch_may_exceed_the_memtables(db: phantomdb.Database) -> None:
     assert list(db.kv.scan()) == [(b"%06d" % number, b"w" * 60) for number in range(1, 30_000, 2)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("partitions", [1, 3])
 def test_a_transaction_may_exceed_a_memtable_within_the_budget(opened: Any, partitions: int) -> None:
     """It gets a memtable of its own size, within the budget, as often as one comes; and is there after a crash."""
@@ -735,6 +736,7 @@ def test_each_database_in_memory_is_new_and_has_no_files(tmp_path: Path, monkeyp
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.slow
 def test_open_tables_leave_file_descriptors_for_the_program(tmp_path: Path) -> None:
     """As many tables as the process may have files open."""
     script = f"""

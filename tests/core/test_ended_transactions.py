@@ -47,6 +47,7 @@ def db() -> Iterator[phantomdb.Database]:
         yield db
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", LEVELS)
 @pytest.mark.parametrize("end", ["commit", "rollback"])
 def test_what_is_kept_of_an_ended_transaction_refuses_every_call(db, isolation, end) -> None:

@@ -218,6 +218,7 @@ def test_an_unknown_crash_mode_is_refused() -> None:
         MemoryFileSystem().crash_image("half")  # type: ignore[arg-type]
 
 
+@pytest.mark.slow
 @given(
     st.lists(
         st.tuples(

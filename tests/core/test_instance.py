@@ -130,6 +130,7 @@ def test_a_removed_or_replaced_folder_is_opened_anew(tmp_path: Path) -> None:
         assert old.kv.get(b"a") == b"3"
 
 
+@pytest.mark.slow
 def test_a_child_forked_during_a_duckdb_query_exits_without_errors(tmp_path: Path) -> None:
     """As a worker of a web server does that loaded the application before it forked."""
     program = """

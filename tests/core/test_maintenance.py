@@ -117,6 +117,7 @@ def test_a_checkpoint_never_overwrites() -> None:
         assert disk.list_dir("/copy") == ["precious"]
 
 
+@pytest.mark.slow
 @PARTITIONS
 def test_a_checkpoint_during_writes_holds_only_whole_batches(partitions: int) -> None:
     """A batch over several partitions is in the copy whole or not at all, and so is everything before it."""
@@ -180,6 +181,7 @@ def checkpoint_crashes(partitions: int, stride: int) -> int:
     return images
 
 
+@pytest.mark.slow
 @PARTITIONS
 def test_a_crash_leaves_a_whole_copy_or_none(partitions: int) -> None:
     assert checkpoint_crashes(partitions, 3) > 10
@@ -257,6 +259,7 @@ def test_a_folder_without_a_database_is_refused() -> None:
     assert disk.list_dir("/empty") == []
 
 
+@pytest.mark.slow
 @PARTITIONS
 def test_no_flipped_bit_in_tables_goes_unnoticed(partitions: int) -> None:
     disk, _ = build(partitions)

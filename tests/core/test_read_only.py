@@ -40,6 +40,7 @@ def contents(folder: Path) -> dict[str, bytes]:
     return {path.name: path.read_bytes() for path in folder.iterdir()}
 
 
+@pytest.mark.slow
 def test_reading_changes_nothing(folder: Path) -> None:
     before = contents(folder)
     with phantomdb.open(folder, read_only=True) as db:
@@ -61,6 +62,7 @@ def test_reading_changes_nothing(folder: Path) -> None:
         db.sql("INSERT INTO item VALUES (3, 'pan')")
 
 
+@pytest.mark.slow
 def test_a_folder_of_another_user_can_be_read(folder: Path) -> None:
     for path in (folder, *folder.iterdir()):
         path.chmod(0o555 if path.is_dir() else 0o444)

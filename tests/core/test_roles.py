@@ -77,6 +77,7 @@ def database() -> Iterator[Database]:
         yield sql.session._database
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("least", "text"), CASES, ids=lambda value: str(value)[:60])
 def test_a_statement_needs_exactly_its_role(database: Database, least: Role, text: str, tmp_path: Path) -> None:
     file = tmp_path / "rows"

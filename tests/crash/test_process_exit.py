@@ -13,6 +13,8 @@ import pytest
 import phantomdb
 from tests.support.storage.sweep import SMALL
 
+pytestmark = pytest.mark.slow
+
 TIMEOUT_S = 60
 
 # Each leaves something open; b"key" -> b"value" was written before.
@@ -125,7 +127,6 @@ def run(
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("left_open", LEFT_OPEN)
 def test_exit_without_closing_is_silent_and_keeps_the_data(tmp_path: Path, left_open: str) -> None:
     done = run(tmp_path / "db", left_open=LEFT_OPEN[left_open])
@@ -136,7 +137,6 @@ def test_exit_without_closing_is_silent_and_keeps_the_data(tmp_path: Path, left_
             assert sum(1 for _ in db.kv.scan()) == 30_001
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("ending", ENDINGS)
 @pytest.mark.parametrize("durability", ["none", "interval", "commit"])
 def test_each_way_to_exit_keeps_the_data(tmp_path: Path, ending: str, durability: str) -> None:

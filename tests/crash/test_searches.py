@@ -22,6 +22,8 @@ from tests.support.indexes import by_index
 from tests.support.paths import TESTS
 from tests.support.searches import RARE, ROWS, SEARCHES, assert_searches, change, create, watch_methods, write
 
+pytestmark = pytest.mark.slow
+
 WRITER = """
 import random, sys, phantomdb
 from tests.support.searches import change
@@ -48,7 +50,6 @@ def assert_whole(db: phantomdb.Database, rng: Random, calls: list[str]) -> None:
         db.verify()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("durability", ["commit", "none"])
 def test_power_cuts(calls: list[str], durability: str) -> None:
     rng, disk, images = Random(durability), MemoryFileSystem(), []

@@ -100,6 +100,7 @@ def test_connections_to_one_path_share_a_database(tmp_path: Path) -> None:
     phantomdb.open(tmp_path / "db", durability="commit").close()  # nobody has it any more
 
 
+@pytest.mark.slow
 def test_one_thread_closes_the_last_connection_while_others_connect(tmp_path: Path) -> None:
     failures: list[BaseException] = []
 

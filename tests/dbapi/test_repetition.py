@@ -126,6 +126,7 @@ def test_after_a_conflict_the_program_has_to_roll_back(pair: Pair) -> None:
     assert one.execute("SELECT n FROM item WHERE id = 1").fetchone() == (10,)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_shared", [False, True])
 def test_engines_count_right_with_many_threads(is_shared: bool) -> None:
     with shared_database() if is_shared else nullcontext("phantomdb:///:memory:") as url:

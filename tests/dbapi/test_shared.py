@@ -102,6 +102,7 @@ def test_sqlalchemy_works_in_asyncio_over_a_connection(url: str) -> None:
     assert asyncio.run(program()) == ["cup"]
 
 
+@pytest.mark.slow
 def test_the_shell_works_over_a_connection(url: str) -> None:
     done = subprocess.run(
         [sys.executable, "-m", "phantomdb.cli", "shell", url, "--format", "csv"],

@@ -41,6 +41,7 @@ def named_tests(page: Path) -> list[tuple[str, str]]:
     return TEST_NAME.findall(page.read_text("utf-8"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("page", [page for page in PAGES if python_of(page).strip()], ids=lambda page: page.stem)
 def test_the_python_of_each_page_runs(page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
@@ -69,6 +70,7 @@ def test_made_page_is_up_to_date(name: str) -> None:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["api", "plugin"])
 def test_reference_has_the_docstrings_of_today(name: str) -> None:
     path = ROOT / "docs" / "reference" / f"{name}.md"
@@ -94,6 +96,7 @@ def module_paths() -> list[str]:
     ]
 
 
+@pytest.mark.slow
 def test_named_modules_exist() -> None:
     """Pages name modules by the end of their path; the scripts of another project are not among them."""
     modules = module_paths()
@@ -117,6 +120,7 @@ def test_named_paths_exist() -> None:
     assert paths and not wrong, wrong
 
 
+@pytest.mark.slow
 def test_pages_that_the_source_names_exist() -> None:
     """Comments and error messages send their readers to pages of the manual."""
     files = [ROOT / "Makefile", ROOT / "pyproject.toml", *(ROOT / "clients/javascript/src").glob("*.ts")]
@@ -137,6 +141,7 @@ def headings(page: Path) -> set[str]:
     }
 
 
+@pytest.mark.slow
 def test_links_lead_to_headings() -> None:
     """Whether the pages exist is a rule of test_tidy.py."""
     links = [

@@ -12,6 +12,8 @@ import pytest
 from phantomdb.core.functions import registry
 from tests.support.paths import ROOT
 
+pytestmark = pytest.mark.slow
+
 DOCS = ROOT / "docs"
 
 

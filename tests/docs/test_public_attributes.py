@@ -73,6 +73,7 @@ def held(request: pytest.FixtureRequest) -> Iterator[list[tuple[Any, list[str]]]
         ]
 
 
+@pytest.mark.slow
 def test_public_attributes_are_in_the_manual(held: list[tuple[Any, list[str]]]) -> None:
     names = documented_names()
     unknown = {

@@ -27,6 +27,8 @@ from tests.support.frontends import installed
 from tests.support.needs import need
 from tests.support.paths import ROOT, environment
 
+pytestmark = pytest.mark.slow
+
 EXAMPLE = ROOT / "docs" / "examples" / "redis"
 
 
@@ -204,7 +206,6 @@ def test_requests_are_parsed_in_any_pieces(port: int, sent: bytes, answer: bytes
             assert re.fullmatch(answer, got) or (len(pieces) > 1 and not got), got
 
 
-@pytest.mark.slow
 def test_redis_cli_gets_the_expected_replies(port: int) -> None:
     need("redis-cli")
     program = shutil.which("redis-cli")
@@ -227,7 +228,6 @@ def test_redis_cli_gets_the_expected_replies(port: int) -> None:
     assert cli("MULTI\nSET b 1\nINCR b\nEXEC\nMGET b none")[:5] == ["OK", "QUEUED", "QUEUED", "OK", "2"]
 
 
-@pytest.mark.slow
 def test_the_package_installs(tmp_path: Path) -> None:
     shutil.copytree(EXAMPLE, tmp_path / "source")
     install = [

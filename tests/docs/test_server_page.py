@@ -6,6 +6,8 @@ import re
 import subprocess
 from urllib.parse import urlsplit
 
+import pytest
+
 from tests.support.pages import blocks
 from tests.support.paths import ROOT
 from tests.support.server.served import served, shared_database
@@ -14,6 +16,7 @@ PAGE = ROOT / "docs" / "reference" / "http.md"
 END = "-- end of a command --"
 
 
+@pytest.mark.slow
 def test_commands_answer_as_shown() -> None:
     found = re.search(r"```console\n(.*?)```", PAGE.read_text("utf-8"), re.DOTALL)
     assert found is not None

@@ -15,6 +15,8 @@ from tests.support.paths import ROOT
 from tests.support.server.console import Browser
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.slow
+
 PAGE = (ROOT / "docs" / "start" / "tutorial.md").read_text("utf-8")
 # HTTP, the node port and the peer port of each node; and the port of the web page.
 PORTS = [(8642, 8643, 8644), (8652, 8653, 8654), (8662, 8663, 8664), (8000,)]

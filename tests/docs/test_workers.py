@@ -16,6 +16,8 @@ import phantomdb
 from tests.support.pages import PYTHON_BLOCK
 from tests.support.paths import ROOT, environment
 
+pytestmark = pytest.mark.slow
+
 WEB, QUEUE = PYTHON_BLOCK.findall((ROOT / "docs" / "guides" / "web-apps.md").read_text("utf-8"))
 WORKERS = 4
 # Each try adds a byte to a file.

@@ -75,12 +75,14 @@ def test_no_old_module_can_replace_a_published_name() -> None:
     assert not set(old_names.PLUGIN_MODULES) & set(plugin.__all__)
 
 
+@pytest.mark.slow
 def test_the_product_imports_nothing_by_an_old_name() -> None:
     old = {*old_names.MOVED, *(f"phantomdb.plugin.{name}" for name in old_names.PLUGIN_MODULES)}
     paths = [path for folder in ("core", "cluster", "frontends", "phantomdb") for path in sources(folder)]
     assert not {(path.name, name) for path in paths for name in old & set(IMPORT.findall(path.read_text("utf-8")))}
 
 
+@pytest.mark.slow
 def test_the_core_names_no_frontend() -> None:
     named = re.compile(r"""frontend\(["']|["']phantomdb\.frontends\.\w""")
     assert {

@@ -58,6 +58,7 @@ class Unrouted:
 """
 
 
+@pytest.mark.slow
 def test_broken_frontends_are_named_and_the_server_runs(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     entries = {
         "absent": "no_such_module:X",

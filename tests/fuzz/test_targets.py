@@ -20,6 +20,7 @@ def _closed_database() -> Iterator[None]:
     database.cache_clear()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", TARGETS)
 def test_damaged_input_is_read_or_refused_in_good_order(name: str) -> None:
     run, seeds = TARGETS[name]

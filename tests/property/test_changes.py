@@ -74,6 +74,7 @@ def follow_result(copy: list[Any], live: Any) -> None:
                 copy.insert(step.place, step.row)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(12))
 def test_replaying_streams_feeds_and_live_queries_reproduces_the_collection(seed: int) -> None:
     choose, files = random.Random(seed), MemoryFileSystem()

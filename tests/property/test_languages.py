@@ -128,6 +128,7 @@ def check(at: Any, table: str, expected: Rows) -> None:
         assert language.rows(at, table) == expected, type(language).__name__
 
 
+@pytest.mark.slow
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture], max_examples=25, deadline=None)
 @given(
     st.sampled_from(["people", "member"]),

@@ -20,6 +20,8 @@ from phantomdb.frontends.document.stages.compiler import Context, compile_pipeli
 from tests.support.documents import pipelines as document_pipelines
 from tests.support.documents.pipelines import IDS, NOW
 
+pytestmark = pytest.mark.slow
+
 PLAIN = {
     "a": st.integers(-3, 3),
     "b": st.floats(-9, 9, width=16) | st.just(math.nan),
@@ -80,7 +82,6 @@ def comparable(value: Any) -> Any:
     return type(value).__name__, value
 
 
-@pytest.mark.slow
 @settings(
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow, HealthCheck.data_too_large],
     max_examples=100,

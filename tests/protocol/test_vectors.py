@@ -52,6 +52,7 @@ def fits(expected: Any, answer: Any) -> bool:
     return written(expected) == written(answer)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("session", VECTORS["sessions"], ids=lambda session: session["name"])
 def test_the_server_answers_as_the_recorded_sessions_say(session: dict[str, Any]) -> None:
     """What the client says is sent byte by byte, and the server answers as it stands there."""

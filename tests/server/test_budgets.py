@@ -24,6 +24,8 @@ from tests.support.server.served import Client, served
 from tests.support.server.tokens import NOTES, ask, bearer, heard, key_file, notes, socket_of, subscribe, token
 from tests.support.waiting import PATIENCE_S, until
 
+pytestmark = pytest.mark.slow
+
 BUDGET_BYTES = 8 << 20
 EXCEEDED = "memory_budget_exceeded"
 SETUP = f"""{NOTES}
@@ -157,7 +159,6 @@ def test_a_greedy_pipeline_is_refused(tight: Client, stages: list[Any], accept: 
     assert (answer.status_code, code_of(answer.json())) == (422, EXCEEDED)
 
 
-@pytest.mark.slow
 def test_results_larger_than_the_budget_come_in_pages_and_streams(tight: Client) -> None:
     body = {"pipeline": [{"$set": {"n": {"$range": [0, 20]}}}, {"$unwind": "$n"}, {"$sort": {"n": 1, "id": -1}}]}
     page, ids = tight.post("/collections/page/aggregate", json=body, headers=ADA).json(), []
@@ -178,7 +179,6 @@ def test_a_refused_update_changes_nothing(tight: Client) -> None:
     assert tight.post("/collections/line/update_one", json=body, headers=ADA).json()["modified_count"] == 1
 
 
-@pytest.mark.slow
 def test_decoding_counts_on_each_way_in(tight: Client) -> None:
     many: list[Any] = [[]] * 1_000_000
     request = {"query": "{ __typename }", "variables": {"a": many}}
@@ -191,7 +191,6 @@ def test_decoding_counts_on_each_way_in(tight: Client) -> None:
         assert subscribe(link) == {"data": notes(1)}
 
 
-@pytest.mark.slow
 def test_a_body_of_very_many_values_is_read_like_any_other(serve: Serve) -> None:
     client, ids = serve(), [0] * 110_000 + [1]
     found = client.post("/collections/note/count_documents", json={"filter": {"id": {"$in": ids}}}, headers=ADA)
@@ -216,7 +215,6 @@ def test_a_greedy_subscription_ends_with_the_code(tight: Client) -> None:
             assert subscribe(link, query=f"subscription {query}")[0]["extensions"]["code"] == EXCEEDED
 
 
-@pytest.mark.slow
 def test_the_subscriptions_of_a_user_keep_only_so_much_together(tight: Client) -> None:
     query = "subscription {{ page(limit: 40, offset: {}) {{ body }} }}"
     with socket_of(tight, bearer(token("c"))) as link:

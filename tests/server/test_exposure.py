@@ -18,6 +18,8 @@ from tests.support.server.served import Client, served
 from tests.support.server.tokens import ask, bearer, heard, key_file, socket_of, subscribe, token
 from tests.support.server.wallets import WALLETS
 
+pytestmark = pytest.mark.slow
+
 PAY = "mutation { privatePay(amount: 1000) }"
 HIDDEN = (
     PAY,
@@ -117,7 +119,6 @@ def test_documents_have_nothing_of_a_hidden_schema(tmp_path: Path) -> None:
         assert list(db.collection("memo").find()) == [memo]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("below", ["", "/graphql"])
 @pytest.mark.parametrize(("route", "has_graphql"), [("graphql", True), ("/collections", False)])
 def test_a_closed_route_takes_a_key(tmp_path: Path, route: str, has_graphql: bool, below: str) -> None:

@@ -20,10 +20,11 @@ from phantomdb.server.node import loop
 from tests.support.server.protocols import CLIENTS, CLOSED, Lines, Mongo, Node, Server, code_of
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.slow
+
 Serve = Callable[..., Server]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("message", "number"),
     [

@@ -76,6 +76,7 @@ def test_the_oldest_unread_results_are_evicted(client: Client) -> None:
     assert len(client.service.flows) <= 4
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["application/x-ndjson", "text/csv", "application/vnd.apache.arrow.stream"])
 def test_each_streamed_format_has_all_rows(client: Client, kind: str) -> None:
     answer = client.post("/sql", json={"sql": "SELECT n, t FROM number ORDER BY n"}, headers={"accept": kind})
@@ -91,6 +92,7 @@ def test_each_streamed_format_has_all_rows(client: Client, kind: str) -> None:
     assert found == [(n, f"x{n}") for n in range(1, ROWS + 1)]
 
 
+@pytest.mark.slow
 def test_a_failing_stream_gets_an_error_status_or_is_cut_off(client: Client) -> None:
     headers = {"accept": "application/x-ndjson"}
     assert client.sql("SELECT 1 / 0", headers=headers, status=422)["code"] == "division_by_zero"
@@ -100,6 +102,7 @@ def test_a_failing_stream_gets_an_error_status_or_is_cut_off(client: Client) -> 
     until(lambda: is_idle(client))
 
 
+@pytest.mark.slow
 def test_a_client_that_leaves_stops_its_statement(client: Client) -> None:
     """Whether it waits for an answer or reads a stream."""
     endless = "SELECT count(*) FROM generate_series(1, 100000000000)"

@@ -224,6 +224,7 @@ def test_the_balancer_converges_for_many_seeds(seed: int) -> None:
     simulate(seed)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "mutant", "failure"),
     [

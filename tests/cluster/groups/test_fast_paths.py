@@ -7,6 +7,7 @@ from pathlib import Path
 
 import psycopg
 import pymongo
+import pytest
 
 from tests.support.cluster.servers import spread, status
 from tests.support.cluster.sharded_nodes import Cluster
@@ -14,6 +15,7 @@ from tests.support.cluster.sharded_nodes import Cluster
 KEYS = range(20)  # some lie in each group
 
 
+@pytest.mark.slow
 def test_repeated_reads_of_all_protocols_reach_groups_on_other_nodes(tmp_path: Path) -> None:
     with closing(Cluster(tmp_path)) as cluster:
         leader = status(cluster.begin(3).any)["leader"]

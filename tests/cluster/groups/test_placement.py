@@ -18,6 +18,7 @@ def members_of(group_map: GroupMap) -> dict[int, Members]:
     return {group.number: Members(group.replicas, newest_id=max(group.replicas)) for group in group_map.groups}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("copies", [3, 5])
 def test_replicas_and_leaders_are_even(copies: int) -> None:
     for count in range(copies, 41):

@@ -19,6 +19,8 @@ from phantomdb.testing.transactions.splits import Splits
 from tests.support.cluster.mutants import Mutant
 from tests.support.cluster.scenes import A1, B1, B2, SWEPT_S, A, Script, script
 
+pytestmark = pytest.mark.slow
+
 UPPER = 8  # the group that comes from A
 U1, U2 = Key(UPPER, 1), Key(UPPER, 2)
 

@@ -28,6 +28,8 @@ from phantomdb.server.node.gate import public_of
 from tests.support.cluster.servers import Nearby, eventually
 from tests.support.cluster.steps import Group
 
+pytestmark = pytest.mark.slow
+
 FIRST = KeySet(Keys(*zmq.curve_keypair()))
 
 

@@ -118,6 +118,7 @@ def test_what_is_no_message_of_this_cluster_is_refused(make: Make) -> None:
     assert passes(make(), target, [message], PATIENCE_S) == [message], "others are served as before"
 
 
+@pytest.mark.slow
 def test_only_holders_of_the_clusters_keys_are_let_in(make: Make) -> None:
     keys, message = new_keys(), Heartbeat(1, 2, 3, 4, 5)
     target = make(keys=keys)
@@ -169,6 +170,7 @@ def test_a_closed_transport_receives_nothing(make: Make) -> None:
 # ---- large frames --------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_an_entry_above_the_largest_frame_arrives_and_holds_up_no_heartbeat(make: Make) -> None:
     large, small, heartbeat = append(65 << 20), append(1), Heartbeat(1, 2, 3, 4, 5)
     assert passes(make(), make(), [large, small, heartbeat], 60) == [heartbeat, large, small]

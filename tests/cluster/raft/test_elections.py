@@ -496,6 +496,7 @@ def test_a_replica_that_campaigns_in_vain_reports_it_once() -> None:
     assert [change.role for change in group.role_changes[1]] == [Role.PRE_CANDIDATE]
 
 
+@pytest.mark.slow
 def test_a_leader_waits_longer_for_followers_and_a_disk_that_write_a_large_entry() -> None:
     group = Group(held_up_s=5.0)
     group.campaign(1)

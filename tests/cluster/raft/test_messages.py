@@ -62,6 +62,7 @@ def test_the_term_index_knows_the_term_of_every_entry() -> None:
     assert term_index.terms(9, 9) == ((4, 25), (1, 20), (0, 0)) and term_index.terms(3, 1) == ((1, 20),)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(300))
 def test_the_term_index_finds_the_last_entry_that_two_logs_share(seed: int) -> None:
     """Against a comparison entry by entry. Leaders write logs as Raft does: each goes on from some log of before."""

@@ -9,6 +9,7 @@ from phantomdb.core.query.copies import making
 from tests.support.cluster.servers import Nearby
 
 
+@pytest.mark.slow
 def test_a_follower_brings_its_copy_forward(nodes: list[Nearby], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(making, "WAIT_S", 600.0)
     monkeypatch.setattr(making, "SMALL_BYTES", -1)

@@ -15,6 +15,7 @@ from phantomdb.core.errors.statements import FeatureNotSupported
 from tests.support.cluster.sharded_nodes import Cluster
 
 
+@pytest.mark.slow
 def test_a_copy_of_a_cluster_is_an_ordinary_database_and_a_node_has_no_url(tmp_path: Path) -> None:
     with closing(Cluster(tmp_path / "nodes", retention_s=3600)) as cluster:
         with cluster.begin(3).connect() as db:

@@ -54,7 +54,6 @@ def rows(client: httpx.Client, sql: str, **headers: str) -> Any:
     return answer.json()["rows"]
 
 
-@pytest.mark.slow
 def test_a_follower_serves_sql_documents_graphql_and_the_console(follower: httpx.Client) -> None:
     assert rows(follower, "SELECT name FROM item WHERE id = 1") == [["cup"]]
     answer = follower.post("/sql", json={"sql": "SELEC"})

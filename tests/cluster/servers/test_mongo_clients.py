@@ -18,6 +18,8 @@ import phantomdb
 from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import Nearby, Server, are_equal, eventually, status
 
+pytestmark = pytest.mark.slow
+
 
 def url_of(nodes: list[Any]) -> str:
     return "phantomdb://" + ",".join(node.address for node in nodes)

@@ -14,6 +14,8 @@ from phantomdb.cluster import members, recovery
 from phantomdb.core.errors import DatabaseLocked, InvalidArgument, NewerFormat
 from tests.support.cluster.servers import Nearby, are_equal, eventually, status
 
+pytestmark = pytest.mark.slow
+
 
 def test_recover_lets_the_last_survivor_run_as_a_new_cluster(nodes: list[Nearby], tmp_path: Path) -> None:
     with phantomdb.connect(f"phantomdb://{nodes[0].address}") as db:

@@ -35,6 +35,7 @@ def test_a_follower_finds_each_row_once_it_is_committed(nodes: list[Nearby]) -> 
             )
 
 
+@pytest.mark.slow
 def test_no_cached_piece_has_entries_that_were_cut_from_the_log() -> None:
     members = Members(voters=(1, 2), newest_id=2)
 

@@ -19,6 +19,8 @@ from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import Nearby, eventually, status
 from tests.support.server.relays import GUARD_S, Relay, until
 
+pytestmark = pytest.mark.slow
+
 SETUP = "CREATE TABLE item (id serial PRIMARY KEY, data bytea)"
 INSERT = "INSERT INTO item (data) VALUES (?)"
 

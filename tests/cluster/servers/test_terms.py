@@ -99,6 +99,7 @@ def one(result: Any) -> Any:
     return result.fetchone()[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ISOLATIONS)
 @pytest.mark.parametrize(
     "then",
@@ -261,6 +262,7 @@ def test_a_request_says_not_leader_only_if_it_has_done_nothing(pair: Pair, text:
         sql.execute("SELECT pg_sleep(600)")
 
 
+@pytest.mark.slow
 def test_a_new_leader_finishes_index_builds_and_drops_old_temporary_tables(pair: Pair) -> None:
     first, second = pair.dbs
     pair.session().execute("CREATE TEMPORARY TABLE old (n integer); INSERT INTO old VALUES (1)")

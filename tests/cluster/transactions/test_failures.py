@@ -46,6 +46,7 @@ def outcomes(scene: Script, group: int) -> int:
 # -------------------------------------------------------------------- the coordinator
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["serializable", "read committed"])
 def test_a_transaction_is_atomic_wherever_its_coordinator_dies(isolation: str) -> None:
     with script() as scene:
@@ -88,6 +89,7 @@ def test_a_commit_that_arrives_after_recovery_changes_nothing() -> None:
         assert scene.look(A1, B1) == [1, 1]
 
 
+@pytest.mark.slow
 def test_a_prepare_that_arrives_after_recovery_is_aborted() -> None:
     with script() as scene:
         scene.hold("prepare")
@@ -100,6 +102,7 @@ def test_a_prepare_that_arrives_after_recovery_is_aborted() -> None:
         assert scene.look(A1, B1) == [1, 1]
 
 
+@pytest.mark.slow
 def test_a_commit_without_an_answer_is_fenced_before_it_is_called_failed() -> None:
     with script() as scene:
         scene.hold("commit")
@@ -134,6 +137,7 @@ def test_a_program_does_not_conflict_with_its_own_last_commit() -> None:
 # -------------------------------------------------------------------- a group's leader
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_copy", [False, True], ids=["alone", "a follower has it"])
 @pytest.mark.parametrize(("entry", "group"), [("prepare", B), ("commit", A), ("finish", B)])
 def test_a_transaction_ends_soon_after_a_leader_dies_with_its_uncommitted_entry(
@@ -260,6 +264,7 @@ def test_timestamps_grow_when_the_root_fails_over_to_a_slow_clock() -> None:
         assert scene.change([], [R1]).told_ts > before.told_ts
 
 
+@pytest.mark.slow
 def test_grants_are_given_although_the_clock_passes_a_bound_while_it_is_committed() -> None:
     with script() as scene:
         usual_s = scene.machines[1].sync_s
@@ -292,6 +297,7 @@ def test_the_roots_leader_sees_what_groups_have_committed() -> None:
             assert scene.look(B1, node=1) == [record.number]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["read committed", "snapshot", "serializable"])
 def test_a_snapshot_lacks_the_later_commit_of_an_older_transaction(isolation: Isolation) -> None:
     with script() as scene:
@@ -314,6 +320,7 @@ def test_a_call_does_not_take_a_grant_that_was_asked_for_before_it() -> None:
         assert scene.look(B1, node=5) == [record.number]
 
 
+@pytest.mark.slow
 def test_a_grant_waits_for_the_roots_entries_before_it() -> None:
     with script() as scene:
         scene.hold("commit")
@@ -377,6 +384,7 @@ def test_a_group_without_a_majority_stops_only_its_keys_and_those_prepared_with_
 # -------------------------------------------------------------------- read committed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("group", [A, B, ROOT], ids=["written", "read", "the root"])
 def test_a_leader_change_drops_intents_and_aborts_their_transaction(group: int) -> None:
     with script() as scene:
@@ -388,6 +396,7 @@ def test_a_leader_change_drops_intents_and_aborts_their_transaction(group: int) 
         assert (scene.end_of(record), type(record.error)) == ("aborted", RetryableConflict)
 
 
+@pytest.mark.slow
 def test_intents_last_as_long_as_their_coordinator() -> None:
     with script() as scene:
         scene.paused([B1, R1], [A1], isolation="read committed")
@@ -471,6 +480,7 @@ def test_the_locking_of_a_cancelled_statement_does_not_bring_lost_intents_back()
 # -------------------------------------------------------------------- what is kept, and for how long
 
 
+@pytest.mark.slow
 def test_outcomes_are_swept_and_then_nothing_is_written() -> None:
     with script() as scene:
         for keys in ([A1, B1], [B1], [R1]):
@@ -503,6 +513,7 @@ def test_intents_of_an_ended_term_may_be_freed_under_the_commit_lock(monkeypatch
         assert scene.change([], [B2], node=3).outcome == "committed" and not prepared
 
 
+@pytest.mark.slow
 def test_an_outcome_stays_while_a_group_is_prepared() -> None:
     with script() as scene:
         scene.hold("finish")
@@ -518,6 +529,7 @@ def test_an_outcome_stays_while_a_group_is_prepared() -> None:
         assert scene.look(A1, B1) == [record.number] * 2
 
 
+@pytest.mark.slow
 def test_a_coordinator_that_asks_after_the_sweep_is_not_told_aborted() -> None:
     with script() as scene:
         scene.hold("commit")
@@ -534,6 +546,7 @@ def test_a_coordinator_that_asks_after_the_sweep_is_not_told_aborted() -> None:
         assert scene.end_of(record) == "unknown"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_silent", [False, True])
 def test_groups_keep_the_versions_of_a_snapshot_unless_its_node_is_silent(is_silent: bool) -> None:
     with script() as scene:
@@ -710,6 +723,7 @@ def test_a_rule_of_the_protocol_that_is_left_out_breaks_a_promise(name: str) -> 
         case()
 
 
+@pytest.mark.slow
 def test_a_snapshot_fails_if_the_horizon_ignores_it() -> None:
     with (
         Mutant(Horizons, "_report", "oldest_snapshot(engine) or present", "present", "").patch(),

@@ -183,6 +183,7 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", MUTANTS)
 def test_a_rule_of_leases_that_is_left_out_breaks_a_promise(name: str) -> None:
     mutant, case = MUTANTS[name]

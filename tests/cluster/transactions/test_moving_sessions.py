@@ -122,6 +122,7 @@ def begin_at(link: Connection, org: int) -> None:
 # -------------------------------------------------------------------- what moves
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("prepare", [False, True])
 @pytest.mark.parametrize("mark", ["%t", "%b"])
 def test_a_statement_runs_at_the_leader_of_its_parameter(
@@ -152,6 +153,7 @@ def test_a_transaction_takes_one_trip_a_statement_and_no_read_of_another_node(
         assert (sent, reads) == ([frames.MOVE, *5 * [frames.DATA]], [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("level", ["read committed", "repeatable read", "serializable"])
 @pytest.mark.parametrize("mark", ["%t", "%b", "constant"])
 def test_a_known_statement_stays_or_moves_by_its_value_and_is_read_again_only_to_move(
@@ -194,6 +196,7 @@ def test_pipelined_transactions_of_many_tenants_keep_their_order(link: Connectio
     assert [cursor.fetchone() for cursor in cursors] == [(number,) for number in range(30)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("call", ["SELECT add_task(7, %s)", "SELECT outer_add(%s)", "CALL do_add(%s, NULL)"])
 def test_a_call_goes_to_the_rows_of_its_function(
     nodes: list[Nearby], link: Connection, orgs: list[int], call: str
@@ -321,6 +324,7 @@ def test_a_statement_whose_columns_have_changed_fails_at_any_node(link: Connecti
         assert b"must not change result type" in link.pgconn.exec_prepared(b"all", [b"%d" % org]).error_message
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("make", "use"),
     [
@@ -414,6 +418,7 @@ def stopped(link: Connection, org: int, other: Connection, stop: Callable[[], ob
         return running.exception()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("by", [0, 1, 2])
 def test_a_statement_at_another_node_is_cancelled_and_terminated(
     nodes: list[Nearby], link: Connection, orgs: list[int], by: int
@@ -480,6 +485,7 @@ def test_a_late_cancellation_spares_the_next_statement(
         timer.join()
 
 
+@pytest.mark.slow
 def test_a_client_that_does_not_read_holds_its_shadow_back(
     link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -101,6 +101,7 @@ def test_documents_by_id_need_no_other_node(db: Any, trips: list[object]) -> Non
     until_routed(trips, work)
 
 
+@pytest.mark.slow
 def test_documents_by_their_tenant_need_no_other_node(db: Any, trips: list[object]) -> None:
     items = db.create_collection("item", shard_key={"org": "hashed"})
 
@@ -144,6 +145,7 @@ def test_a_routed_statement_has_its_errors_and_needs_no_coordinator(
             db.sql("INSERT INTO item VALUES (?)", [key])
 
 
+@pytest.mark.slow
 def test_a_routed_statement_that_fails_keeps_lastval(db: Any) -> None:
     db.sql("CREATE TABLE item (id bigint PRIMARY KEY, n bigserial, ok bool CHECK (ok)) PARTITION BY HASH (id)")
     for key in range(40):
@@ -153,6 +155,7 @@ def test_a_routed_statement_that_fails_keeps_lastval(db: Any) -> None:
         assert db.sql("SELECT lastval(), currval('item_n_seq')").fetchone() == (taken + 1, taken + 1)
 
 
+@pytest.mark.slow
 def test_routed_statements_keep_lastval_and_see_the_open_transaction(db: Any) -> None:
     db.sql("CREATE TABLE item (id bigint PRIMARY KEY, n bigserial) PARTITION BY HASH (id)")
     for key in range(40):
@@ -220,6 +223,7 @@ def test_a_join_and_a_call_run_at_their_tenants_node(db: Any, tenants: list[tupl
     until_at_their_nodes(tenants, lambda org: db.sql("SELECT forget(?)", [org]).fetchone()[0])
 
 
+@pytest.mark.slow
 def test_a_procedure_that_has_committed_does_not_run_again_for_lastval(
     db: RemoteDatabase, tenants: list[tuple[int, int]]
 ) -> None:
@@ -248,6 +252,7 @@ def node_of_transaction(transaction: Any, org: int) -> int:
     return node
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot", "read committed"])
 def test_the_transactions_of_run_go_to_their_tenants_node(
     db: Any, tenants: list[tuple[int, int]], isolation: str
@@ -267,6 +272,7 @@ def test_the_transactions_of_run_go_to_their_tenants_node(
     assert db.sql("DELETE FROM task").row_count == len(done)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot", "read committed"])
 def test_a_transaction_goes_to_its_tenants_node(db: Any, tenants: list[tuple[int, int]], isolation: str) -> None:
     def node_of(org: int) -> object:
@@ -300,6 +306,7 @@ def test_the_transactions_of_asyncio_go_to_their_tenants_node(
     assert db.sql("SELECT count(*) FROM task").fetchone() == (0,)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
 def test_a_transaction_keeps_the_snapshot_of_its_beginning(
     db: Any, tenants: list[tuple[int, int]], isolation: str
@@ -385,6 +392,7 @@ def test_a_session_moves_with_its_transactions(db: Any, tenants: list[tuple[int,
         until_at_their_nodes(tenants, node_of)
 
 
+@pytest.mark.slow
 def test_a_session_with_a_role_has_it_at_every_node(db: Any, tenants: list[tuple[int, int]]) -> None:
     db.sql("CREATE ROLE guest; GRANT SELECT ON task TO guest")
     db.sql("ALTER TABLE task ENABLE ROW LEVEL SECURITY")

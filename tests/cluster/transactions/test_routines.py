@@ -33,6 +33,7 @@ def connect(node: Nearby) -> psycopg.Connection[tuple[int]]:
     return link
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_in_block", [False, True])
 @pytest.mark.parametrize("lock", ["PERFORM FROM show FOR UPDATE", "PERFORM pg_advisory_xact_lock(1)"])
 @pytest.mark.parametrize(("holder", "waiter"), [(0, 1), (1, 2), (2, 0)])

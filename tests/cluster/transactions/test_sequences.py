@@ -52,6 +52,7 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return steps
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clause", ["", "PARTITION BY HASH (room)"])
 def test_rows_are_numbered_in_order_on_all_nodes(cluster: Cluster, asked: list[str], clause: str) -> None:
     db = inside(follower(cluster))

@@ -171,6 +171,7 @@ def test_a_cancelled_commit_is_not_called_failed(cluster: list[Nearby], monkeypa
     until(lambda: total(inside(cluster[0])) == before + ROWS)
 
 
+@pytest.mark.slow
 def test_a_child_process_waits_for_no_loop(cluster: list[Nearby]) -> None:
     db, transactions = inside(cluster[1]), cluster[1].host.member.transactions
     with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
@@ -267,6 +268,7 @@ def test_a_group_without_a_majority_stops_its_own_rows_only(tmp_path: Path) -> N
         }
 
 
+@pytest.mark.slow
 def test_a_sequence_is_shared_by_the_nodes(cluster: list[Nearby]) -> None:
     def on_each(text: str) -> list[int]:
         return [inside(node).sql(text).fetchone()[0] for node in cluster]

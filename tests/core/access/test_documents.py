@@ -33,6 +33,7 @@ def keys(documents: Any) -> list[Any]:
     return [document["_id"] for document in documents]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["note", "post"])
 @pytest.mark.parametrize("role", ["member", "writer"])
 def test_hidden_documents_are_missing(db: Any, name: str, role: str) -> None:

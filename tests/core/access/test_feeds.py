@@ -131,6 +131,7 @@ def test_a_client_is_told_of_memberships_and_of_new_rules() -> None:
             feed.next(60)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "change",
     [

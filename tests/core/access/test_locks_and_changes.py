@@ -16,6 +16,7 @@ VIEWS = """CREATE VIEW titles AS SELECT id, title FROM note;
     INSERT INTO share VALUES (2, 'ada'); GRANT SELECT ON titles, own_titles, readers TO member"""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [

@@ -64,6 +64,7 @@ def tested(monkeypatch: pytest.MonkeyPatch) -> list[object]:
     return rows
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("policy", POLICIES)
 @pytest.mark.parametrize("way", WAYS)
 def test_a_policy_runs_once_for_each_tenant(

@@ -50,6 +50,7 @@ def bob(db, request):
         yield session
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["snapshot", "serializable"])
 @pytest.mark.parametrize("change", CHANGES)
 def test_each_repeated_read_obeys_the_new_rule(db, change, isolation):
@@ -99,6 +100,7 @@ def test_own_definitions_stay_beside_newer_rights(db):
         assert (ids(bob, "TABLE own.t"), state_of(bob, "TABLE t")) == ([3], "42501")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "read", "state"),
     [

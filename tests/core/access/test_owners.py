@@ -78,6 +78,7 @@ def owners(db: phantomdb.Database) -> set[str]:
     return {getattr(item, "owned_by", "app") for item in catalog.objects.values() if item.id >= first}
 
 
+@pytest.mark.slow
 def test_a_role_owns_and_changes_what_it_creates(db: phantomdb.Database, app: Any) -> None:
     app.sql(EVERYTHING)
     for text in """
@@ -347,6 +348,7 @@ def test_a_view_reads_as_its_owner(db: phantomdb.Database, app: Any, other: Any)
     assert other.sql("UPDATE a SET n = 5").row_count == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("role", ["admin", "writer", "other"])
 @pytest.mark.parametrize("name", ["v", "over"])
 def test_a_change_through_a_view_has_the_rights_of_its_owner(
@@ -445,6 +447,7 @@ def test_a_definer_runs_as_its_owner(db: phantomdb.Database, app: Any, other: An
     refused(db, "SELECT peek()")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "body",
     [
@@ -498,6 +501,7 @@ def test_work_on_a_table_runs_as_its_owner(
     refused(app, "REFRESH MATERIALIZED VIEW copied")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "trigger",
     [
@@ -524,6 +528,7 @@ def test_a_cascade_runs_as_the_owner_of_the_child(app: Any, other: Any, trigger:
         refused(app, "DELETE FROM parent", "security-restricted")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("definition", "use"),
     [
@@ -552,6 +557,7 @@ def test_a_revoked_execute_holds_in_definitions(
     refused(app, use, "permission denied for function")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "body",
     [

@@ -61,6 +61,7 @@ def outcome(db: phantomdb.Database, role: str, text: str) -> str:
     return ""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("text", CASES)
 def test_createrole_follows_the_rules_of_postgresql_16(db: phantomdb.Database, text: str) -> None:
     assert outcome(db, "boss", text) == CASES[text]
@@ -81,6 +82,7 @@ def test_built_in_roles_are_granted_by_the_option_and_never_altered(db: phantomd
     assert outcome(db, "boss", "ALTER ROLE writer BYPASSRLS") == DENIED
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["mine", "lent"])
 @pytest.mark.parametrize(
     "text",

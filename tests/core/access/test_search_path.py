@@ -49,6 +49,7 @@ def test_a_default_keeps_its_sequence_in_the_closed_schema(db, guest):
     assert guest.sql("INSERT INTO counted DEFAULT VALUES RETURNING n").scalar() == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text", ["UPDATE {} SET n = 2", "INSERT INTO {} VALUES (2)", "DELETE FROM {}", "TRUNCATE {}", "DROP TABLE {}"]
 )

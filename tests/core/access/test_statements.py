@@ -9,6 +9,7 @@ import pytest
 from tests.support.tables.notes import SHARING, ids, state_of, user
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "state"),
     [
@@ -81,6 +82,7 @@ def test_a_partition_is_no_way_around_the_policies_of_its_table(db: Any) -> None
     assert state_of(reader, "TABLE early") == "42501"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "own", "other"),
     [("text", "a", "b"), ("int", "1", "2"), ("bigint", "1", "2"), ("uuid", "0" * 32, "1" * 32), ("char(3)", "a", "b")],

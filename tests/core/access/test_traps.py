@@ -107,6 +107,7 @@ def test_a_materialized_view_has_no_policies(db: Any) -> None:
     assert state_of(user(db), "REFRESH MATERIALIZED VIEW m") == "42501"
 
 
+@pytest.mark.slow
 @EXECUTORS
 def test_a_function_runs_as_its_caller_unless_it_is_a_definer(db: Any, executor: str) -> None:
     db.sql("""
@@ -263,6 +264,7 @@ def test_policies_check_repeated_batched_and_multi_row_changes(db: Any) -> None:
     assert ids(db, "SELECT count(*) FROM note") == [8]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [
@@ -291,6 +293,7 @@ def test_hints_name_no_hidden_column(db: Any) -> None:
     assert "secret" not in str(error_of(user(db).sql, "SELECT secre FROM note"))
 
 
+@pytest.mark.slow
 @EXECUTORS
 def test_caches_keep_roles_and_users_apart(db: Any, executor: str) -> None:
     db.sql("INSERT INTO note SELECT n, 'cy', n::text FROM generate_series(10, 6000) n")

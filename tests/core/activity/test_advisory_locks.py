@@ -61,6 +61,7 @@ def test_shared_locks_exclude_only_exclusive_ones(one: SqlSession, two: SqlSessi
     assert ask(one, "pg_try_advisory_lock(1)") is True and ask(two, "pg_try_advisory_lock_shared(1)") is False
 
 
+@pytest.mark.slow
 def test_locks_go_with_the_session(one: SqlSession, two: SqlSession) -> None:
     for leave in ("close", "forget", "discard"):
         three = another(one)

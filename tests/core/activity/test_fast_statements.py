@@ -48,6 +48,7 @@ def counts(db: Any, *texts: str) -> list[tuple[int, int] | None]:
     return [found.get(text) for text in texts]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["opened", "client"])
 def test_statistics_count_each_run_of_a_fast_statement_once(request: pytest.FixtureRequest, way: str) -> None:
     db = request.getfixturevalue(way)
@@ -75,6 +76,7 @@ def test_statistics_count_each_run_of_a_fast_statement_once(request: pytest.Fixt
     assert counts(db, READ, CHANGE) == [(1, 1), None]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("prepares", [False, True])
 def test_clients_of_postgresql_are_counted(opened: phantomdb.Database, port: int, prepares: bool) -> None:
     with psycopg.connect(host="127.0.0.1", port=port, dbname="main", user="u", autocommit=True) as connection:
@@ -129,6 +131,7 @@ def test_the_last_statement_of_a_session_is_shown(opened: phantomdb.Database, cl
     assert opened.sql(shown).fetchone()[0] == READ
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("text", [CHANGE, "item.write"])
 @pytest.mark.parametrize(("function", "error"), [("cancel", StatementCancelled), ("terminate", SessionTerminated)])
 def test_a_clients_change_that_waits_is_seen_and_stopped(

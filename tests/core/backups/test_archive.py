@@ -61,6 +61,7 @@ def state(db: phantomdb.Database) -> object:
     return dict(db.kv.scan()), {name: list(db[name].find()) for name in db.list_collection_names()}
 
 
+@pytest.mark.slow
 def test_restore_reaches_every_moment_without_retained_versions(db: phantomdb.Database, place: Folder) -> None:
     steps = [
         lambda: db.sql("CREATE TABLE t (id serial PRIMARY KEY, v text); INSERT INTO t (v) VALUES ('a'), ('b')"),
@@ -102,6 +103,7 @@ def test_roles_come_back_with_the_format_that_they_need(db: phantomdb.Database, 
         assert copy.sql("SELECT count(*) FROM pg_roles WHERE rolname = 'ann'").fetchone() == (1,)
 
 
+@pytest.mark.slow
 def test_commits_during_a_base_are_whole_at_every_moment(db: phantomdb.Database, place: Folder) -> None:
     db.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(-200, -1)")
     moments = []
@@ -125,6 +127,7 @@ def test_commits_during_a_base_are_whole_at_every_moment(db: phantomdb.Database,
             assert copy.kv.get(b"last") == b"%d" % number
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("whole", range(5))
 def test_an_upload_that_breaks_off_is_not_believed(db: phantomdb.Database, place: Breaking, whole: int) -> None:
     db.kv.write({b"%d" % number: bytes(2000) for number in range(3)})

@@ -90,6 +90,7 @@ def test_restore_as_of_gives_the_database_of_that_moment(tmp_path: Path) -> None
         assert then.verify()["index_entries"] == 3
 
 
+@pytest.mark.slow
 def test_the_command_takes_a_time(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path / "db") as db:
         db.kv.put(b"a", b"1")

@@ -291,6 +291,7 @@ def test_a_restore_that_lacks_the_claim_says_so_and_what_helps(shop: Path, place
     assert verify(place).problems == [] and b"later" in keys_at(place)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("copied", ["*", "*-[bp]a*"])
 def test_files_from_another_place_do_not_pass_for_the_owners(shop: Path, place: Folder, copied: str) -> None:
     [owner] = Archive(place).owners
@@ -305,6 +306,7 @@ def test_files_from_another_place_do_not_pass_for_the_owners(shop: Path, place: 
     assert b"again" in keys_at(place) and len(Contents(place.sizes()).whole_bases) == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_forgotten", [False, True])
 def test_an_upgraded_server_goes_on_at_its_place_and_no_other(shop: Path, place: Folder, has_forgotten: bool) -> None:
     make_version_1(place)

@@ -120,6 +120,7 @@ def test_a_column_is_added_with_the_work_that_it_needs() -> None:
             alter.add_column(catalog, table.id, definition)
 
 
+@pytest.mark.slow
 def test_dropped_columns_count_towards_the_limit() -> None:
     catalog, table = make(fresh(), "t", PRIMARY, of=columns(*("a", *(f"c{number}" for number in range(1599)))))
     catalog = alter.drop_column(catalog, table.id, "c5").catalog

@@ -116,6 +116,7 @@ def example(hint: Any, depth: int) -> Any:
     return hint(**{name: example(hints[name], max(0, depth - 1)) for name in names})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "kind", [kind for kind in CLASSES if kind is not plan.ProjectSet], ids=lambda kind: kind.__name__
 )
@@ -171,6 +172,7 @@ expressions = st.recursive(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=50, deadline=None)
 @given(expressions)
 def test_expressions_are_decoded_as_they_were_encoded(expression: plan.Expression) -> None:
@@ -178,6 +180,7 @@ def test_expressions_are_decoded_as_they_were_encoded(expression: plan.Expressio
     assert same(decode(data, StoredExpression).bound, expression)
 
 
+@pytest.mark.slow
 @settings(max_examples=100, deadline=None)
 @given(st.data())
 def test_damaged_bytes_are_corruption(data: st.DataObject) -> None:

@@ -192,6 +192,7 @@ def test_impossible_tables_are_refused(definition: TableDefinition, error: type[
         define.create_table(catalog, PUBLIC_ID, definition)
 
 
+@pytest.mark.slow
 def test_a_table_may_be_as_large_as_the_limits() -> None:
     of = columns(*(f"c{number}" for number in range(1600)))
     wide = KeyDefinition(tuple(f"c{number}" for number in range(32)), is_primary=True)

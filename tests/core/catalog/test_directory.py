@@ -12,6 +12,8 @@ from phantomdb.core.catalog import system
 from phantomdb.core.catalog.system import objects, oids
 from phantomdb.core.catalog.system.members import Member
 
+pytestmark = pytest.mark.slow
+
 MIGRATION = """
 CREATE SCHEMA s; CREATE TYPE mood AS ENUM ('sad', 'ok'); CREATE DOMAIN code AS text DEFAULT 'x' CHECK (VALUE <> '')
 CREATE TABLE s.customer (id serial PRIMARY KEY, name text NOT NULL UNIQUE, feels mood, mark code)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -11,6 +12,7 @@ from phantomdb.core.catalog.maps import BUCKET_COUNT, PersistentMap
 keys = st.integers(0, 3).map(lambda place: place * 7) | st.integers(0, 9).map(lambda turn: turn * BUCKET_COUNT)
 
 
+@pytest.mark.slow
 @settings(deadline=None)
 @given(st.dictionaries(keys, st.integers()), st.lists(st.tuples(st.sets(keys), st.dictionaries(keys, st.integers()))))
 def test_any_history_equals_a_dict(first: dict[int, int], changes: list[tuple[set[int], dict[int, int]]]) -> None:

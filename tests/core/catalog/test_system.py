@@ -80,6 +80,7 @@ def call(sql: Sql, name: str, *arguments: Any) -> Any:
         return resolve(name, types).overload.python(*arguments)
 
 
+@pytest.mark.slow
 def test_every_table_gives_values_of_its_types(sql: Sql) -> None:
     classes: dict[Kind, type] = {
         Kind.BOOL: bool,

@@ -17,6 +17,8 @@ from bson import ObjectId
 import phantomdb
 from phantomdb.cli.shell import Shell, read_all
 
+pytestmark = pytest.mark.slow
+
 DOCUMENTS = [
     {"_id": ObjectId(b"abcdefghijkl"), "at": datetime.datetime(2024, 1, 2), "tags": ["a"]},
     {"_id": 2, "n": None},
@@ -80,7 +82,6 @@ def test_an_included_dump_is_read_in_its_encoding(tmp_path: Path, data: bytes) -
         assert db.sql("TABLE city").fetchall() == [("Łódź",)]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("encoding", "words"), [("utf-16", "größe"), ("cp1252", "not UTF-8")])
 def test_a_piped_script_is_decoded_or_refused(encoding: str, words: str) -> None:
     done = subprocess.run(

@@ -30,6 +30,7 @@ def loaded(path: Path, form: FileFormat = FORM) -> list[tuple[str | None, ...]]:
     ]
 
 
+@pytest.mark.slow
 @given(
     rows=st.lists(st.tuples(CELLS, CELLS, CELLS), min_size=1, max_size=12),
     end=st.sampled_from(["\n", "\r\n"]),
@@ -62,6 +63,7 @@ def test_record_ends_are_the_same_found_one_by_one_or_all_at_once(text: str) -> 
 ROWS = "".join(f"{number},name {number}\n" for number in range(3, 2000))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [100, 5000, 4 << 20])
 @pytest.mark.parametrize(
     ("text", "line"),

@@ -61,6 +61,7 @@ def archive(data: bytes) -> bytes:
     return file.getvalue()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "data"),
     [
@@ -101,6 +102,7 @@ def test_each_form_of_a_file_gives_the_same_table(tmp_path: Path, name: str, dat
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [
@@ -128,6 +130,7 @@ def test_printed_tables_are_read(tmp_path: Path, text: str) -> None:
     assert read(tmp_path, "| a | b |\n|---|---|\n| x\\|y | &lt;i&gt; |\n", "data.md").rows == [("x|y", "<i>")]
 
 
+@pytest.mark.slow
 def test_each_guess_about_a_file_is_reported_in_the_notes(tmp_path: Path) -> None:
     for data, words in (
         (TABLE.encode("cp1252"), "Windows-1252 (--encoding NAME"),
@@ -155,6 +158,7 @@ def test_each_guess_about_a_file_is_reported_in_the_notes(tmp_path: Path) -> Non
 # ---------------------------------------------------------------- spellings
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("texts", "type_", "plain"),
     [
@@ -197,6 +201,7 @@ def test_all_cells_of_a_column_decide_its_spelling(tmp_path: Path) -> None:
     assert '"01/02/2024" is read with the day first (--dates mdy says otherwise)' in found.notes
 
 
+@pytest.mark.slow
 def test_ambiguous_dates_and_decimals_are_refused_with_the_deciding_option(tmp_path: Path) -> None:
     with pytest.raises(AmbiguousFile, match=r'^line 3: "01/02/2024" in column day .* --dates dmy or --dates mdy'):
         read(tmp_path, "id,day\n1,05/05/2024\n2,01/02/2024\n")
@@ -230,6 +235,7 @@ def test_backslashes_escape_only_where_the_file_needs_it(tmp_path: Path) -> None
 # ---------------------------------------------------------------- names
 
 
+@pytest.mark.slow
 def test_column_names_are_made_unique(tmp_path: Path) -> None:
     long = "x" * 80
     assert names_of_columns(["ID", "id", "", " a  b ", long, long]) == [
@@ -391,6 +397,7 @@ def test_unsupported_and_damaged_files_are_refused_with_their_kind(tmp_path: Pat
         read(tmp_path, data)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("encoding", "texts"),
     [
@@ -422,6 +429,7 @@ def test_damaged_text_names_the_line(tmp_path: Path) -> None:
 # ---------------------------------------------------------------- into tables that are there
 
 
+@pytest.mark.slow
 def test_load_and_copy_take_the_same_options(tmp_path: Path) -> None:
     path = tmp_path / "sale.csv"
     path.write_text("Day;Price\n01/02/2024;1,5\n02/02/2024;NA\n", encoding="utf-8")

@@ -16,6 +16,8 @@ from phantomdb.core.errors import LimitExceeded
 from phantomdb.core.errors.statements import BadFileFormat, CharacterNotInRepertoire, QueryError
 from phantomdb.core.values import Interval
 
+pytestmark = pytest.mark.slow
+
 
 def column(*cells: str, mark: str = ",") -> str:
     return f"id{mark}v\n" + "".join(f'{number}{mark}"{cell}"\n' for number, cell in enumerate(cells))

@@ -58,6 +58,7 @@ def counts(db: Any, *tables: str) -> list[int]:
     return [db.sql(f"SELECT count(*) FROM {table}").scalar() for table in tables]
 
 
+@pytest.mark.slow
 def test_a_load_fills_the_table_that_insert_fills(db: Any, data: Any) -> None:
     db.sql("SET search_path = shop, public")
     db.load("sale", data)
@@ -75,6 +76,7 @@ def test_a_load_fills_the_table_that_insert_fills(db: Any, data: Any) -> None:
     assert counts(db, 'shop."v1.sale"') == [1]
 
 
+@pytest.mark.slow
 def test_a_load_belongs_to_the_open_transaction(db: Any, data: Any) -> None:
     db.sql("BEGIN; CREATE TABLE fresh (n bigint)")
     db.load("sale", data)
@@ -83,6 +85,7 @@ def test_a_load_belongs_to_the_open_transaction(db: Any, data: Any) -> None:
     assert counts(db, "sale") == [0]
 
 
+@pytest.mark.slow
 def test_a_name_that_is_no_table_is_refused(db: Any, data: Any) -> None:
     db.sql("CREATE TEMPORARY VIEW sale AS SELECT 1 AS n")
     with pytest.raises(WrongObjectType):
@@ -171,6 +174,7 @@ def test_one_call_with_the_options_of_csv_loads_every_kind_of_source(db: Any, tm
         assert [note.filename for note in notes] == [__file__]
 
 
+@pytest.mark.slow
 def test_a_note_names_the_callers_line_and_an_option_that_works(db: Any, tmp_path: Path) -> None:
     (tmp_path / "a.csv").write_text("Ann\nBob\n")
     with pytest.warns(FileGuess, match="header=False") as notes:

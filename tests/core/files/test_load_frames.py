@@ -61,6 +61,7 @@ def test_periods_are_recognized_in_a_program_without_pandas() -> None:
         refuse_periods(schema, ["a"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "values",
     [

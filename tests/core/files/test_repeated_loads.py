@@ -70,6 +70,7 @@ def stored(db: phantomdb.Database) -> int:
     return db.sql("SELECT count(*) FROM child WHERE id >= 0").fetchone()[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("obstacle", [LOCK_PARENT, "CREATE INDEX ON child (parent)"])
 @pytest.mark.parametrize("begin", ["SELECT", "BEGIN", "BEGIN ISOLATION LEVEL REPEATABLE READ"])
 @pytest.mark.parametrize("way", LOADS)

@@ -50,6 +50,7 @@ def moved(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
         yield db, done.output
 
 
+@pytest.mark.slow
 def test_types_and_defaults_are_carried_over(moved: tuple[Any, str]) -> None:
     db, _ = moved
     assert db.sql("TABLE book").fetchall() == [

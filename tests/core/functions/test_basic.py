@@ -301,6 +301,7 @@ def test_each_overload_has_a_summary_and_a_fitting_definition() -> None:
         assert overload.optional <= len(overload.arguments)
 
 
+@pytest.mark.slow
 def test_like_agrees_with_its_definition_for_all_short_patterns() -> None:
     def matches(text: str, pattern: str) -> bool:
         if not pattern:

@@ -372,6 +372,7 @@ DOCUMENTS = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(DOCUMENTS)
 def test_a_document_contains_itself_and_its_parts(value: Any) -> None:
     text = json.dumps(value)
@@ -434,6 +435,7 @@ _WRITABLE = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(_WRITABLE)
 def test_a_document_is_written_as_python_writes_it_in_the_order_of_jsonb(value: Any) -> None:
     def in_order(part: Any) -> Any:
@@ -464,6 +466,7 @@ _TEXT_PIECES = [
 _NUMBERS = ["0", "-0", "-0.0", "01", "1.50", "-1.50", "1.", "1e2", "9" * 18, "9" * 19, "0." + "0" * 50 + "1"]
 
 
+@pytest.mark.slow
 def test_usual_texts_are_read_as_all_others_are() -> None:
     def outcome(read: Callable[[str], object], text: str) -> str:
         try:

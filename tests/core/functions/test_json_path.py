@@ -81,6 +81,7 @@ def test_wrong_paths_raise_their_errors(sql: SqlSession, document: str, path: st
         sql.execute("SELECT jsonb_path_query($1::jsonb, $2)", [document, path]).fetchall()
 
 
+@pytest.mark.slow
 def test_a_path_that_finds_too_much_is_refused(sql: SqlSession, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(paths, "MAX_WORK", 100_000)
     with pytest.raises(e.StatementTooComplex):

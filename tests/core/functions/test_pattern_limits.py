@@ -69,6 +69,7 @@ def test_large_counts_of_ordinary_use_match(db: Database, pattern: str) -> None:
     assert db.sql("SELECT repeat('a', 70000) ~ $1", [pattern]).scalar()
 
 
+@pytest.mark.slow
 def test_a_long_literal_is_searched_without_a_table_that_takes_hours(db: Database) -> None:
     text = "SELECT 'b' || x ~ x, 'b' || x LIKE '%_' || x || '%' FROM repeat('a', 20000) x"
     assert db.sql(text).fetchall() == [(True, True)]

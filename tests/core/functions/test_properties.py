@@ -71,6 +71,7 @@ def test_the_search_finds_a_test_of_a_name(source: str) -> None:
     assert "<" in {text for _, text in compared_names(source)}
 
 
+@pytest.mark.slow
 def test_only_the_connectives_are_known_by_name() -> None:
     names = {overload.name for overload in registry.all_overloads()} - CONNECTIVES
     found = set()

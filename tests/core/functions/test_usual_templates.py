@@ -3,6 +3,8 @@
 import random
 from datetime import UTC
 
+import pytest
+
 from phantomdb.core.functions.datetimes import parsing
 from phantomdb.core.functions.datetimes.usual_templates import usual_reader
 
@@ -19,6 +21,7 @@ FIELDS = [
 SEPARATORS = ["", "", "-", "/", " ", ", ", " - ", "  ", '"T"', ' "at" ', ' -"T"', '- "T"', "+", '"1"']
 
 
+@pytest.mark.slow
 def test_both_readers_agree(monkeypatch):
     monkeypatch.setattr(parsing, "usual_reader", lambda _template: lambda _text: None)
     chance, usual_count = random.Random(1), 0

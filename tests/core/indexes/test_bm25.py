@@ -117,6 +117,7 @@ def test_a_condition_on_another_column_holds_for_rows_without_a_score(
     assert docs.sql(query, [words]).fetchall() == rows
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "statement",
     [

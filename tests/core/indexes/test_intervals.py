@@ -87,6 +87,7 @@ def test_a_search_finds_the_rows_of_a_scan(db: phantomdb.Database, prefix: str, 
     assert db.verify()
 
 
+@pytest.mark.slow
 def test_networks_are_found_by_the_index(db: phantomdb.Database) -> None:
     networks = (
         "0.0.0.0/0 10.0.0.0/8 10.1.0.0/16 10.1.2.3 10.1.2.3/24 11.0.0.0 255.255.255.255 ::/0 ::1 ::2 2001:db8::/32"

@@ -42,6 +42,7 @@ def assert_same(db: phantomdb.Database, condition: str, parameters: Any = ()) ->
     assert sorted(by_index(db, "i", f"SELECT id FROM t WHERE {condition}", parameters)) == sorted(expected), condition
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("operator_class", ["", "jsonb_ops", "jsonb_path_ops"])
 def test_containment_of_documents(filled: phantomdb.Database, operator_class: str) -> None:
     filled.sql(f"CREATE INDEX i ON t USING gin (doc {operator_class})")
@@ -53,6 +54,7 @@ def test_containment_of_documents(filled: phantomdb.Database, operator_class: st
         assert_same(filled, "doc @> ?::text::jsonb", [value])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("operator_class", ["jsonb_ops", "jsonb_path_ops"])
 def test_paths_in_documents(filled: phantomdb.Database, operator_class: str) -> None:
     filled.sql(f"CREATE INDEX i ON t USING gin (doc {operator_class})")
@@ -143,6 +145,7 @@ def test_the_definition_is_shown_as_declared_and_follows_the_column(filled: phan
     filled.verify()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "definition",
     [
@@ -174,6 +177,7 @@ def texts(db: phantomdb.Database, request: pytest.FixtureRequest) -> phantomdb.D
     return db
 
 
+@pytest.mark.slow
 def test_every_part_of_a_text_is_found_by_like_and_ilike(texts: phantomdb.Database) -> None:
     for number, text in enumerate(TEXTS, 1):
         for start, stop in itertools.combinations(range(len(text) + 1), 2):
@@ -187,6 +191,7 @@ def test_every_part_of_a_text_is_found_by_like_and_ilike(texts: phantomdb.Databa
     assert "index i" not in plan_of(texts, "SELECT id FROM t WHERE kind LIKE '%ow%'")
 
 
+@pytest.mark.slow
 def test_similarity_goes_by_the_session_s_threshold(texts: phantomdb.Database) -> None:
     for threshold in (0.3, 0.1, 0.5, 1, 0):
         for setting in ("similarity", "word_similarity", "strict_word_similarity"):
@@ -196,6 +201,7 @@ def test_similarity_goes_by_the_session_s_threshold(texts: phantomdb.Database) -
                 assert_same(texts, condition, [text])
 
 
+@pytest.mark.slow
 def test_a_server_s_loop_may_run_a_narrow_search_but_no_wide_one(db: phantomdb.Database) -> None:
     db.sql("CREATE TABLE t (id int PRIMARY KEY, tags text[]); CREATE INDEX ON t USING gin (tags)")
     db.sql("INSERT INTO t SELECT n, ARRAY[n::text, 'all', 'rest' || n % 2] FROM generate_series(1, 9000) n")
@@ -210,6 +216,7 @@ def test_a_server_s_loop_may_run_a_narrow_search_but_no_wide_one(db: phantomdb.D
     assert fast.run(sql.session, [["rest0", "rest1"]]).fetchall() == []
 
 
+@pytest.mark.slow
 def test_many_terms_of_any_frequency_are_intersected(db: phantomdb.Database) -> None:
     divisors = [1, 2, 3, 5, 7, 11, 997, 2999]
     db.sql("CREATE TABLE t (id int PRIMARY KEY, numbers int[]); CREATE INDEX i ON t USING gin (numbers)")

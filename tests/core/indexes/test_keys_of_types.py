@@ -42,6 +42,7 @@ def test_conflicts_and_foreign_keys_find_the_equal_value(pairs: phantomdb.Databa
     assert column(pairs, "SELECT count(*) FROM child") == [0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("executor", ["row", "vector"])
 @pytest.mark.parametrize("key", ["PRIMARY KEY (ip)", "UNIQUE (ip)"])
 def test_ranges_and_order_come_from_the_index(db: phantomdb.Database, key: str, executor: str) -> None:

@@ -32,6 +32,7 @@ def unpacked(sample: str, folder: Path) -> Path:
     return folder / "db"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sample", SAMPLES)
 def test_opening_builds_the_indexes_again(tmp_path: Path, sample: str) -> None:
     with phantomdb.open(unpacked(sample, tmp_path)) as db:
@@ -64,6 +65,7 @@ def test_a_large_table_gets_its_entries_in_the_background(tmp_path: Path, monkey
         assert column(db, query) == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("table", "index"), [("point", "point_at_key"), ("cell", "cell_pkey")])
 def test_new_duplicates_lose_no_row_and_the_operator_is_told(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, table: str, index: str

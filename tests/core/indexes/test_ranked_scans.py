@@ -93,6 +93,7 @@ def compare(db: Any, query: str, parameters: Sequence[object] = (5.0,)) -> int:
     return len(given)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "query",
     [

@@ -18,6 +18,7 @@ Opener = Callable[..., phantomdb.Database]
 KEYS = {"int": int, "text": lambda number: f"a long key {number}"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("seed", "method", "key"), [(0, "gin", "int"), (1, "gist", "text"), (2, "gin", "int")])
 def test_random_queries_find_what_a_scan_finds(db: phantomdb.Database, seed: int, method: str, key: str) -> None:
     rng = Random(seed)
@@ -63,6 +64,7 @@ def test_a_partial_index(docs: phantomdb.Database) -> None:
     assert (by_index(docs, "i", f"{query} AND kind = 1"), column(docs, query)) == ([1], [1, 2])
 
 
+@pytest.mark.slow
 def test_the_longest_lexeme_and_many_of_them(db: phantomdb.Database) -> None:
     db.sql("CREATE TABLE t (id int PRIMARY KEY, v tsvector); CREATE INDEX i ON t USING gin (v)")
     many = " ".join(f"w{number}:{number % 16383 + 1}" for number in range(20_000))

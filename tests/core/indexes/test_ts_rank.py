@@ -12,6 +12,8 @@ from phantomdb.errors import InvalidParameterValue
 from tests.support.indexes import column, plan_of
 from tests.support.texts import random_query, random_vector
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def docs(db: phantomdb.Database) -> phantomdb.Database:

@@ -94,6 +94,7 @@ def test_each_class_finds_the_nearest_and_reads_few_rows(
     assert len(taken) < 20 * (250 if kind == "l1" else 100)
 
 
+@pytest.mark.slow
 def test_the_taxicab_distance_finds_the_nearest_among_elements_of_any_size(db: phantomdb.Database) -> None:
     vectors, index = np.random.default_rng(0).standard_t(2, (3030, 64)).astype("f4"), create(db, 64, "l1")
     insert(db, vectors[30:])
@@ -168,6 +169,7 @@ def test_a_query_that_is_unlike_all_rows_scans_more_lists(
     assert sum(scanned[20:]) > 2 * sum(scanned[:20])
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("many_centres")
 @pytest.mark.parametrize("kind", OPERATORS)
 def test_many_centres_among_duplicates_and_extremes_give_the_rows_of_a_sort(db: phantomdb.Database, kind: str) -> None:
@@ -200,6 +202,7 @@ def test_new_topics_are_found_under_a_filter_that_excludes_the_nearest(db: phant
     assert found >= 980
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("topics", "has_clusters"), [(30, True), (1, False)])
 def test_only_rows_that_form_clusters_get_many_centres(
     db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, topics: int, has_clusters: bool
@@ -245,6 +248,7 @@ def test_ef_search_widens_the_search(db: phantomdb.Database, taken: list[bytes])
     assert counts[3] > 2 * counts[0] and counts[4] == counts[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "operator"), [("bit_hamming_ops", "<~>"), ("bit_jaccard_ops", "<%>")])
 @pytest.mark.parametrize("dimensions", [20, 300])
 def test_bit_strings_and_expressions_are_indexed(
@@ -264,6 +268,7 @@ def test_bit_strings_and_expressions_are_indexed(
 # -------------------------------------------------------------------- odd values
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", OPERATORS)
 @pytest.mark.parametrize("dimensions", [2, 40])
 def test_duplicates_zeros_nulls_and_extremes_come_as_from_a_sort(
@@ -462,6 +467,7 @@ def test_rows_that_change_during_the_build_are_entered_once(
     assert recall(db, vectors, vectors[90::100]) >= 0.97
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("many_centres")
 def test_a_spread_table_is_searched_in_all_groups() -> None:
     vectors = clustered(1500, 40)
@@ -475,6 +481,7 @@ def test_a_spread_table_is_searched_in_all_groups() -> None:
         assert db.verify()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("condition", ["kind < ?", "id < ? * 30"])
 def test_each_run_chooses_between_a_narrow_index_and_the_ranking(
     db: phantomdb.Database, taken: list[bytes], condition: str

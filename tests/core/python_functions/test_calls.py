@@ -77,6 +77,7 @@ def test_a_parameter_that_allows_none_gets_null(db):
     assert db.sql("SELECT label(NULL, 1), label('a', NULL)").fetchall() == [("None 1", None)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("annotation", "value", "type_"),
     [
@@ -153,6 +154,7 @@ def test_a_volatile_function_is_called_once_for_each_row_in_the_calling_thread(l
     assert threads == {threading.get_ident()}
 
 
+@pytest.mark.slow
 def test_a_timeout_ends_a_statement_between_calls(large):
     large.create_function("slow", lambda n: sum(range(100_000)), returns=int)
     large.sql("SET statement_timeout = 20")

@@ -77,6 +77,7 @@ def test_without_the_function_each_use_says_so_and_with_it_all_work(db):
     assert db.verify()["index_entries"] == 501
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("function", [None, raised, len])
 def test_verify_counts_an_index_whose_function_is_missing_or_changed_and_checks_the_others(db, function):
     db.sql("CREATE INDEX ON indexed (name)")
@@ -88,6 +89,7 @@ def test_verify_counts_an_index_whose_function_is_missing_or_changed_and_checks_
     assert "unchecked_indexes" not in db.verify()
 
 
+@pytest.mark.slow
 def test_the_application_of_a_server_calls_the_functions_of_its_database(db):
     db.create_function("key_of", lowered, volatility="immutable")
     db.sql("CREATE ROLE stranger")
@@ -127,6 +129,7 @@ def test_an_index_serves_queries_views_and_on_conflict(db):
     assert db.sql(upsert).scalar() == 7
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reindex", ["INDEX indexed_key_of_idx", "TABLE indexed", "SCHEMA public"])
 def test_an_index_of_other_code_is_not_read_or_written_until_reindex(db, reindex):
     queries = ["SELECT id FROM indexed WHERE key_of(name) = ?", "SELECT id FROM keys WHERE key = ?"] * 3

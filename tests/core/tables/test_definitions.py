@@ -16,6 +16,8 @@ from phantomdb.core.errors.statements import UndefinedColumn, UndefinedTable
 from phantomdb.core.filesystems import MemoryFileSystem
 from tests.support.storage import disks
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def items(db: phantomdb.Database) -> phantomdb.Database:

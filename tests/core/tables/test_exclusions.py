@@ -48,6 +48,7 @@ def test_the_error_has_the_fields_of_postgresql(db: phantomdb.Database) -> None:
     assert error.detail == "Key (room, during)=(1, [19,30)) conflicts with existing key (room, during)=(1, [10,20))."
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "statement",
     [
@@ -135,6 +136,7 @@ def test_an_expired_row_gives_way_for_good(db: phantomdb.Database) -> None:
     assert db.sql("SELECT id FROM booking ORDER BY id").fetchall() == [(2,), (3,)] and db.verify()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("columns", "parts", "fitting", "conflicting"),
     [

@@ -25,6 +25,7 @@ INTERVALS = st.builds(
 )
 
 
+@pytest.mark.slow
 @given(INTERVALS, INTERVALS, st.integers(-70, 70), st.integers(-2000, 2000))
 def test_equal_intervals_stand_side_by_side(value: Interval, other: Interval, months: int, days: int) -> None:
     first, last = equal_intervals(value)

@@ -92,6 +92,7 @@ def tables_with_rows(draw: st.DrawFn) -> tuple[Table, list[tuple[Any, ...]]]:
     return table, draw(st.lists(row, max_size=5))
 
 
+@pytest.mark.slow
 @given(tables_with_rows())
 def test_a_decoded_row_equals_the_encoded_one(given_: tuple[Table, list[tuple[Any, ...]]]) -> None:
     table, rows = given_
@@ -107,6 +108,7 @@ def _order(value: Any, type_: Type) -> Any:
     return (math.isnan(value), value) if isinstance(value, (float, Decimal)) else value
 
 
+@pytest.mark.slow
 @given(st.data())
 def test_a_range_holds_the_rows_of_its_condition(data: st.DataObject) -> None:
     """range() against the same condition on the rows, in the index's order."""
@@ -230,6 +232,7 @@ def test_layouts_are_kept_by_definition() -> None:
 # ---- random statements against a list of rows
 
 
+@pytest.mark.slow
 @settings(max_examples=30)
 @given(st.data())
 def test_index_equals_table_after_any_statements(data: st.DataObject) -> None:

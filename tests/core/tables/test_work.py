@@ -219,6 +219,7 @@ def test_an_index_dropped_during_its_build_leaves_no_entries(
     assert (entries(house, index), state(house, numbers, index)) == (0, None)
 
 
+@pytest.mark.slow
 def test_an_index_is_built_beside_writers(house: House, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(work, "BATCH_ROWS", 10)
     table = house.table("t", {"id": INT, "a": INT}, key=["id"])

@@ -38,6 +38,7 @@ def test_a_text_has_the_tokens_of_postgresql(text: str, expected: str) -> None:
     assert " ".join(f"{kind}:{token}" for kind, token in tokens(text) if kind != BLANK) == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("piece", ["a_", "./", "<!--", "1-", "<a '", "a@"])
 def test_a_long_run_of_failing_beginnings_is_split_whole(piece: str) -> None:
     """Searching anew from each beginning would take minutes."""
@@ -89,6 +90,7 @@ def test_entries_go_both_ways_and_damage_reads_nothing_outside() -> None:
         entries(vector[:7])
 
 
+@pytest.mark.slow
 def test_cached_words_keep_their_lexemes_while_the_cache_grows_and_begins_anew() -> None:
     stemmed: list[str] = []
     analyzer = Analyzer(lambda word: stemmed.append(word) or word[::-1])

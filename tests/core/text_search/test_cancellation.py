@@ -55,6 +55,7 @@ def test_a_prefix_of_many_lexemes_stops(name: str) -> None:
         function(vector, query)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "rest",
     [

@@ -42,6 +42,7 @@ def differences(locale: str, texts: list[str]) -> list[str]:
     return [text for text in texts if joined(text) not in (None, key(text))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("locale", LOCALES)
 def test_a_joined_key_is_that_of_icu(locale: str) -> None:
     assert differences(locale, texts_for(locale, 2000, range(0x500))) == []

@@ -46,6 +46,7 @@ def assert_identical(found: Any, expected: Any) -> None:
     assert repr(found) == repr(expected)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("expression", "text"),
     [
@@ -184,6 +185,7 @@ def test_no_text_has_the_marks_of_a_programs_scalars(both: phantomdb.Database, t
         assert both.sql("DELETE FROM hook WHERE id = 12 RETURNING body::text").scalar() == PASSED_AS_TEXT
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("query", "expected"),
     [

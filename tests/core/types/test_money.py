@@ -9,6 +9,7 @@ import pytest
 import phantomdb
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("executor", ["row", "vector"])
 @pytest.mark.parametrize(
     "expression", ["v", "-v", "v + 1", "v * 2", "round(v, 1)", "coalesce(v, 0)", "v > 1.5::float8"]

@@ -22,6 +22,7 @@ def db(tmp_path: Path) -> Iterator[phantomdb.Database]:
         yield database
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "statement",
     [

@@ -125,6 +125,7 @@ def test_the_catalog_shows_it(db: phantomdb.Database) -> None:
     assert first(db, "SELECT typarray FROM pg_type WHERE oid = 'version'::regtype") == [15001]
 
 
+@pytest.mark.slow
 def test_a_process_without_the_type_is_told_so(db: phantomdb.Database, tmp_path: Path) -> None:
     db.close()
     program = f"import phantomdb; phantomdb.open({str(tmp_path)!r}).sql('SELECT id FROM release ORDER BY v')"
@@ -132,6 +133,7 @@ def test_a_process_without_the_type_is_told_so(db: phantomdb.Database, tmp_path:
     assert 'type "version" is not registered' in done.stderr
 
 
+@pytest.mark.slow
 def test_a_process_without_the_type_leaves_its_indexes_alone(db: phantomdb.Database, tmp_path: Path) -> None:
     db.sql("CREATE INDEX ON release (v)")
     db.close()
@@ -186,6 +188,7 @@ def test_a_type_without_equality_is_not_compared(db: phantomdb.Database) -> None
             db.sql(query)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "query",
     [
@@ -213,6 +216,7 @@ def test_a_comparison_without_an_order_is_refused_before_any_row_is_read(db: pha
         db.sql(f"CREATE VIEW shown AS {query}")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("executor", ["row", "vector"])
 @pytest.mark.parametrize("condition", ["v = '7.7'", "v IN ('7.7', '8.8')", "v > ?"])
 def test_the_key_of_a_constant_is_not_made_for_each_row(

@@ -5,8 +5,12 @@ from __future__ import annotations
 import subprocess
 import sys
 
+import pytest
+
 from phantomdb.core.types import registry
 from phantomdb.core.types.index import MODULES
+
+pytestmark = pytest.mark.slow
 
 
 def run(program: str) -> str:

@@ -146,6 +146,7 @@ def test_lists_and_numpy_arrays_are_vectors(either: Any) -> None:
             either.sql("INSERT INTO item VALUES (9, ?)", [wrong])
 
 
+@pytest.mark.slow
 def test_many_rows_come_in_and_go_out_as_frames(either: Any) -> None:
     matrix = np.arange(3000, dtype="f4").reshape(-1, 3)
     either.load("item", pandas.DataFrame({"id": range(1000), "v": list(matrix)}))
@@ -251,6 +252,7 @@ def test_documents_show_lists(db: phantomdb.Database) -> None:
     assert db.collection("item").find_one()["v"] == [1, 2, 3]
 
 
+@pytest.mark.slow
 def test_numpy_is_not_loaded_for_lists() -> None:
     program = f"""
 import phantomdb, sys

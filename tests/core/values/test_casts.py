@@ -334,6 +334,7 @@ DOCUMENTS = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(DOCUMENTS)
 def test_documents_survive_a_cast_to_text(document: Any) -> None:
     expected = JSON_NULL if document is None else document
@@ -357,6 +358,7 @@ def test_bytes_survive_a_cast_to_text(value: bytes) -> None:
     assert cast(to_text(value, BYTES), TEXT, BYTES) == value
 
 
+@pytest.mark.slow
 @given(st.lists(st.none() | st.text(st.characters(codec="utf-8")), max_size=5))
 def test_arrays_survive_a_cast_to_text(value: list[str | None]) -> None:
     assert cast(to_text(value, array(TEXT)), TEXT, array(TEXT)) == value

@@ -139,6 +139,7 @@ def test_the_literal_now_is_evaluated_again_for_each_statement(sql: SqlSession, 
     assert value(sql, f"SELECT {text}") < value(sql, f"SELECT {text}") < value(sql, f"SELECT {text}")
 
 
+@pytest.mark.slow
 def test_the_catalog_lists_zones_and_abbreviations(sql: SqlSession) -> None:
     found = sql.execute(
         "SELECT name, abbrev, utc_offset::text, is_dst FROM pg_timezone_names "

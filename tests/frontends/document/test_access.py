@@ -98,6 +98,7 @@ OPERATIONS = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "filter_, index",
     [
@@ -150,6 +151,7 @@ def test_one_document_is_found_by_an_index(db: phantomdb.Database, filter_: Any,
         assert outcome.matched + outcome.removed == bool(wanted) and examined <= 60
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", ["_id", "email"])
 def test_a_long_list_is_looked_up_value_by_value(db: phantomdb.Database, path: str) -> None:
     person = db.collection("person")

@@ -104,6 +104,7 @@ def test_a_cached_find_sees_changes(server: NodeServer) -> None:
     assert found() == [{"_id": 5, "name": "cup"}]
 
 
+@pytest.mark.slow
 def test_damaged_messages_get_the_answer_of_the_general_path(server: NodeServer) -> None:
     """What is answered at once is answered the same the general path."""
     server.database.collection("item").insert_many([{"_id": number} for number in range(300)])

@@ -418,6 +418,7 @@ def test_an_aggregation_that_is_closed_gives_its_snapshot_back(db: phantomdb.Dat
     assert db.stats()["snapshots"] == 0
 
 
+@pytest.mark.slow
 def test_the_count_of_many_documents_is_about_right(db: phantomdb.Database) -> None:
     count = 12_000
     for place, ids in enumerate(

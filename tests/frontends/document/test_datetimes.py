@@ -21,6 +21,7 @@ def db() -> Iterator[phantomdb.Database]:
         yield database
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("index", ["", "at", "at DESC, n", "k, at"])
 @pytest.mark.parametrize("type_name", ["timestamptz", "timestamp"])
 @pytest.mark.parametrize("is_table", [True, False])

@@ -328,6 +328,7 @@ PLAIN_FILTERS = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(PLAIN_DOCUMENTS, PLAIN_FILTERS)
 @settings(max_examples=300, deadline=None)
 def test_matcher_equals_mongomock(document: dict[str, Any], filter_: dict[str, Any]) -> None:

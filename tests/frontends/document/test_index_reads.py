@@ -13,7 +13,7 @@ import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.document.pipelines import Aggregation
 
-pytestmark = pytest.mark.variants("compacting")
+pytestmark = [pytest.mark.slow, pytest.mark.variants("compacting")]
 
 COUNT = 700
 DAY = datetime.datetime(2024, 1, 1)

@@ -47,6 +47,7 @@ def test_a_long_is_stored_and_found(item: Any) -> None:
         item.insert_one({"_id": 1})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "update", "new"),
     [

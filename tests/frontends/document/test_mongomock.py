@@ -10,6 +10,7 @@ import copy
 from typing import Any
 
 import mongomock
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from pymongo.errors import DuplicateKeyError, PyMongoError
@@ -81,6 +82,7 @@ def outcome(collection: Any, name: str, arguments: tuple[Any, ...], named: dict[
     return result
 
 
+@pytest.mark.slow
 @settings(max_examples=30, deadline=None)
 @given(st.lists(CALLS, max_size=12))
 def test_random_calls_give_mongomocks_results(calls: list[tuple[str, tuple[Any, ...], dict[str, Any]]]) -> None:

@@ -15,6 +15,7 @@ SETUPS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", SETUPS)
 @pytest.mark.parametrize("cause", ["own delete", "rollback to", "new snapshot"])
 def test_a_cursor_over_an_index_gives_all_documents_that_are_left(

@@ -93,6 +93,7 @@ def test_equal_numbers_compare_equal_in_both_forms(a: Any, b: Any) -> None:
     assert document_order.compare(values.encode(a), values.encode(b)) == 0
 
 
+@pytest.mark.slow
 @given(documents(BSON_LEAVES))
 @settings(deadline=None)
 def test_a_decoded_value_equals_the_encoded_one(value: Any) -> None:
@@ -133,6 +134,7 @@ def test_core_imports_bson_only_when_it_decodes_an_object_id() -> None:
     assert done.stdout == "[ObjectId('0123456789abcdef01234567')]\n"
 
 
+@pytest.mark.slow
 @given(ONLY_IN_DOCUMENTS | documents(BSON_LEAVES), documents(BSON_LEAVES))
 @settings(deadline=None)
 def test_a_decoded_value_makes_the_same_key(a: Any, b: Any) -> None:
@@ -144,6 +146,7 @@ def test_a_decoded_value_makes_the_same_key(a: Any, b: Any) -> None:
         assert codec.encode([back, back]) == codec.encode([value, value])
 
 
+@pytest.mark.slow
 @given(ONLY_IN_DOCUMENTS, ONLY_IN_DOCUMENTS)
 @settings(deadline=None)
 def test_keys_have_the_order_of_values(a: Any, b: Any) -> None:

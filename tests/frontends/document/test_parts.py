@@ -14,6 +14,8 @@ from phantomdb.core.errors import LimitExceeded
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.document.calls import parts
 
+pytestmark = pytest.mark.slow
+
 COUNT = 3000  # of 1 kB: several times what a transaction may write here
 
 

@@ -193,6 +193,7 @@ def test_wrong_sorts_have_mongodbs_codes(sort: Any, number: int) -> None:
     assert caught.value.code == number
 
 
+@pytest.mark.slow
 @given(
     st.lists(
         st.dictionaries(NAMES, documents(BSON_LEAVES, 4).filter(lambda value: not isinstance(value, list)), max_size=2),

@@ -381,6 +381,7 @@ def test_interrupting_a_connection_stops_its_aggregation(client: Any, served: tu
     assert answer["codeName"] == "Interrupted"
 
 
+@pytest.mark.slow
 def test_writes_without_answers_all_arrive(client: Any) -> None:
     item = client.shop.item.with_options(write_concern=WriteConcern(w=0))
     for number in range(300):
@@ -425,6 +426,7 @@ def test_of_a_closed_connection_only_the_writes_without_answers_go_on(
     assert client.shop.item.distinct("_id") == [1, 2]
 
 
+@pytest.mark.slow
 def test_threads_share_a_client(client: Any) -> None:
     item = client.shop.item
     threads = [
@@ -438,6 +440,7 @@ def test_threads_share_a_client(client: Any) -> None:
     assert item.count_documents({}) == 400
 
 
+@pytest.mark.slow
 def test_unsent_replies_stay_bounded_while_a_client_does_not_read(client: Any, served: tuple[Database, str]) -> None:
     """It asks for much at once, in few bytes."""
     count, size = 200, 1 << 20
@@ -498,6 +501,7 @@ def test_a_change_that_is_sent_again_takes_effect_once(client: Any, served: tupl
     assert client.main.new.count_documents({}) == 1
 
 
+@pytest.mark.slow
 def test_a_client_connects_by_tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """As PyMongo's users know it; other machines are let in by nothing else."""
     names = "subjectAltName=IP:127.0.0.1,IP:127.0.0.2"

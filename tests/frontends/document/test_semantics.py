@@ -20,6 +20,7 @@ def doubled(expression: Any, first: Any, times: int) -> dict[str, Any]:
     return {"$reduce": {"input": {"$range": [0, times]}, "initialValue": first, "in": expression}}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("expression", "expected"),
     [

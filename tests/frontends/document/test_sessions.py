@@ -186,6 +186,7 @@ def test_a_document_does_not_grow_beyond_16_mib(client: Any, grow: Any) -> None:
     assert error.value.code == 10334 and [list(document) for document in item.find()] == [["_id", "a"]]
 
 
+@pytest.mark.slow
 def test_a_document_that_others_made_too_large_is_named_and_can_shrink(client: Any, served: Any) -> None:
     served.database.collection("item").insert_one({"_id": "big", "a": "x" * 17_000_000})
     with pytest.raises(OperationFailure, match="_id 'big'"):
@@ -193,6 +194,7 @@ def test_a_document_that_others_made_too_large_is_named_and_can_shrink(client: A
     assert client.main.item.update_one({}, [{"$set": {"a": {"$substrBytes": ["$a", 1, -1]}}}]).modified_count == 1
 
 
+@pytest.mark.slow
 def test_only_administrators_profile_and_nobody_reads_values_there(tmp_path: Path) -> None:
     keys = {role: add(tmp_path, str(role), role) for role in (Role.READER, Role.WRITER, Role.ADMIN)}
     with ExitStack() as stack:

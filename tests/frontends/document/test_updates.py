@@ -329,6 +329,7 @@ PATHS = st.lists(NAMES, min_size=1, max_size=3).map(".".join)
 LEAVES = documents(BSON_LEAVES | st.integers(-3, 3), 3)
 
 
+@pytest.mark.slow
 @given(st.dictionaries(NAMES, LEAVES, max_size=4), PATHS, LEAVES)
 @settings(max_examples=200, deadline=None)
 def test_a_path_that_was_set_matches_and_unset_removes_it(document: dict[str, Any], path: str, value: Any) -> None:
@@ -377,6 +378,7 @@ PLAIN_UPDATES = st.fixed_dictionaries(
 
 
 # mongomock has no $mul, and is not asked for $pop and $pull of a field that is not there.
+@pytest.mark.slow
 @given(PLAIN_DOCUMENTS, PLAIN_UPDATES.filter(bool))
 @settings(max_examples=200, deadline=None)
 def test_updates_equal_mongomock(document: dict[str, Any], update: dict[str, Any]) -> None:

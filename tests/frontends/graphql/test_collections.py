@@ -105,6 +105,7 @@ def test_comparisons_match_only_values_of_a_comparable_type(condition: str, expe
 KNOWN, OTHER = ObjectId("6b2af1cc5bce143e355db3b6"), ObjectId("6b2af1cc5bce143e355db3b7")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("type_", "condition", "value", "expected"),
     [
@@ -211,6 +212,7 @@ FIELDS = """
 """
 
 
+@pytest.mark.slow
 def test_typed_and_untyped_field_reads_give_the_same_answers(monkeypatch: pytest.MonkeyPatch) -> None:
     """And give what they give when any value is expected, odd ones among them."""
 
@@ -259,6 +261,7 @@ def test_typed_and_untyped_field_reads_give_the_same_answers(monkeypatch: pytest
         assert odd == answers(db)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "condition, order",
     [

@@ -22,6 +22,7 @@ ORDERS = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_backward", [False, True])
 @pytest.mark.parametrize("order", ORDERS)
 def test_paging_during_writes_returns_each_lasting_row_once_and_in_order(order: str, is_backward: bool) -> None:

@@ -68,6 +68,7 @@ def db() -> Iterator[phantomdb.Database]:
         yield database
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("example", EXAMPLES, ids=str)
 def test_examples_give_their_exact_json(db: phantomdb.Database, example: Example) -> None:
     for _ in range(3):  # parsed, then lifted, then cached

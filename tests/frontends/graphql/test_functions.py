@@ -140,6 +140,7 @@ def db() -> Iterator[phantomdb.Database]:
         yield database
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("executor", ["auto", "vector"])
 @pytest.mark.parametrize("example", EXAMPLES, ids=str)
 def test_examples_give_their_exact_json(shared: phantomdb.Database, example: Example, executor: str) -> None:
@@ -190,6 +191,7 @@ def test_the_rows_of_a_function_are_paged(shared: phantomdb.Database, order: str
         cursor = page["pageInfo"]["endCursor"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("field", "value"),
     [

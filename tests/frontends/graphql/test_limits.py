@@ -13,6 +13,8 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.graphql import cache
 from phantomdb.frontends.graphql.limits import Limits
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def db() -> Iterator[Database]:

@@ -67,6 +67,7 @@ def state_after(work: Callable[[ProgramSession], object]) -> dict[str, object]:
         return {table: db.sql(f"SELECT * FROM {table} ORDER BY 1").fetchall() for table in (*TABLES, "log")}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", SAME)
 def test_rows_and_triggers_are_those_of_the_statements(name: str) -> None:
     field, statements = SAME[name]

@@ -131,6 +131,7 @@ def db() -> Iterator[phantomdb.Database]:
         yield made
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("executor", ["row", "vector"])
 @pytest.mark.parametrize("example", examples(SCRIPT), ids=str)
 def test_examples_give_their_exact_json(db: phantomdb.Database, example: Example, executor: str) -> None:

@@ -179,6 +179,7 @@ STRANGE = [
 ]
 
 
+@pytest.mark.slow
 def test_damaged_requests_cause_no_internal_error(db: phantomdb.Database) -> None:
     """Tokens lost, doubled and exchanged, variables of any class: an answer, or errors with a code of their own."""
     choose = random.Random(7)

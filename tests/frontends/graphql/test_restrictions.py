@@ -49,6 +49,7 @@ def code(result: Any) -> str | None:
     return result.errors[0]["extensions"]["code"] if result.errors else None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("roles", "expected"),
     [

@@ -193,6 +193,7 @@ def shared() -> Iterator[phantomdb.Database]:
         yield database
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("executor", [None, "vector"])
 @pytest.mark.parametrize("example", READS + OF_THE_OWNER, ids=str)
 def test_reads_obey_grants_and_policies(shared: phantomdb.Database, example: Example, executor: str | None) -> None:
@@ -239,6 +240,7 @@ def test_suggestions_and_node_ids_reveal_nothing_hidden(shared: phantomdb.Databa
     assert ada.graphql(text, {"id": data_of(shared, "{ vote { _nodeId } }")["vote"][0]["_nodeId"]}).data is None
 
 
+@pytest.mark.slow
 def test_hidden_rows_and_columns_change_no_byte() -> None:
     other = """; UPDATE person SET secret = secret || '!'; UPDATE vote SET voter = 'z'; UPDATE note SET title = '1'
                WHERE id = 2; INSERT INTO note (id, owner_id, title) SELECT n, 'b', 'x' FROM generate_series(10, 99) n;
@@ -292,6 +294,7 @@ def test_root_fields_in_python_are_for_the_roles_that_they_name(db: phantomdb.Da
     assert data_of(As(db, role="reader"), "{ private }") == {"private": 1}
 
 
+@pytest.mark.slow
 def test_a_subscriber_holds_what_a_fresh_query_gives(db: phantomdb.Database) -> None:
     choose = random.Random(1)
     fields = [

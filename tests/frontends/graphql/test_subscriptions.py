@@ -43,6 +43,7 @@ def applied(rows: list[Any], update: dict[str, Any]) -> list[Any]:
     return made
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_subscribers_hold_what_a_query_gives_after_any_history(seed: int) -> None:
     choose = random.Random(seed)

@@ -9,7 +9,7 @@ import pytest
 import phantomdb
 from tests.support.graphql import FLIGHTS, Example, data_of, examples, graphql_database
 
-pytestmark = pytest.mark.variants("sharded")
+pytestmark = [pytest.mark.slow, pytest.mark.variants("sharded")]
 
 VIEWS = """
 CREATE VIEW long_flight AS SELECT id, airline_code AS carrier_id, miles FROM flight WHERE miles > 2000;

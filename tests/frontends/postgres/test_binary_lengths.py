@@ -8,6 +8,7 @@ import phantomdb
 VALUES = "true 1 1::int8 1::float8 12345.5 now() gen_random_uuid() '1.1.1.1'::inet '010203040506'::macaddr B'101010101'"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("value", VALUES.split())
 def test_too_few_bytes_violate_the_protocol_and_too_many_are_malformed(db, value):
     with psycopg.connect(phantomdb.url(db)) as connection:

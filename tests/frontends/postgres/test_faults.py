@@ -71,6 +71,7 @@ def test_a_broken_startup_message_is_fatal(port: int, data: bytes) -> None:
         assert client.ask(data)[-1].fields["S"] == "FATAL"
 
 
+@pytest.mark.slow
 def test_damaged_messages_are_never_a_fault_of_the_server(port: int, caplog: pytest.LogCaptureFixture) -> None:
     """The lengths stay right, so the connection goes on. The undamaged request between them keeps it a known one."""
     chance = random.Random(28)
@@ -111,6 +112,7 @@ def test_copy_beyond_the_file_size_limit_is_refused_and_loads_nothing(db: phanto
         assert client.ask(query("SELECT count(*) FROM t"))[1].values == [b"0"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("text", [ENDLESS, f"COPY ({ENDLESS}) TO STDOUT"], ids=["query", "copy"])
 def test_an_unread_answer_keeps_its_transaction_open(db: phantomdb.Database, port: int, wire: Wire, text: str) -> None:
     """60 MB do not fit into the buffers, so the transaction cannot end before the client has read, or is gone."""

@@ -138,6 +138,7 @@ def test_a_run_that_gives_up_keeps_no_row(
     assert free(connect()) == [1, 2, 5, 6, 7]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("obstacle", "before", "error"),
     [
@@ -172,6 +173,7 @@ def test_a_lasting_snapshot_meets_a_changed_row(db: phantomdb.Database, knowing:
         taken(one, SKIPPING, 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("level", [psycopg.IsolationLevel.REPEATABLE_READ, psycopg.IsolationLevel.SERIALIZABLE])
 def test_the_other_levels_take_a_thread(
     knowing: Callable[[str], Connection], at_once: list[bool], level: psycopg.IsolationLevel
@@ -191,6 +193,7 @@ def test_a_policy_hides_rows(db: phantomdb.Database, knowing: Callable[[str], Co
     assert [taken(one, SKIPPING, 2) for _ in range(5)] == [[3, 5]] * 5
 
 
+@pytest.mark.slow
 def test_no_job_is_done_twice(knowing: Callable[[str], Connection]) -> None:
     def work(connection: Connection) -> list[int]:
         done: list[int] = []
@@ -225,6 +228,7 @@ def worker(connect: Callable[..., Connection], monkeypatch: pytest.MonkeyPatch) 
     return connected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("text", [TAKING, SKIPPING])
 @pytest.mark.parametrize(
     "obstacle",
@@ -293,6 +297,7 @@ def test_a_change_holds_its_rows_for_update(
         assert free(connect()) == [3, 4, 5, 6, 7]
 
 
+@pytest.mark.slow
 def test_no_job_is_taken_twice(db: phantomdb.Database, worker: Callable[..., Connection]) -> None:
     db.sql("INSERT INTO job SELECT generate_series(41, 200), false")
     takers = [partial(taken, worker(TAKING), TAKING, 2) for _ in range(3)]

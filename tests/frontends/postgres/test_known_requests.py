@@ -15,6 +15,8 @@ from phantomdb.server.admission.admission import Admission
 from tests.support.postgresql.wire import FLUSH, SYNC, Wire, bind, close, describe, execute, parse, query, served
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.slow
+
 SETUP = """
     DROP SCHEMA IF EXISTS other CASCADE; DROP ROLE IF EXISTS lodger; CREATE ROLE lodger; CREATE SCHEMA other;
     CREATE TABLE t (id int PRIMARY KEY, n int CHECK (n >= 0), name text);
@@ -205,7 +207,6 @@ def test_a_change_takes_a_thread_for_a_call_that_may_take_long(wire: Wire, admis
     assert not any(is_fast(2) for _ in range(5))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_requests_in_any_order_get_the_answers_of_postgresql(wire: Wire, judge: Wire, seed: int) -> None:
     dice, history = random.Random(seed), deque[bytes](maxlen=12)
@@ -227,7 +228,6 @@ def test_requests_in_any_order_get_the_answers_of_postgresql(wire: Wire, judge: 
             assert comparable(answers(wire, request), ours) == expected, history
 
 
-@pytest.mark.slow
 def test_the_portal_of_a_repeated_statement_lasts_as_in_postgresql(wire: Wire, judge: Wire) -> None:
     again, fetch = describe("P", "c") + execute("c") + SYNC, query("FETCH ALL c")
     listed = query("SELECT name, is_holdable FROM pg_cursors WHERE name = 'c'")

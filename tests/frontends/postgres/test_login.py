@@ -56,6 +56,7 @@ def certificate(tmp_path: Path) -> tuple[Path, Path]:
     return files
 
 
+@pytest.mark.slow
 def test_scram_finds_the_key_whatever_the_name(db: phantomdb.Database, tmp_path: Path) -> None:
     ada, bob = keys.add(tmp_path, "ada", Role.ADMIN), keys.add(tmp_path, "bob", Role.READER)
     with served(db, keys=keys.KeyRing(tmp_path / keys.FILE_NAME)) as port:
@@ -66,6 +67,7 @@ def test_scram_finds_the_key_whatever_the_name(db: phantomdb.Database, tmp_path:
     assert ada not in (tmp_path / keys.FILE_NAME).read_text()
 
 
+@pytest.mark.slow
 def test_a_key_of_an_earlier_release_is_sent_as_a_password(db: phantomdb.Database, tmp_path: Path) -> None:
     old, file = keys.add(tmp_path, "old", Role.WRITER), tmp_path / keys.FILE_NAME
     file.write_text(
@@ -85,6 +87,7 @@ def first_message(data: bytes, mechanism: str = "SCRAM-SHA-256") -> bytes:
     return message(b"p", texts(mechanism) + struct.pack(">i", len(data)) + data)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "messages",
     [
@@ -106,6 +109,7 @@ def test_a_login_without_a_valid_proof_is_fatal(db: phantomdb.Database, tmp_path
     assert letters(answers) in ("RE", "RRE") and answers[-1].fields["S"] == "FATAL"
 
 
+@pytest.mark.slow
 def test_other_machines_need_tls(
     db: phantomdb.Database, tmp_path: Path, certificate: tuple[Path, Path], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -245,6 +249,7 @@ def test_a_cancel_request_needs_the_right_secret_key(db: phantomdb.Database, por
             assert letters(running.result(PATIENCE_S)) == outcome
 
 
+@pytest.mark.slow
 def test_a_user_ends_only_sessions_of_its_own(db: phantomdb.Database, tmp_path: Path) -> None:
     made = {str(role): keys.add(tmp_path, str(role), role) for role in Role}
     with served(db, keys=keys.KeyRing(tmp_path / keys.FILE_NAME)) as port:

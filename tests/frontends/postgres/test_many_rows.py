@@ -42,6 +42,7 @@ def judge(postgresql: PostgresServer) -> Iterator[Wire]:
         theirs.ask(query("DROP TABLE line; DROP TYPE state"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "given"),
     [

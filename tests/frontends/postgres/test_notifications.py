@@ -58,6 +58,7 @@ def test_notifications_come_at_commit_once_and_in_order(program: Any, isolation:
     assert listener.next(0) is None
 
 
+@pytest.mark.slow
 def test_triggers_blocks_and_large_queries_can_notify(program: Any) -> None:
     program.sql("""CREATE TABLE job (id integer PRIMARY KEY);
         CREATE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql AS $$

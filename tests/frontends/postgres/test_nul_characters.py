@@ -41,6 +41,7 @@ def run(program: Path, port: int, *words: str, name: str = "") -> subprocess.Com
     return subprocess.run(command, capture_output=True, text=True, check=False, env=environment)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("value", VALUES)
 def test_copy_names_the_value(db: phantomdb.Database, connect: Connect, value: str) -> None:
     store(db, value, NUL)

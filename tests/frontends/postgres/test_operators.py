@@ -43,6 +43,7 @@ EVERYTHING = ";".join([OPERATORS, *USES])
 QUERY, ROWS = "SELECT * FROM public.v, public.w", [(2, "öää", "b")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("use", USES)
 def test_a_definition_depends_on_its_operator(db: phantomdb.Database, use: str) -> None:
     db.sql(f"{OPERATORS}; {use}")
@@ -120,6 +121,7 @@ def test_an_operator_needs_the_right_to_execute_its_function(db: phantomdb.Datab
         app.sql("DROP OPERATOR ops.## (text, text); COMMENT ON OPERATOR ops.+ (text, text) IS 'mine'")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "message"),
     [

@@ -51,6 +51,7 @@ def test_django_migrates_as_its_user(db: phantomdb.Database, port: int) -> None:
     assert owners.fetchall() == [("app",)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_keys", [False, True])
 def test_who_gets_in(db: phantomdb.Database, tmp_path: Path, has_keys: bool) -> None:
     db.sql("""

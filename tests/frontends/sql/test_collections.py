@@ -43,6 +43,7 @@ def test_fields_are_read_as_columns(sql: SqlSession) -> None:
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "expected"),
     [

@@ -28,6 +28,7 @@ def assigned(db: phantomdb.Database, reading: str, value: str) -> object:
     return db.sql("SELECT f()").scalar()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("output", "given", "stored"),
     [
@@ -49,6 +50,7 @@ def test_a_field_and_a_new_column_round_only_as_declared(
     assert db.sql(f"INSERT INTO made VALUES ('{given}') RETURNING x::text").scalar() == stored
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("reading", "stored"),
     [

@@ -28,6 +28,7 @@ def db() -> Iterator[phantomdb.Database]:
         yield database
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("definition", "query", "writes"),
     [

@@ -53,6 +53,7 @@ def test_a_complex_query_shows_its_nodes_and_executor(database: phantomdb.Databa
     assert lines(database, "EXPLAIN SELECT a FROM t INTERSECT SELECT 1")[-1] == "Executor: rows"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("query", "found"),
     [

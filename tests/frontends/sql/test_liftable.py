@@ -49,6 +49,7 @@ def own_answers(sql: SqlSession, some: list[str]) -> list[object]:
     return answers(sql, lambda text: sql.run(Statement(text)), some)  # run() lifts nothing
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "pattern",
     [
@@ -93,6 +94,7 @@ def test_texts_that_keep_changing_a_nested_constant_share_a_plan(sql: SqlSession
     assert (first, later) == (own_answers(sql, some[:DIFFERENT_TEXTS]), own_answers(sql, some[DIFFERENT_TEXTS:]))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "pattern",
     [

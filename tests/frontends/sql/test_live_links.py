@@ -63,6 +63,7 @@ def db() -> Iterator[phantomdb.Database]:
         yield database
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("most_rows", [1, links.MOST_ROWS])
 def test_live_rows_equal_a_fresh_query(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, most_rows: int) -> None:
     monkeypatch.setattr(links, "MOST_ROWS", most_rows)

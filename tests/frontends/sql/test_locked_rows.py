@@ -47,6 +47,7 @@ def locked(db: phantomdb.Database) -> set[int]:
     return {number for (number,) in set(db.sql("SELECT id FROM job").fetchall()) - set(free)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("level", LEVELS)
 @pytest.mark.parametrize(
     ("text", "wanted"),
@@ -142,6 +143,7 @@ def test_nothing_is_done_with_a_row_that_has_changed_before_its_lock(db: phantom
     session.execute("ROLLBACK")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("level", ["read committed", "serializable"])
 @pytest.mark.parametrize(
     "take",

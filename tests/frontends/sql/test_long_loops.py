@@ -10,6 +10,7 @@ from tests.support.sql.database import sql_database
 TWENTY = "(VALUES " + ", ".join(f"({number})" for number in range(20)) + ")"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "query",
     [

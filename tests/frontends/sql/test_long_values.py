@@ -63,6 +63,7 @@ def outcome(db: phantomdb.Database, statement: Statement, oids: list[int]) -> st
         return f"{error.code} at {error.position}"
 
 
+@pytest.mark.slow
 def test_types_plans_and_errors_are_those_of_binding_each_cell(
     db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -59,6 +59,7 @@ def is_locked(db: phantomdb.Database) -> bool:
     return not db.sql(f"{TAKE} SKIP LOCKED").fetchall()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("level", LEVELS)
 @pytest.mark.parametrize("text", ROW_LOCKS)
 def test_an_unrelated_definition_during_a_wait_is_no_conflict(
@@ -72,6 +73,7 @@ def test_an_unrelated_definition_during_a_wait_is_no_conflict(
     assert db.sql("SELECT count(*) FROM other").fetchall() == [(0,)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("level", LEVELS)
 @pytest.mark.parametrize("text", ROW_LOCKS + ADVISORY_LOCKS)
 def test_an_unrelated_definition_before_a_lock_is_no_conflict(db: phantomdb.Database, level: str, text: str) -> None:

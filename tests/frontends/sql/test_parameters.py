@@ -52,6 +52,7 @@ VALUES = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("column, value, stored", VALUES, ids=repr)
 def test_values_of_other_libraries_are_taken(
     connection: dbapi.Connection, column: str, value: Any, stored: Any

@@ -8,7 +8,7 @@ import pytest
 
 import phantomdb
 
-pytestmark = pytest.mark.variants("sharded")
+pytestmark = [pytest.mark.slow, pytest.mark.variants("sharded")]
 
 
 @pytest.fixture

@@ -125,6 +125,7 @@ def test_output_columns_get_postgresqls_names(sql: SqlSession) -> None:
     assert result.names == ("id", "?column?", "count", "text", "x", "case", "Mixed", "coalesce")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "level",
     [

@@ -44,6 +44,7 @@ def test_temporary_rows_may_be_changed(session, tmp_path):
         assert session.sql("DELETE FROM scratch RETURNING n").fetchall() == [(2,)] * 6
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [

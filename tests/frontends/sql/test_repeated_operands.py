@@ -37,6 +37,7 @@ def test_one_list_may_be_long(db: phantomdb.Database) -> None:
     assert list(db.sql(f"SELECT CASE g {branches} END BETWEEN 1 AND 2 FROM (VALUES (1)) v(g)")) == [(True,)]
 
 
+@pytest.mark.slow
 def test_nullif_nests_deeply_over_many_rows(db: phantomdb.Database) -> None:
     value = "nullif(" * 40 + "g" + "".join(f", {number})" for number in range(1, 41))
     assert list(db.sql(f"SELECT count({value}) FROM generate_series(1, 100000) g")) == [(99_960,)]

@@ -17,6 +17,7 @@ def db() -> Iterator[phantomdb.Database]:
         yield opened
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "condition",
     [

@@ -39,6 +39,7 @@ def test_an_admin_runs_as_a_role(client: Client) -> None:
         assert client.post("/sql", json={"sql": "TABLE note"}, headers=wrong).is_client_error
 
 
+@pytest.mark.slow
 def test_only_an_admin_lists_keys_and_takes_roles(tmp_path: Path) -> None:
     admin, writer = [{"Authorization": f"Bearer {keys.add(tmp_path, role, role)}"} for role in ("admin", "writer")]
     with served(SETUP, keys_folder=str(tmp_path)) as client:

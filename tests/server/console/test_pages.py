@@ -40,6 +40,7 @@ def test_pages_allow_nothing_but_our_own_files(client: Client) -> None:
     assert "require-trusted-types-for 'script'" in client.get("/").headers["content-security-policy"]
 
 
+@pytest.mark.slow
 @needs_libraries
 def test_pages_name_only_files_that_are_there(client: Client) -> None:
     for page in console.STATIC.glob("*.html"):

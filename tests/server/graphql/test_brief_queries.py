@@ -16,6 +16,8 @@ from phantomdb.server.service import RequestSession
 from tests.support.server.served import Client, served
 from tests.support.server.tokens import NOTES, bearer, key_file, notes, token
 
+pytestmark = pytest.mark.slow
+
 SETUP = """
 CREATE TABLE author (id integer PRIMARY KEY, name text);
 CREATE TABLE post (id integer PRIMARY KEY, author_id integer REFERENCES author, title text);

@@ -16,6 +16,8 @@ from phantomdb.server import keys, watched_files
 from phantomdb.server.graphql.stored import watched_operations
 from tests.support.server.served import Client, served
 
+pytestmark = pytest.mark.slow
+
 DOCUMENT = """# the page of items
 query One($id: Int!) { itemById(id: $id) { ...Name ...Id } }
 query Count { itemAggregate { count } }

@@ -263,6 +263,7 @@ def test_half_open_connections_are_found(monkeypatch: pytest.MonkeyPatch) -> Non
         wait_for_nobody(client)
 
 
+@pytest.mark.slow
 def test_a_slow_subscriber_gets_the_last_state_and_delays_no_other(client: Client) -> None:
     """Who does not read gets, in the end, the last state; the others everything at once."""
     text = 'subscription { airportByCode(code: "JFK") { name } }'

@@ -86,6 +86,7 @@ def test_concurrent_increments_of_one_row_all_count(db: Any) -> None:
     assert found == list(range(1, 20 * CLIENTS + 1))
 
 
+@pytest.mark.slow
 def test_transactions_that_hold_what_they_read_keep_nobody_waiting_but_each_other(
     db: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -69,6 +69,7 @@ def client() -> Iterator[Client]:
         yield client
 
 
+@pytest.mark.slow
 def test_routes_work_in_the_named_database(client: Client) -> None:
     check_routes(client, client)
     assert [one["name"] for one in client.get(f"{TRIAL}/catalog").json()["databases"]] == ["trial"]

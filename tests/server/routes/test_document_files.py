@@ -46,6 +46,7 @@ def test_documents_are_exported_one_a_line(client: Client) -> None:
     assert [json.loads(line) for line in file(client, "mixed/find", "application/x-ndjson").splitlines()] == MIXED
 
 
+@pytest.mark.slow
 def test_documents_are_exported_as_csv(client: Client) -> None:
     lines = file(client, "many/find", "text/csv", projection={"even": 1}).decode().splitlines()
     assert lines[:3] == ["_id,even", "0,true", "1,false"] and len(lines) == COUNT + 1

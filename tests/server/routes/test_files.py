@@ -24,6 +24,7 @@ def load(client: Client, data: bytes, status: int = 200, kind: str = "applicatio
     return answer.json()
 
 
+@pytest.mark.slow
 def test_an_upload_is_previewed_and_makes_a_table(client: Client) -> None:
     trial = load(client, FILE, table="fruit", file="fruit.csv", dry_run=True)
     assert trial["shown"] == [["name", "preis"], ["Birne", "1.5"], ["Apfel", "2"]] and trial["rows"] == 0

@@ -62,6 +62,7 @@ def test_copied_constants_equal_those_of_their_modules() -> None:
 # -------------------------------------------------------------------- the same as the Python way
 
 
+@pytest.mark.slow
 @settings(max_examples=25, deadline=None)
 @given(st.data())
 def test_rows_of_any_types_are_read_as_the_general_path_reads_them(data: Any) -> None:

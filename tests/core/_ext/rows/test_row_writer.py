@@ -76,6 +76,7 @@ def version_of(house: House) -> bytes:
 # -------------------------------------------------------------------- values
 
 
+@pytest.mark.slow
 @settings(max_examples=25, deadline=None)
 @given(st.data())
 def test_values_of_all_kinds_are_stored_as_the_layout_encodes_them(data: Any) -> None:

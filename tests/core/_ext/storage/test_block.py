@@ -30,6 +30,7 @@ def in_order(entries: list[Entry]) -> list[Entry]:
     return sorted(unique.values(), key=lambda entry: (entry[0], -entry[1]))
 
 
+@pytest.mark.slow
 @given(st.lists(_versions, max_size=120), st.sampled_from([256, 4096, 32768]))
 @settings(max_examples=150, deadline=None)
 def test_blocks_hold_what_was_put_in(entries: list[Entry], target_bytes: int) -> None:
@@ -38,6 +39,7 @@ def test_blocks_hold_what_was_put_in(entries: list[Entry], target_bytes: int) ->
     assert [entry for data in blocks for entry in block.decode_block(data)] == expected
 
 
+@pytest.mark.slow
 @given(st.lists(_versions, min_size=1, max_size=60), _shared_keys)
 @settings(max_examples=200, deadline=None)
 def test_seek_finds_the_first_entry_not_before_the_key(entries: list[Entry], key: bytes) -> None:

@@ -122,6 +122,7 @@ def test_drop_empties_a_range_of_slots() -> None:
     assert cache.frame_count == 0
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.sampled_from(["insert", "get", "drop", "charge"]), st.integers(0, 19)), max_size=150))
 def test_any_history_keeps_the_bytes_and_the_budget(steps: list[tuple[str, int]]) -> None:
     """A slot holds its own bytes or nothing, `used` is the sum of what is there, the budget holds."""
@@ -145,6 +146,7 @@ def test_any_history_keeps_the_bytes_and_the_budget(steps: list[tuple[str, int]]
         assert cache.used <= 6 * CHARGE
 
 
+@pytest.mark.slow
 def test_no_frame_is_freed_under_a_reader() -> None:
     words = 32
     cache = CacheProbe(CacheProbe(0, 1).frame_charge(words * 8) * 20, 64)
@@ -174,6 +176,7 @@ def resident_bytes() -> int:
     return int(pages) * resource.getpagesize()
 
 
+@pytest.mark.slow
 def test_pooled_frames_hold_their_bytes_and_the_budget() -> None:
     cache = CacheProbe(POOLED, 40_000, 4096)
     for number in range(40_000):
@@ -202,6 +205,7 @@ def test_frames_of_unusual_size_are_not_pooled() -> None:
     assert 7100 < cache.used < 7500
 
 
+@pytest.mark.slow
 def test_no_pooled_frame_is_freed_under_a_reader() -> None:
     cache = CacheProbe(POOLED, 50_000, 4096)
     results: list[tuple[int, int, int]] = []

@@ -202,6 +202,7 @@ def test_mapped_file_is_written_through_the_mapping(place: Place) -> None:
         assert file.size() == 5001
 
 
+@pytest.mark.slow
 @given(data=st.data())
 def test_posix_and_memory_file_systems_act_alike(data: st.DataObject, tmp_path_factory: pytest.TempPathFactory) -> None:
     """One random program runs on both; what it can see must be the same all along."""
@@ -312,6 +313,7 @@ def test_forked_child_does_not_keep_the_lock(tmp_path: Path) -> None:
         PosixFileSystem().lock(tmp_path / "LOCK").release()
 
 
+@pytest.mark.slow
 def test_lost_lock_object_frees_the_lock(tmp_path: Path) -> None:
     fs = PosixFileSystem()
     lock = fs.lock(tmp_path / "LOCK")

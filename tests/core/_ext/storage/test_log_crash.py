@@ -89,6 +89,7 @@ class Life:
         self.written, self.acknowledged = recovered, needed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(150))
 def test_no_crash_loses_or_reorders_acknowledged_records(seed: int) -> None:
     choose = random.Random(seed)

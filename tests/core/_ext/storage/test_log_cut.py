@@ -178,6 +178,7 @@ class Life:
         return next_ts
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(80))
 def test_a_crash_during_cuts_and_appends_recovers_one_of_the_written_histories(seed: int) -> None:
     choose = random.Random(seed)

@@ -66,6 +66,7 @@ def check_equal(memtable: MemtableHandle, model: Model, targets: list[bytes]) ->
             assert memtable.get(key, snapshot) == model.get(key, snapshot)
 
 
+@pytest.mark.slow
 @given(commits, st.lists(keys, max_size=5))
 def test_any_history_equals_the_model(inserted: list[Entry], targets: list[bytes]) -> None:
     memtable, model = build(inserted)
@@ -73,6 +74,7 @@ def test_any_history_equals_the_model(inserted: list[Entry], targets: list[bytes
     assert memtable.entry_count == len(inserted)
 
 
+@pytest.mark.slow
 @given(commits, st.integers(0, 60), st.integers(0, 60))
 def test_deferred_order_gives_the_same_memtable(inserted: list[Entry], start: int, count: int) -> None:
     memtable, model = MemtableHandle(64 << 10), Model()
@@ -88,6 +90,7 @@ def test_deferred_order_gives_the_same_memtable(inserted: list[Entry], start: in
     check_equal(memtable, model, [entry[0] for entry in inserted])
 
 
+@pytest.mark.slow
 @given(
     commits,
     st.lists(
@@ -255,6 +258,7 @@ def test_many_entries_are_found_in_any_order_of_insertion(shuffled: bool) -> Non
     assert walk(memtable) == walk(memtable, reverse=True) == memtable.entry_count == 30_000
 
 
+@pytest.mark.slow
 @settings(max_examples=5, deadline=None)
 @given(st.integers(0, 2**40))
 def test_readers_see_right_values_beside_a_writer(first: int) -> None:
@@ -290,6 +294,7 @@ def test_readers_see_right_values_beside_a_writer(first: int) -> None:
     assert walk(memtable) == memtable.entry_count == total
 
 
+@pytest.mark.slow
 def test_a_seek_finds_its_key_during_concurrent_inserts() -> None:
     """Each entry written takes its place right before the one that the reader is busy comparing."""
     memtable, target = MemtableHandle(64 * MIB), 2**40

@@ -172,6 +172,7 @@ def test_changing_direction_takes_few_cursor_moves() -> None:
     assert probe.moves - before <= 20 * 6
 
 
+@pytest.mark.slow
 @settings(deadline=None)
 @given(source_lists(), st.integers(0, 30), st.booleans())
 def test_failures_end_the_merge_and_a_seek_revives_it(sources: list[list[Row]], fail_after: int, back: bool) -> None:
@@ -237,6 +238,7 @@ def test_a_key_with_many_versions_is_skipped_in_few_moves(newer: int, older: int
     assert moves < 250
 
 
+@pytest.mark.slow
 @settings(max_examples=150, deadline=None)
 @given(source_lists(), st.integers(0, 60), st.integers(0, 13), st.booleans())
 def test_reader_passes_failures_on(sources: list[list[Row]], fail_after: int, snapshot: int, reverse: bool) -> None:

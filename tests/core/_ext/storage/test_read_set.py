@@ -37,6 +37,7 @@ def test_keys_are_kept_once_in_order_of_first_reading(keys: list[bytes]) -> None
     assert [key for key, _, _ in read_set.keys_read()] == list(dict.fromkeys(keys))
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.binary(max_size=2), st.integers(0, 3)), max_size=100))
 def test_keys_with_one_hash_are_told_apart(pairs: list[tuple[bytes, int]]) -> None:
     read_set = ReadSetProbe()
@@ -194,6 +195,7 @@ def _words(size: int) -> list[list[int]]:
     return [[]] if size == 0 else [[letter, *rest] for letter in range(4) for rest in _words(size - 1)]
 
 
+@pytest.mark.slow
 @settings(deadline=None)
 @given(
     st.lists(

@@ -75,6 +75,7 @@ def counted(count: int, value_size: int = 100, seed: int = 0) -> list[Entry]:
 # ---- round trips
 
 
+@pytest.mark.slow
 @given(
     st.lists(_versions, max_size=80),
     st.lists(_keys, max_size=8),
@@ -104,6 +105,7 @@ def test_a_table_answers_as_a_sorted_list(
         assert sum(each["entry_count"] for each in whole.blocks()) == len(entries)
 
 
+@pytest.mark.slow
 @given(st.lists(_versions, min_size=1, max_size=60), st.integers(0, 2**32), st.sampled_from([0, 1000, 100_000]))
 @settings(max_examples=80, deadline=None)
 def test_a_cursor_over_tables_walks_like_an_index(versions: list[Entry], seed: int, readahead_bytes: int) -> None:

@@ -51,6 +51,7 @@ def record_of(key: bytes, value: bytes) -> bytes:
 # ---- round trips
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.binary(max_size=20), st.binary(max_size=300)), max_size=30), st.integers(100, 2000))
 def test_values_are_read_back_from_several_files(pairs: list[tuple[bytes, bytes]], file_bytes: int) -> None:
     system = BridgedFileSystem(memory_disk())
@@ -89,6 +90,7 @@ def test_a_value_file_has_the_documented_bytes(tmp_path: Path) -> None:
     )
 
 
+@pytest.mark.slow
 def test_values_around_the_copied_size_are_read_back(tmp_path: Path) -> None:
     values = ValueLogProbe(PosixFileSystem(), str(tmp_path), 8 * MIB)
     sizes = [65536 - RECORD_HEADER - 1 + i for i in range(-2, 3)] + [64 * MIB, 5]
@@ -411,6 +413,7 @@ def test_malformed_pointers_are_refused(tmp_path: Path, in_memory: bool) -> None
 # ---- threads
 
 
+@pytest.mark.slow
 def test_concurrent_appends_reads_and_syncs_lose_nothing(tmp_path: Path) -> None:
     values = ValueLogProbe(PosixFileSystem(), str(tmp_path), 2 * MIB)
     written: list[list[tuple[bytes, bytes]]] = [[] for _ in range(4)]

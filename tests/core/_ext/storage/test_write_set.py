@@ -160,6 +160,7 @@ def test_the_index_is_built_only_for_a_scan_or_a_get_among_many_writes() -> None
 KEYS = st.lists(st.sampled_from([0, 1, 255]), max_size=7).map(bytes)
 
 
+@pytest.mark.slow
 @given(keys=st.lists(KEYS, max_size=12), start=KEYS, stop=KEYS)
 def test_may_have_is_true_for_any_range_with_a_written_key(keys: list[bytes], start: bytes, stop: bytes) -> None:
     write_set = WriteSetProbe()
@@ -314,6 +315,7 @@ operations = st.one_of(
 steps = st.one_of(operations, operations, operations, st.sampled_from(["get", "scan", "mark", "rollback"]))
 
 
+@pytest.mark.slow
 @settings(max_examples=300, deadline=None)
 @given(st.sampled_from([0, WALKED - 4, WALKED]), st.lists(steps, max_size=80))
 def test_any_history_equals_the_model(earlier: int, history: list[tuple[int, bytes, bytes] | str]) -> None:

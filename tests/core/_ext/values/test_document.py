@@ -32,6 +32,7 @@ JSON_VALUES = st.recursive(
 EXAMPLE = {"a": [10, {"b": "x", "": None}], "n": 1.5, "d": Decimal("1.50")}
 
 
+@pytest.mark.slow
 @given(DOCUMENTS)
 def test_a_decoded_document_equals_the_encoded_one(value: Any) -> None:
     assert same(value, document.decode(document.encode(value)))
@@ -49,6 +50,7 @@ def paths(value: Any, path: tuple[str | int, ...] = ()) -> list[tuple[tuple[str 
     return found
 
 
+@pytest.mark.slow
 @given(DOCUMENTS)
 def test_every_path_leads_to_its_value(value: Any) -> None:
     data = document.encode(value)
@@ -76,6 +78,7 @@ def test_a_path_reads_one_value(path: tuple[str | int, ...], found: object) -> N
     assert repr(document.MISSING) == "MISSING"
 
 
+@pytest.mark.slow
 @given(JSON_VALUES)
 def test_json_text_equals_that_of_the_standard_library(value: Any) -> None:
     text = document.to_json_text(document.encode(value)).decode()
@@ -166,6 +169,7 @@ def test_unsupported_values_are_a_type_error(value: Any) -> None:
         document.encode(value)
 
 
+@pytest.mark.slow
 def test_a_damaged_document_decodes_or_raises_corruption() -> None:
     data = document.encode(
         [

@@ -33,6 +33,7 @@ def key(kind: Kind, value: Any, is_descending: bool = False, nulls_first: bool =
     return KeyCodec([(kind, is_descending, nulls_first)]).encode((value,))
 
 
+@pytest.mark.slow
 @given(rows(2))
 def test_bytes_order_as_values(made: tuple[list[Column], list[tuple[Any, ...]]]) -> None:
     columns, (a, b) = made
@@ -41,6 +42,7 @@ def test_bytes_order_as_values(made: tuple[list[Column], list[tuple[Any, ...]]])
     assert (x > y) - (x < y) == compare_rows(columns, a, b)
 
 
+@pytest.mark.slow
 @given(rows(1))
 def test_decode_gives_equal_values(made: tuple[list[Column], list[tuple[Any, ...]]]) -> None:
     columns, (row,) = made
@@ -58,6 +60,7 @@ def test_decode_gives_equal_values(made: tuple[list[Column], list[tuple[Any, ...
     assert codec.skip(encoded + b"tail") == len(encoded)
 
 
+@pytest.mark.slow
 @given(rows(2), st.integers(0, 4))
 def test_a_key_starts_with_a_prefix_only_if_those_columns_are_equal(
     made: tuple[list[Column], list[tuple[Any, ...]]], count: int

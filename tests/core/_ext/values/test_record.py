@@ -44,6 +44,7 @@ def rows(draw: st.DrawFn) -> tuple[list[Kind], tuple[Any, ...]]:
     return kinds, tuple(draw(st.none() | VALUES[kind]) for kind in kinds)
 
 
+@pytest.mark.slow
 @given(rows())
 def test_a_decoded_row_equals_the_encoded_one(made: tuple[list[Kind], tuple[Any, ...]]) -> None:
     kinds, row = made
@@ -56,6 +57,7 @@ def test_a_decoded_row_equals_the_encoded_one(made: tuple[list[Kind], tuple[Any,
     assert codec.field_count(memoryview(data)) == len(kinds)
 
 
+@pytest.mark.slow
 @given(rows(), st.integers(1, 5))
 def test_columns_added_later_have_their_defaults(made: tuple[list[Kind], tuple[Any, ...]], added: int) -> None:
     kinds, row = made
@@ -191,6 +193,7 @@ def test_wrong_arguments_are_refused() -> None:
             RecordCodec([kind])
 
 
+@pytest.mark.slow
 def test_a_damaged_record_decodes_or_raises_corruption() -> None:
     codec = RecordCodec(KINDS)
     data = codec.encode(EVERY_KIND)

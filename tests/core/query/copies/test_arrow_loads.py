@@ -95,6 +95,7 @@ def all_ways(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, definition
     return outcomes[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("type_", "values", "is_by_arrow"), CASES, ids=[case[0] for case in CASES])
 def test_arrow_columns_store_the_same_values_as_rows(
     database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, type_: str, values: pa.Array, is_by_arrow: bool
@@ -154,6 +155,7 @@ def test_both_paths_obey_the_same_table_definitions(
     assert isinstance(outcome, list) if error is None else outcome[1].startswith(error)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", ["csv", "parquet"])
 def test_a_file_is_loaded_without_python_values(
     database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, form: str

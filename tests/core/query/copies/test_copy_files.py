@@ -22,7 +22,7 @@ from phantomdb.core.query.vector import results
 from phantomdb.core.query.vector.connections import DuckConnection
 from tests.support.tables.copied import ROWS, TOTAL, ask, by_copy, files_of, fill, made, ways
 
-pytestmark = pytest.mark.own_store("a worker keeps its copies in temporary files")
+pytestmark = [pytest.mark.slow, pytest.mark.own_store("a worker keeps its copies in temporary files")]
 
 
 @pytest.fixture
@@ -212,7 +212,6 @@ def test_queries_succeed_when_writing_a_copy_fails(tmp_path: Path) -> None:
     assert len(files_of(tmp_path / "db")) == 2
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("eager")
 def test_a_crash_at_any_step_leaves_right_answers(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The folder as it is before and after each step is what a killed program leaves."""

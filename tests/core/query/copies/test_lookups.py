@@ -49,6 +49,7 @@ def test_lookups_need_no_copy(db: phantomdb.Database) -> None:
     assert sql.execute("SELECT n FROM k WHERE n = $1", [1 << 40]).fetchall() == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("column", "seventh"),
     [
@@ -83,6 +84,7 @@ def test_each_type_compares_as_in_the_rows(
         assert "rows by the values of v" in str(db.sql(f"EXPLAIN ANALYZE {text}", [seventh]).fetchall())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("condition", "ids"),
     [
@@ -112,6 +114,7 @@ def test_conditions_that_a_lookup_answers(db: phantomdb.Database, condition: str
     assert sorted(looked_up(db, f"SELECT id FROM k WHERE {condition}")) == [(id_,) for id_ in ids]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_lookups_agree_with_scans_while_the_table_changes(db: phantomdb.Database, seed: int) -> None:
     dice, readers = random.Random(seed), [session_of(db, None) for _ in range(2)]
@@ -159,6 +162,7 @@ def test_the_values_are_renewed_after_many_changes(db: phantomdb.Database) -> No
     assert looked_up(db) == [(8,)] and kept_at(db) > before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", ["UPDATE k SET s = s || '!'", "TRUNCATE k", "DROP TABLE k", None])
 def test_a_column_of_no_use_is_dropped_with_its_changes(
     db: phantomdb.Database, change: str | None, monkeypatch: pytest.MonkeyPatch
@@ -195,6 +199,7 @@ def test_the_end_of_lookups_leaves_the_copy_of_their_table(
     assert by_copy(db) == [(ROWS - 1, ROWS - 1)] and made(db) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "condition"),
     [
@@ -256,6 +261,7 @@ def test_a_lookup_obeys_row_security(db: phantomdb.Database) -> None:
     assert kept_at(db)
 
 
+@pytest.mark.slow
 def test_a_join_that_indexes_serve_needs_no_lookup(db: phantomdb.Database) -> None:
     db.sql("""CREATE TABLE trial (id int PRIMARY KEY, study int); CREATE INDEX ON trial (study);
         CREATE TABLE setting (trial int, name text, value int, UNIQUE (trial, name));
@@ -265,6 +271,7 @@ def test_a_join_that_indexes_serve_needs_no_lookup(db: phantomdb.Database) -> No
     assert ask(db, text, session_of(db, None)) == [] and not kept_at(db)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("condition", "few", "many"), [("n > $1", 29_998, 0), ("state = $1", 29_999, -1)])
 def test_a_parameter_that_finds_few_rows_gets_a_lookup(
     db: phantomdb.Database, condition: str, few: int, many: int

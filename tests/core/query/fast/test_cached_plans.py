@@ -12,7 +12,7 @@ from phantomdb.core.query.rows import executor
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
 
-pytestmark = pytest.mark.one_worker("looks at the plans of one process")
+pytestmark = [pytest.mark.slow, pytest.mark.one_worker("looks at the plans of one process")]
 
 JOIN = "SELECT count(*) AS {} FROM item a JOIN item b ON b.grp = a.grp WHERE a.id IN (SELECT id FROM item)"
 

@@ -94,6 +94,7 @@ def test_the_second_of_two_inserts_of_a_key_conflicts(db: phantomdb.Database, ru
         two.execute("COMMIT")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
 def test_threads_lose_no_update(db: phantomdb.Database, isolation: Any) -> None:
     """Rows move between sessions by fast statements, each by itself; inserts of one key: one succeeds."""

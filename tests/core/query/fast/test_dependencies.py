@@ -16,7 +16,7 @@ from phantomdb.frontends.sql.routines.embedded import EmbeddedStatement
 from phantomdb.frontends.sql.statements import Statements
 from tests.support.spies import calls_of
 
-pytestmark = pytest.mark.one_worker("looks at the plans of one process")
+pytestmark = [pytest.mark.slow, pytest.mark.one_worker("looks at the plans of one process")]
 
 START = """CREATE SCHEMA early; CREATE ROLE clerk; GRANT USAGE ON SCHEMA early TO clerk;
     CREATE TABLE item (id serial PRIMARY KEY, n int); INSERT INTO item (n) VALUES (1), (2), (2);
@@ -200,7 +200,6 @@ OF_CHILDREN = [
 ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("role", ["NONE", "clerk"])
 def test_a_repeated_change_does_what_a_new_one_does_after_each_definition(sql: SqlSession, role: str) -> None:
     texts = CHANGES.copy()

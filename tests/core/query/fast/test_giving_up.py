@@ -26,6 +26,8 @@ from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.protocol.errors import described
 from tests.support.query.fast import fill, opened
 
+pytestmark = pytest.mark.slow
+
 FAULTS = TypeError, ValueError, KeyError, IndexError, AttributeError
 DAY, MOMENT = datetime.date(2020, 1, 1), datetime.datetime(2020, 1, 1)
 VALUES = [
@@ -84,7 +86,6 @@ def on_both_paths(monkeypatch: pytest.MonkeyPatch, work: Callable[[phantomdb.Dat
     assert [(fast, general) for fast, general in zip(*found, strict=True) if fast != general] == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("text", "good"), STATEMENTS)
 def test_a_bad_parameter_ends_as_on_the_general_path(
     monkeypatch: pytest.MonkeyPatch, text: str, good: list[Any]

@@ -168,6 +168,7 @@ def test_a_fast_statement_gives_the_result_of_the_general_path(
     assert outcomes[0] == outcomes[1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("text", NOT_FAST)
 def test_other_statements_take_the_general_path(db: phantomdb.Database, text: str) -> None:
     sql = opened(db)
@@ -442,6 +443,7 @@ def outcome_of(sql: SqlSession, text: str, parameters: tuple[Any, ...]) -> Any:
 MANY = st.lists(st.tuples(INTS, INTS, NAMES, PRICES), min_size=1, max_size=6)
 
 
+@pytest.mark.slow
 @settings(max_examples=30, deadline=None)
 @given(batches=st.lists(MANY, max_size=4), is_inside=st.booleans())
 @example(batches=[[(-(2**63), None, None, None), (2**63, None, None, None)]], is_inside=False)

@@ -50,6 +50,7 @@ def test_an_error_is_the_same_and_comes_only_where_the_query_reaches_it(shop: Tw
     assert shop.compare("SELECT CASE WHEN $1 THEN (SELECT sum(1 / (id - 77)) FROM item) END", [False]) == [(None,)]
 
 
+@pytest.mark.slow
 def test_calls_that_cannot_travel_stay_and_the_rest_goes(shop: Twins) -> None:
     def halved(number: int) -> int:
         return number // 2

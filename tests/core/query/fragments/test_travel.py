@@ -33,6 +33,7 @@ OF_ONE_TENANT = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("text", OF_ONE_TENANT)
 def test_a_tenants_query_goes_on_while_the_other_groups_are_down(
     shop: Twins, text: str, monkeypatch: pytest.MonkeyPatch
@@ -75,6 +76,7 @@ def test_a_table_of_with_hides_no_rows_of_other_tenants(shop: Twins, text: str) 
     assert shop.compare(text)[0][0] > 0
 
 
+@pytest.mark.slow
 def test_a_value_is_carried_to_tables_that_are_sharded_by_texts_and_by_two_columns() -> None:
     with twins_of(
         """CREATE TABLE a (x varchar(9), y int, z int, PRIMARY KEY (x, y, z)) PARTITION BY HASH (x, y);
@@ -124,6 +126,7 @@ def test_a_list_of_tenants_asks_only_their_groups(shop: Twins) -> None:
     assert shop.asked_groups == {0, 8}
 
 
+@pytest.mark.slow
 def test_a_large_result_comes_in_pieces(shop: Twins, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(group, "PIECE_BYTES", 2000)
     for text in ("SELECT id, sold FROM item WHERE id % 2 = 0", "SELECT id, share::text FROM item WHERE id % 2 = 0"):
@@ -137,6 +140,7 @@ def test_a_unique_index_whose_entries_lie_apart_is_read_as_before(shop: Twins, e
     assert Read.FRAGMENT not in shop.kinds
 
 
+@pytest.mark.slow
 def test_pipelines_and_graphql_run_in_the_groups_too() -> None:
     with twins_of(
         """CREATE COLLECTION events PARTITION BY HASH (_id);
@@ -225,6 +229,7 @@ def test_the_view_shows_which_statements_cross_groups(
     assert not shop.whole.sql("SELECT * FROM pg_stat_sharded_statements").fetchall()
 
 
+@pytest.mark.slow
 def test_tables_whose_tenant_is_outside_their_key_run_in_the_groups(eager: None) -> None:
     with twins_of(
         """CREATE TABLE post (id bigint PRIMARY KEY, tenant bigint NOT NULL, kind int) PARTITION BY HASH (tenant);
@@ -302,6 +307,7 @@ def test_statistics_are_combined_from_the_sums_of_the_groups(shop: Twins, ending
         assert (shop.kinds, shop.declined) == ({Read.FRAGMENT}, 0) and shop.answered_bytes < 20_000, calls
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["read committed", "serializable"])
 @pytest.mark.parametrize(
     "text",

@@ -10,6 +10,8 @@ import pytest
 import phantomdb
 from tests.support.tables.copied import ask, session_of
 
+pytestmark = pytest.mark.slow
+
 ROWS = 6000
 
 

@@ -40,6 +40,7 @@ def test_documents_come_in_the_order_of_their_inserts(log: Any) -> None:
     assert log.find_one_and_delete({}, sort=[("$natural", -1)]) == {"_id": 1}
 
 
+@pytest.mark.slow
 def test_random_writes_keep_the_newest_documents_that_fit(documents: Any) -> None:
     log, chosen = documents.create_collection("log", capped=True, size=600, max=8), random.Random(1)
     log.create_index("text")
@@ -137,6 +138,7 @@ def test_a_tailable_cursor_is_awaited(served: Any, client: Any) -> None:
     assert asyncio.run(follow()) == [numbered(2), numbered(1), True]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["read committed", "snapshot", "serializable"])
 def test_concurrent_writers_keep_the_cap_and_a_follower_misses_nothing(db: phantomdb.Database, isolation: Any) -> None:
     small = db.create_collection("small", capped=True, size=100_000, max=5)

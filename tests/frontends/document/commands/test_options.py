@@ -20,6 +20,7 @@ def change_index(documents: Any, collection: str, index: dict[str, Any]) -> dict
     return {name: value for name, value in answer.items() if name.endswith(("_old", "_new"))}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "accepted"),
     [
@@ -83,6 +84,7 @@ def test_create_can_be_repeated_with_the_same_options(documents: Any) -> None:
         assert code_of(documents.command, "create", name, validator=NAMED) == 48
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "code"),
     [

@@ -419,6 +419,7 @@ CASES: list[tuple[Any, Any]] = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("expression", "expected"), CASES, ids=str)
 def test_documented_examples_give_their_results(expression: Any, expected: Any) -> None:
     found = run(expression)
@@ -522,6 +523,7 @@ def test_wrong_expressions_have_mongodbs_codes(expression: Any, number: int, tex
     assert text in str(caught.value)
 
 
+@pytest.mark.slow
 @given(documents(BSON_LEAVES), documents(BSON_LEAVES))
 @settings(max_examples=150, deadline=None)
 def test_comparisons_follow_the_order_of_values(a: Any, b: Any) -> None:
@@ -531,6 +533,7 @@ def test_comparisons_follow_the_order_of_values(a: Any, b: Any) -> None:
     assert run({"$eq": ["$a", "$b"]}, {"a": a, "b": b}) == (order == 0)
 
 
+@pytest.mark.slow
 @given(NUMBERS, NUMBERS)
 @settings(max_examples=200, deadline=None)
 def test_sums_have_the_wider_class(a: Any, b: Any) -> None:
@@ -554,6 +557,7 @@ def test_rounding_is_to_the_nearest(number: Any, place: int) -> None:
     assert abs(Decimal(repr(found)) - exact) <= Decimal(10) ** -place / 2 + abs(exact) * Decimal("1e-15")
 
 
+@pytest.mark.slow
 @given(
     st.recursive(
         st.integers(-9, 9) | st.sampled_from(["$a", "$b", 1.5]),

@@ -12,6 +12,8 @@ from pymongo import IndexModel
 import phantomdb
 from phantomdb.frontends.document.collection import Collection
 
+pytestmark = pytest.mark.slow
+
 DOCUMENTS, CITIES = 12_000, 30
 
 

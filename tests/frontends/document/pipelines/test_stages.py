@@ -539,6 +539,7 @@ def test_leading_matches_become_one_filter() -> None:
     assert leading_filter([{"$limit": 1}]) == ({}, 0)
 
 
+@pytest.mark.slow
 @given(st.lists(documents(BSON_LEAVES, 3), max_size=8))
 @settings(max_examples=60, deadline=None)
 def test_groups_hold_equal_values(items: list[Any]) -> None:
@@ -596,6 +597,7 @@ PLAIN_ENDS = st.sampled_from(
 )
 
 
+@pytest.mark.slow
 @given(PLAIN_ROWS, PLAIN_STAGES, PLAIN_ENDS)
 @settings(max_examples=150, deadline=None)
 def test_pipelines_equal_mongomock(rows: list[dict[str, Any]], stages: list[Any], end: list[Any]) -> None:

@@ -93,6 +93,7 @@ def run_history(db: phantomdb.Database, isolation: str) -> None:
     db.verify()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
 def test_searches_see_own_writes_and_nothing_that_was_undone(db: phantomdb.Database, isolation: str) -> None:
     filled(db)
@@ -185,6 +186,7 @@ def test_expired_and_displaced_documents_are_not_found(db: phantomdb.Database) -
     assert ([list(note.aggregate([stage])) for stage in SEARCHES], note.count_documents(text("tea"))) == ([[]] * 3, 0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["vector", "halfvec"])
 def test_a_sql_table_is_searched_by_its_own_indexes(db: phantomdb.Database, kind: str) -> None:
     db.sql(f"CREATE EXTENSION vector; CREATE TABLE note (id int PRIMARY KEY, body text, v {kind}(4))")
@@ -215,6 +217,7 @@ def test_numpy_arrays_are_vectors(served: Any, client: Any) -> None:
             assert scores(note, near(np.array([number, 1.0]), 1)) == {number: 1}
 
 
+@pytest.mark.slow
 def test_writes_in_parts_search_and_keep_the_indexes() -> None:
     with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none", memtable_bytes=1 << 20) as db:
         note = filled(db, 600)
@@ -225,6 +228,7 @@ def test_writes_in_parts_search_and_keep_the_indexes() -> None:
         assert_searches(note, Random(0))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [2000, pytest.param(20_000, marks=pytest.mark.long)])
 def test_the_best_of_many_documents_are_found_by_reading_few(db: phantomdb.Database, count: int) -> None:
     note, first = filled(db, count), {"$limit": 5}

@@ -36,6 +36,7 @@ def found(note: Any, *arguments: Any, **options: Any) -> list[int]:
     return sorted(scores(note, {"$search": clause(*arguments, **options)}, kind="searchScore"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("analyzer", ["lucene.standard", "lucene.simple", "lucene.english", "lucene.turkish"])
 def test_a_capital_i_with_a_dot_is_found_as_an_i(note: Any, analyzer: str) -> None:
     note.update_search_index("default", {"analyzer": analyzer, **DYNAMIC["definition"]})

@@ -46,6 +46,7 @@ def note(documents: Any) -> Any:
     return note
 
 
+@pytest.mark.slow
 def test_words_phrases_and_negations_find_and_count(note: Any) -> None:
     assert {words: sorted(ids(note.find(text(words)))) for words in FOUND} == FOUND
     assert [note.count_documents(text(words)) for words in FOUND] == list(map(len, FOUND.values()))

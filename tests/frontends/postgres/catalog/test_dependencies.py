@@ -62,6 +62,7 @@ def database(both: Both) -> str:
     return both.database(SETUP)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("dropped", DROPPED)
 def test_drop_leaves_the_same_objects(both: Both, database: str, dropped: str) -> None:
     both.compare(database, f"BEGIN\nDROP {dropped}\nROLLBACK\nBEGIN\nDROP {dropped} CASCADE{REMAINING}ROLLBACK")

@@ -8,6 +8,8 @@ import pytest
 
 from tests.support.postgresql.both_servers import Both, script
 
+pytestmark = pytest.mark.slow
+
 RANKED = """
 CREATE EXTENSION vector;
 CREATE TABLE note (id int PRIMARY KEY, body text, embedding vector(3), half halfvec(2) DEFAULT '[1,2]');

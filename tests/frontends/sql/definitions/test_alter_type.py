@@ -88,6 +88,7 @@ def test_children_must_still_have_their_parents(sql: SqlSession) -> None:
     assert rows(sql, "SELECT count(*) FROM parent WHERE id < 4") == [(3,)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "error"),
     [

@@ -58,6 +58,7 @@ def test_a_definition_on_an_empty_table_saves_the_catalog_once_and_needs_no_layo
     assert (len(saves), layouts) == (1, [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
 @pytest.mark.parametrize("statement", ON_EMPTY_TABLES)
 def test_a_definition_that_has_seen_an_empty_table_does_not_commit_after_rows_have_come(
@@ -188,6 +189,7 @@ def test_a_replaced_function_reaches_what_calls_it_through_another(db: phantomdb
     assert db.sql("INSERT INTO t DEFAULT VALUES RETURNING a").fetchall() == [(2,)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("removal", ["DROP TABLE part", "TRUNCATE part", "ALTER TABLE whole DETACH PARTITION part"])
 @pytest.mark.parametrize(
     ("type_", "key", "strategy", "bound", "gone", "read"),
@@ -232,6 +234,7 @@ def test_what_no_row_can_break_or_notice_reads_none(
     assert {type(item) for _, items in calls for item in items} <= {DropStatistics}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "statement",
     [

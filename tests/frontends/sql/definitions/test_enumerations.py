@@ -36,6 +36,7 @@ def rows(sql: SqlSession, text: str, parameters: Any = ()) -> list[tuple[Any, ..
     return [tuple(row) for row in sql.execute(text, parameters).fetchall()]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("executor", ["row", "vector"])
 @pytest.mark.parametrize(
     ("query", "expected"),

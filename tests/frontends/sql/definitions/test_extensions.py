@@ -113,6 +113,7 @@ USES = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("extension", "text", "missing"), USES)
 def test_a_name_is_found_only_in_the_schema_of_its_extension(
     db: phantomdb.Database, extension: str, text: str, missing: str

@@ -86,6 +86,7 @@ RELATED = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("ours", "theirs"),
     [*RELATED, *[pair[::-1] for pair in RELATED], ("CREATE TABLE new AS TABLE item", "GRANT SELECT ON item TO clerk")],

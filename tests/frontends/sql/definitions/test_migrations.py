@@ -28,6 +28,7 @@ BREAKING = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_own", [False, True])
 @pytest.mark.parametrize("isolation", LEVELS)
 @pytest.mark.parametrize(("action", "write"), BREAKING)
@@ -41,6 +42,7 @@ def test_a_write_since_the_snapshot_stops_the_constraint_that_it_breaks(
         transaction.sql(f"ALTER TABLE t {action}")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", LEVELS)
 @pytest.mark.parametrize(
     "statement",
@@ -62,6 +64,7 @@ def test_a_rewrite_misses_no_row_that_has_come_since_the_snapshot(
     db.verify()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("action", "write"), BREAKING)
 def test_no_policy_hides_a_row_from_a_new_constraint(db: phantomdb.Database, action: str, write: str) -> None:
     db.sql(f"""{TABLES}; {write}; CREATE ROLE app; ALTER TABLE parent OWNER TO app;
@@ -101,6 +104,7 @@ def test_indexes_agree_with_converted_rows(db: phantomdb.Database, key: str) -> 
     db.verify()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("zone", "hour"), [("UTC", 12), ("Europe/London", 11), ("Etc/GMT+2", 14)])
 @pytest.mark.parametrize("key", ["id", "id, at"])
 def test_timestamps_get_the_zone_of_the_session(db: phantomdb.Database, zone: str, hour: int, key: str) -> None:
@@ -127,6 +131,7 @@ def test_timestamps_of_another_type_are_checked_and_rounded(db: phantomdb.Databa
     assert db.sql("SELECT at::text FROM t").fetchall() == [("2020-01-01 00:00:01",)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "definition",
     [

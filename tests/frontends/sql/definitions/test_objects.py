@@ -82,6 +82,7 @@ def test_every_class_has_a_kind_and_a_sample() -> None:
     assert {*SAMPLES, "Operator"} == {class_.__name__ for class_ in get_args(SchemaObject)}
 
 
+@pytest.mark.slow
 def test_drop_names_what_depends_on_the_object_and_cascade_drops_it(db: phantomdb.Database, sample: Sample) -> None:
     drop = f"DROP {sample.keyword} s.it{sample.arguments}"
     assert any("user_" in str(text) for text in column(db, DEPENDENTS))
@@ -99,6 +100,7 @@ def test_drop_names_what_depends_on_the_object_and_cascade_drops_it(db: phantomd
     db.sql("DROP SCHEMA s")
 
 
+@pytest.mark.slow
 def test_an_object_keeps_its_comment_and_users_under_a_new_name(db: phantomdb.Database, sample: Sample) -> None:
     keyword, arguments = sample.keyword, sample.arguments
     db.sql(f"COMMENT ON {keyword} s.it{arguments} IS 'noted'")

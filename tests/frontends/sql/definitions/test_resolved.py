@@ -80,6 +80,7 @@ def test_a_constant_keeps_its_value_under_other_settings(sql: SqlSession, script
     assert found == run(sql, "SELECT '2024-01-31 15:00+00'::timestamptz")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("value", ["'bill'::regclass", "'bill[]'::regtype", "'newest()'::regprocedure", "same('bill')"])
 def test_a_constant_keeps_the_object_that_it_names(sql: SqlSession, value: str) -> None:
     run(sql, f"{TENANTS} CREATE FUNCTION same(regclass) RETURNS regclass RETURN $1")

@@ -9,6 +9,8 @@ import pytest
 import phantomdb
 from phantomdb.frontends.sql.frontend import SqlSession
 
+pytestmark = pytest.mark.slow
+
 SCHEMA = """
 CREATE SCHEMA other;
 CREATE TYPE mood AS ENUM ('ok', 'sad');

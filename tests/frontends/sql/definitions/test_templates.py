@@ -57,6 +57,7 @@ def state_of(session: phantomdb.Database, text: str) -> str:
     return caught.value.sqlstate
 
 
+@pytest.mark.slow
 def test_the_copy_works_after_its_template_is_dropped(db: phantomdb.Database) -> None:
     db.sql("CREATE DATABASE own TEMPLATE model")
     db.sql("DROP DATABASE model")

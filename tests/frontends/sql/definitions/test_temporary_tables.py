@@ -226,6 +226,7 @@ def test_discard_drops_temporary_tables(db: phantomdb.Database) -> None:
             db.sql("SELECT * FROM t")
 
 
+@pytest.mark.slow
 def test_temporary_tables_left_by_a_crash_are_removed_after_reopening(tmp_path: Path) -> None:
     program = f"""
 import os, phantomdb
@@ -262,6 +263,7 @@ def test_a_temporary_function_belongs_to_its_session(tmp_path: Path, text: str) 
         assert db.sql("SELECT count(*) FROM pg_proc WHERE proname IN ('f', 'g')").scalar() == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("level", ["read committed", "repeatable read", "serializable"])
 @pytest.mark.parametrize(
     ("create", "drop"),

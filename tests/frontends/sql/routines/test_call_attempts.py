@@ -44,6 +44,7 @@ def values(session: Any, query: str = EACH) -> list[Any]:
     return [row[0] for row in session.sql(query).fetchall()]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("language", BODIES)
 @pytest.mark.parametrize("options", ["STABLE", "VOLATILE", "STABLE SECURITY DEFINER SET search_path = public"])
 @pytest.mark.parametrize("begin", ["", "BEGIN ISOLATION LEVEL READ COMMITTED", "BEGIN ISOLATION LEVEL SERIALIZABLE"])
@@ -63,6 +64,7 @@ def test_only_the_first_calls_need_the_session(
     assert len(calls) == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("language", BODIES)
 @pytest.mark.parametrize(
     ("options", "expression", "expected"),
@@ -161,6 +163,7 @@ def test_the_interpreter_of_a_plug_in_need_not_offer_attempts(
 CAUGHT = "DECLARE v text; BEGIN {}; RETURN v; EXCEPTION WHEN {} THEN RETURN SQLSTATE; END"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("statement", "sqlstate", "calls_in_session"),
     [

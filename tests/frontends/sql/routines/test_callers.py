@@ -167,6 +167,7 @@ def test_a_table_has_no_column_of_a_composite_type(db: phantomdb.Database) -> No
         db.sql("CREATE TABLE t (n note[])")
 
 
+@pytest.mark.slow
 def test_a_damaged_body_gets_an_error_of_sql(db: phantomdb.Database) -> None:
     script = (TESTS / "postgresql" / "scripts" / "names_in_functions.sql").read_text("utf-8")
     bodies = [re.findall(r"\w+|\S", body) for body in re.findall(r"\$\$(.*?)\$\$", script) if "begin" in body]

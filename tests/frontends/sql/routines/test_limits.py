@@ -68,6 +68,7 @@ def test_a_deep_call_counts_against_the_budget(sql: SqlSession) -> None:
         run_within(Budget(32 << 20), lambda: sql.execute("SELECT at_depth(100, $$SELECT repeat('a', 99000000)$$)"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "statement",
     ["DO 'BEGIN LOOP END LOOP; END'", "SELECT at_depth(100, $$DO 'BEGIN LOOP END LOOP; END'$$)", "SELECT twice(90)"],

@@ -51,6 +51,7 @@ def sessions(db: phantomdb.Database) -> Iterator[tuple[SqlSession, SqlSession]]:
         yield one.frontend("sql"), other.frontend("sql")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_inside", [False, True], ids=["autocommit", "transaction"])
 @pytest.mark.parametrize("text", STATEMENTS)
 def test_a_repeated_statement_waits(sessions: tuple[SqlSession, SqlSession], text: str, is_inside: bool) -> None:

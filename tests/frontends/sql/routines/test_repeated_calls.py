@@ -90,6 +90,7 @@ def test_a_volatile_function_runs_for_each_row(db: phantomdb.Database, calls: li
     assert len(calls) == 120
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "step",
     ["PERFORM nextval('drawn')", "x := random()", "RAISE NOTICE 'seen'", "EXECUTE 'SELECT random()'", "x := inside(x)"],

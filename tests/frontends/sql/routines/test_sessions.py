@@ -16,7 +16,7 @@ from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.waiting import lock_waiters, until
 
-pytestmark = pytest.mark.variants("no-shortcuts", "sharded")
+pytestmark = [pytest.mark.slow, pytest.mark.variants("no-shortcuts", "sharded")]
 
 LEVELS = ("read committed", "repeatable read", "serializable")
 BOOKINGS = """
@@ -160,7 +160,6 @@ def test_volatility_and_isolation_decide_which_commits_a_function_sees(
     first.execute("ROLLBACK")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("level", LEVELS)
 def test_an_advisory_lock_taken_in_a_function_ends_at_commit(session: Callable[[], SqlSession], level: str) -> None:
     first, second = session(), session()

@@ -25,6 +25,7 @@ def db(tmp_path: Path) -> Iterator[phantomdb.Database]:
         yield opened
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "rows"),
     [

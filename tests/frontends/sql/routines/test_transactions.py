@@ -39,6 +39,7 @@ def kept(db: phantomdb.Database) -> list[int]:
     return [a for (a,) in db.sql("SELECT a FROM t ORDER BY a")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("level", ["read committed", "repeatable read", "serializable"])
 @pytest.mark.parametrize("first", ["COMMIT", "ROLLBACK", "NULL"])
 def test_a_conflict_repeats_a_block_only_before_its_first_commit(
@@ -109,6 +110,7 @@ def test_a_procedure_commits_for_each_kind_of_client(db: phantomdb.Database) -> 
     assert kept(db) == list(range(1, 11))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_over_wire", [False, True])
 @pytest.mark.parametrize(
     "text",

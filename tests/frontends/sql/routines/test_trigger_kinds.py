@@ -76,6 +76,7 @@ def test_each_writer_fires_triggers_for_statements_and_deferred_ones(db: phantom
     assert log(db) == [*statements, "AFTER1", "AFTER2", *["BEFORE"] * len(statements)]
 
 
+@pytest.mark.slow
 @each_writer
 @pytest.mark.parametrize(
     ("off", "on"),

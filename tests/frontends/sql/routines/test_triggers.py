@@ -143,6 +143,7 @@ def test_missing_ways_to_switch_triggers_off_are_refused(text: str) -> None:
         assert db.sql("INSERT INTO one VALUES (1)").row_count == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
 @pytest.mark.parametrize("writing", ["true", "new.id = 25"])
 @pytest.mark.parametrize("ending", ["", "ON CONFLICT DO NOTHING"])

@@ -45,6 +45,7 @@ def target(shared: Target, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> T
     return shared
 
 
+@pytest.mark.slow
 def test_the_statements_are_valid(target: Target) -> None:
     """What is damaged below was whole before; a few follow from others (SAVEPOINT without BEGIN) and are refused.
     One that takes too long here is valid, too."""
@@ -57,6 +58,7 @@ def cuts(texts: list[str]) -> list[str]:
     return ["".join(tokens[:end]) for text in texts if (tokens := tokens_of(text)) for end in range(len(tokens))]
 
 
+@pytest.mark.slow
 def test_a_statement_cut_at_any_token_does_no_harm(target: Target) -> None:
     for text in cuts(STATEMENTS)[::CUTS_SKIPPED]:
         target.try_out(text)
@@ -71,6 +73,7 @@ def test_a_statement_cut_at_every_token_does_no_harm(target: Target) -> None:
             target.reset()
 
 
+@pytest.mark.slow
 def test_damaged_statements_do_no_harm(target: Target) -> None:
     fuzz(target, 1, FUZZED)
     assert target.outcomes["refused"] > FUZZED / 3
@@ -115,6 +118,7 @@ NESTED = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NESTED)
 def test_deep_nesting_is_refused(shared: Target, name: str) -> None:
     assert shared.try_out(NESTED[name]) is not None
@@ -136,6 +140,7 @@ CHAINS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CHAINS)
 def test_long_chains_are_right_or_refused(shared: Target, name: str) -> None:
     text, expected = CHAINS[name]
@@ -172,6 +177,7 @@ def test_what_is_too_large_is_refused(shared: Target, name: str) -> None:
     assert isinstance(shared.try_out(text), kind or PhantomError)
 
 
+@pytest.mark.slow
 def test_megabyte_strings_and_1600_columns_are_accepted(shared: Target) -> None:
     size = 3_000_000
     assert shared.sql.execute(f"SELECT length('{'x' * size}')").scalar() == size

@@ -139,6 +139,7 @@ def trees(monkeypatch: pytest.MonkeyPatch) -> list[Any]:
     return made
 
 
+@pytest.mark.slow
 def test_every_clause_is_read_or_refused(trees: list[Any]) -> None:
     statements = re.split(r";\n", Path(__file__).with_name("clauses.sql").read_text("utf-8"))[:-1]
     with sql_database("") as sql:

@@ -55,6 +55,7 @@ def test_rows_come_as_they_were_written(sql: SqlSession) -> None:
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text, answer",
     [
@@ -102,6 +103,7 @@ def test_texts_that_differ_in_literals_share_a_plan(sql: SqlSession) -> None:
     assert caught.value.position is not None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [
@@ -130,6 +132,7 @@ def typed_rows(result: Result) -> object:
     return result.types, repr(result.fetchall()) if result.has_rows else result.row_count
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [
@@ -253,6 +256,7 @@ ESCAPED = (
 )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("constant", ESCAPED)
 def test_a_text_with_escapes_has_the_value_that_the_parser_gives_it(sql: SqlSession, constant: str) -> None:
     (parsed,) = sql.execute(f"SELECT {constant}").fetchall()
@@ -357,6 +361,7 @@ def outcome(setup: str, text: str) -> tuple[object, ...]:
         return answer, sql.execute("SELECT * FROM line ORDER BY id").fetchall()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", ["", TRIGGER, POLICY], ids=["plain", "trigger", "policy"])
 @pytest.mark.parametrize(
     "text",
@@ -389,6 +394,7 @@ def test_rows_of_constants_do_what_their_whole_text_does(setup: str, text: str, 
     assert by_one_row == outcome(setup, text)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setup", ["", TRIGGER, POLICY], ids=["plain", "trigger", "policy"])
 @pytest.mark.parametrize("end", ["", "RETURNING id", "ON CONFLICT (code) DO UPDATE SET body = excluded.body"])
 def test_many_rows_with_casts_and_defaults_are_not_parsed(setup: str, end: str, monkeypatch) -> None:
@@ -399,6 +405,7 @@ def test_many_rows_with_casts_and_defaults_are_not_parsed(setup: str, end: str, 
         assert texts and not any("79" in parsed for parsed in texts)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("written", "stored"),
     [("{}.5", 4.5), ("'2024-03-0{}'", datetime.date(2024, 3, 4)), ("'[{}.5]'::jsonb", [4.5])],

@@ -93,6 +93,7 @@ def test_the_stub_is_that_of_the_installed_parser() -> None:
     assert STUB.read_text() == stub(), "run python -m tests.support.sql.syntax_nodes"
 
 
+@pytest.mark.slow
 def test_trees_of_sql_have_the_declared_types() -> None:
     assert len(trees()) > 5000
     assert not set(SQL.mismatches(trees(), "list[Node]"))
@@ -133,6 +134,7 @@ def modules() -> list[ast.Module]:
     return [ast.parse(path.read_text()) for path in sorted(FRONTEND.rglob("*.py"))]
 
 
+@pytest.mark.slow
 def test_strings_that_look_like_kinds_or_values_of_enumerations_are_such() -> None:
     """A string may also be the prefix of values, as in removeprefix("OBJECT_")."""
     names = {*SQL.fields, *[value for values in SQL.values.values() for value in values]}
@@ -145,6 +147,7 @@ def test_strings_that_look_like_kinds_or_values_of_enumerations_are_such() -> No
     assert not {text for text in written - names if not any(name.startswith(text) for name in names)}
 
 
+@pytest.mark.slow
 def test_only_is_given_fields_of_the_node_that_it_checks() -> None:
     checked = 0
     for function in (item for module in modules() for item in module.body if isinstance(item, ast.FunctionDef)):

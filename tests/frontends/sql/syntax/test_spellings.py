@@ -84,6 +84,7 @@ def test_insert_fills_parts_of_columns(db: phantomdb.Database) -> None:
             db.sql(f"INSERT INTO t (id, {columns}) VALUES (5, {values})")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "value",
     [
@@ -122,6 +123,7 @@ def test_introspection_shows_the_schema_of_now(db: phantomdb.Database) -> None:
     assert "title" in names()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", "collection enforced snapshot groups rows range filter over first next time zone values exclude".split()
 )
