@@ -34,7 +34,7 @@ from tests.support.postgresql.wire import (
 )
 from tests.support.waiting import PATIENCE_S, until
 
-pytestmark = pytest.mark.variants("workers")
+pytestmark = [pytest.mark.slow, pytest.mark.variants("workers")]
 
 Connect = Callable[..., psycopg.Connection[Any]]
 SETUP = "CREATE TABLE t (id integer PRIMARY KEY, n integer CHECK (n < 1000)); INSERT INTO t VALUES (1, 0), (2, 0)"
@@ -128,7 +128,6 @@ def threads_taken(admission: Admission, call: Callable[[], object]) -> int:
     return count() - before
 
 
-@pytest.mark.slow
 @each_way
 @pytest.mark.parametrize(
     ("text", "is_brief"),
@@ -158,7 +157,6 @@ def test_a_query_takes_a_thread_if_it_could_take_long(
         assert all(threads_taken(admission, lambda: ask(wire, way, text, 3)) for _ in range(5))
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("shortcuts")
 @each_way
 @pytest.mark.parametrize("text", ["SELECT n FROM t WHERE id = {}", "SELECT n FROM t WHERE id <= {} ORDER BY n"])
@@ -190,7 +188,6 @@ def nested(build: str, depth: int) -> str:
     return text
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "is_brief"),
     [
@@ -216,7 +213,6 @@ def test_a_value_takes_a_thread_if_it_could_grow_long(
     assert (threads_taken(admission, lambda: wire.ask(query(text))) == 0) == is_brief
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("value", "lengthen"),
     [
@@ -293,7 +289,6 @@ def test_a_repeated_empty_query_tells_the_state_of_the_transaction(wire: Wire) -
             assert [(answer.letter, answer.body) for answer in wire.ask(query(";"))] == [("I", b""), ("Z", state)]
 
 
-@pytest.mark.slow
 @each_way
 @pytest.mark.parametrize("statement", [READ, READ + " FOR UPDATE", "SELECT length(current_query()) + {}"])
 def test_a_statement_is_listed_with_its_comments(db: phantomdb.Database, wire: Wire, way: str, statement: str) -> None:
@@ -332,7 +327,6 @@ def test_a_repeated_statement_that_waits_is_listed_and_follows_its_table(
     assert ask(wire, way, text, 2) == [9]
 
 
-@pytest.mark.slow
 @each_way
 def test_a_repeated_query_sends_all_of_a_long_answer(wire: Wire, way: str) -> None:
     text = "SELECT g FROM generate_series(1, 30000) g WHERE g <= {} AND pg_try_advisory_xact_lock(1) ORDER BY g"
@@ -341,7 +335,6 @@ def test_a_repeated_query_sends_all_of_a_long_answer(wire: Wire, way: str) -> No
         assert ask(wire, way, text, count) == list(range(1, count + 1))
 
 
-@pytest.mark.slow
 @each_way
 def test_begin_succeeds_when_it_must_read_the_disk(db: phantomdb.Database, client: Wire, way: str) -> None:
     """The loop may not, and leaves that BEGIN to a thread."""
@@ -378,7 +371,6 @@ def test_known_statements_report_errors_and_wait_for_locks(db: phantomdb.Databas
     assert ask(client, way, READ, 1) == [11]
 
 
-@pytest.mark.slow
 @each_way
 def test_known_statements_obey_rights_and_policies(db: phantomdb.Database, client: Wire, way: str) -> None:
     db.sql("""CREATE ROLE member; GRANT SELECT ON t TO member; ALTER TABLE t ENABLE ROW LEVEL SECURITY;
@@ -505,7 +497,6 @@ def test_a_batch_follows_a_change_of_the_role_or_the_table(db: phantomdb.Databas
     assert db.sql(READ.format(1)).scalar() == 0
 
 
-@pytest.mark.slow
 @each_way
 @pytest.mark.parametrize("ending", ["", "COMMIT", "ROLLBACK"])
 @pytest.mark.parametrize(
@@ -548,7 +539,6 @@ def test_a_portal_that_outlives_its_role_leaves_no_known_statement(db: phantomdb
     assert db.sql(READ.format(1)).scalar() == 0
 
 
-@pytest.mark.slow
 @each_way
 def test_known_savepoints_work_as_new_ones(db: phantomdb.Database, client: Wire, way: str) -> None:
     for text in ("SAVEPOINT s", "RELEASE s", "ROLLBACK TO s"):
@@ -572,7 +562,6 @@ def test_a_new_connection_learns_the_present_types_of_parameters(db: phantomdb.D
     assert described() == b"\0\1" + (20).to_bytes(4, "big")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("count", [1, 100])
 @pytest.mark.parametrize("is_under_way", [False, True])
 @pytest.mark.parametrize("runs", [0, 3])
@@ -588,7 +577,6 @@ def test_an_unnamed_change_follows_the_types_of_its_columns(
     assert db.sql("SELECT count(*) FROM seen WHERE at::time = '12:34'").scalar() == count
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("runs", [0, 3])
 @pytest.mark.parametrize("before", ["SELECT", "BEGIN"])
 def test_an_unnamed_query_has_the_columns_of_the_definition_that_it_waits_for(
@@ -674,7 +662,6 @@ def blocked(db: phantomdb.Database, admission: Admission, monkeypatch: pytest.Mo
     return send
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("ending, expected", [("COMMIT", 281), ("ROLLBACK", 280), ("ROLLBACK TO s", 280)])
 @pytest.mark.one_worker("a server's loop hears of ended transactions only through its own store")
 def test_waiting_changes_run_in_the_order_of_their_arrival(
@@ -777,7 +764,6 @@ def test_a_long_wait_is_listed_and_a_deadlock_is_found(db: phantomdb.Database, b
 # -------------------------------------------------------------------- commits
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("level", ["read committed", "repeatable read", "serializable"])
 def test_no_update_is_lost(db: phantomdb.Database, begun: Callable[[], Wire], level: str) -> None:
     def add(client: Wire) -> int:
@@ -857,7 +843,6 @@ def test_a_known_statement_reads_parameters_as_a_new_one_does(connect: Connect) 
             assert finds("during && %s::tstzrange", "[2024-03-01 12:10,2024-03-01 12:20)") == overlaps
 
 
-@pytest.mark.slow
 @each_way
 def test_a_fault_of_a_known_statement_is_not_hidden(
     db: phantomdb.Database, client: Wire, way: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
@@ -875,7 +860,6 @@ def test_a_fault_of_a_known_statement_is_not_hidden(
     caplog.clear()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("prepare_threshold", [None, 0])
 @pytest.mark.parametrize("end", ["ROLLBACK", "SELECT 1 / 0; ROLLBACK", "INSERT INTO late VALUES (1), (1); COMMIT"])
 @pytest.mark.parametrize(
