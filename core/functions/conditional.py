@@ -45,6 +45,13 @@ def _first_equal(types: Sequence[Type], value: object, *others: object) -> int:
     )
 
 
+def _order_of(types: Sequence[Type], one: object, other: object) -> int:
+    if one is None or other is None:
+        return 3
+    first, second = map(sort_key(types[0]), (one, other))
+    return 0 if first < second else 1 if first == second else 2
+
+
 def _extreme(precedes: Callable[..., bool], types: Sequence[Type]) -> Callable[..., object]:
     key = sort_key(types[0])
 
@@ -141,6 +148,19 @@ register(
         operation=Operation.FIRST_EQUAL,
         is_internal=True,
         shown_as="CASE {0} WHEN {rest}",
+    )
+)
+register(
+    Overload(
+        "order of",
+        FunctionKind.SCALAR,
+        (Like.ELEMENT, Like.ELEMENT),
+        INT,
+        _order_of,
+        is_strict=False,
+        takes_types=True,
+        summary="0, 1 or 2 if the first value is less, equal or greater; 3 if one is NULL",
+        is_internal=True,
     )
 )
 register(

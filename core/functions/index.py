@@ -102,6 +102,7 @@ NAMES: dict[str, set[str]] = {
         "nullif",
         "num_nonnulls",
         "num_nulls",
+        "order of",
         "under condition",
     },
     "functions.datetimes.operators": {

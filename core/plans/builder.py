@@ -439,8 +439,8 @@ class Builder:
             if JSON_TEXT in [argument.type for argument in arguments]:
                 arguments = list(map(self._constant_as_json, arguments))
         operands, resolved = self._resolved(name, arguments, position)
-        if resolved.declared.writes_arguments and any(item.type.name in STORED_NAMES for item in operands):
-            operands, resolved = self._resolved(name, list(map(members.shown, operands)), position)
+        if resolved.declared.writes_arguments and any(members.has_stored_names(item.type) for item in operands):
+            operands, resolved = self._resolved(name, [members.shown_in_rows(self, one) for one in operands], position)
         if self.styles is not None and resolved.declared.writes_arguments:
             takes_arrays = Like.ARRAY in resolved.declared.arguments
             styled = [self.styled(item, by_element=takes_arrays) for item in operands]
@@ -489,9 +489,9 @@ class Builder:
 
     def styled_for(self, value: plan.Expression, target: Type) -> plan.Expression:
         """styled(), if a cast to `target` writes the value as a text."""
-        if self.styles is None or not target.innermost.is_text:
+        if not target.innermost.is_text:
             return value
-        return self.styled(value, by_element=target.element is not None)
+        return self.styled(members.shown_in_rows(self, value), by_element=target.element is not None)
 
     def _constant_as_json(self, operand: plan.Expression) -> plan.Expression:
         """A constant that is compared with json becomes json, so that an index of the other side serves."""

@@ -5,7 +5,7 @@ That is so under IntervalStyle, bytea_output and extra_float_digits, and for a s
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Like, Resolved
@@ -14,7 +14,14 @@ from phantomdb.core.types.index import STORED_NAMES
 from phantomdb.core.values import Kind, Type, record
 
 if TYPE_CHECKING:
-    from phantomdb.core.plans.builder import Builder
+    from phantomdb.core.values.styles import Styles
+
+
+class _Builder(members.RowBuilder, Protocol):
+    styles: Styles | None
+
+    def styled(self, value: plan.Expression, *, by_element: bool) -> plan.Expression: ...
+    def cast(self, expression: plan.Expression, target: Type) -> plan.Expression: ...
 
 
 def writes_json(resolved: Resolved) -> bool:
@@ -25,10 +32,10 @@ def writes_json(resolved: Resolved) -> bool:
     )
 
 
-def prepared(builder: Builder, value: plan.Expression) -> plan.Expression:
+def prepared(builder: _Builder, value: plan.Expression) -> plan.Expression:
     """The value as JSON shows it. Dates keep the form of ISO 8601, and floats stay numbers."""
     type_, styles = value.type, builder.styles
-    if not (_has_stored_names(type_) or (styles and type_.data_type.styled_format(styles._replace(date="ISO")))):
+    if not (members.has_stored_names(type_) or (styles and type_.data_type.styled_format(styles._replace(date="ISO")))):
         return value
     if type_.composite is not None:
         fields, is_null = builder.parts(value)
@@ -38,7 +45,3 @@ def prepared(builder: Builder, value: plan.Expression) -> plan.Expression:
         return members.shown(value)
     text = builder.styled(value, by_element=True)
     return builder.cast(text, type_) if type_.innermost.kind is Kind.FLOAT else text
-
-
-def _has_stored_names(type_: Type) -> bool:
-    return type_.name in STORED_NAMES if type_.composite is None else any(map(_has_stored_names, type_.composite.types))

@@ -6,13 +6,32 @@ stored regclass      the type of a column: it holds the oid, which outlasts a RE
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from typing import Protocol
+
 from msgspec.structs import replace
 
 from phantomdb.core import context
 from phantomdb.core.functions.properties import Source
 from phantomdb.core.plans import plan
 from phantomdb.core.types.index import NARROW, STORED_NAMES
-from phantomdb.core.values import OID, TEXT, Kind, Type
+from phantomdb.core.values import OID, TEXT, Kind, Type, record
+
+
+class RowBuilder(Protocol):
+    """The part of Builder, which imports this module, that takes rows apart and makes them."""
+
+    def parts(self, value: plan.Expression) -> tuple[Sequence[plan.Expression], plan.Expression]: ...
+    def resolve_type(self, expression: plan.Expression, /) -> plan.Expression: ...
+    def row(self, type_: Type, fields: Sequence[plan.Expression], is_null: plan.Expression) -> plan.Expression: ...
+
+
+def _has_older_nodes() -> bool:
+    """Whether a node of the cluster may be unable to read these conversions in a definition."""
+    running: object = context.current()  # that of a fast statement has no caller
+    if isinstance(running, context.StatementContext) and running.caller is not None:
+        return not running.caller[0].engine.allows_newest_definitions
+    return context.current().has_older_nodes
 
 
 def narrowed(value: plan.Expression, target: Type) -> plan.Expression | None:
@@ -28,7 +47,7 @@ def narrowed(value: plan.Expression, target: Type) -> plan.Expression | None:
         return None if is_number and own == value.value else plan.Literal(target, own)
     if isinstance(value, plan.Call) and target.name == "name" and value.overload.depends_on is Source.USER:
         return None  # a text here, which always fits
-    if context.current().has_older_nodes:  # they lack the function
+    if _has_older_nodes():  # they lack the function
         return None
     return plan.Call(target, f"as {target.name}", (value,))
 
@@ -55,7 +74,7 @@ def by_oid(expression: plan.Expression, target: Type) -> plan.Expression | None:
 
 def column_type(type_: Type) -> Type:
     """Returns the type of a column that is declared as regclass or its like."""
-    return OID if context.current().has_older_nodes else replace(OID, name=f"stored {type_.name}")
+    return OID if _has_older_nodes() else replace(OID, name=f"stored {type_.name}")
 
 
 def shown_type(stored: Type) -> Type:
@@ -67,6 +86,19 @@ def shown(value: plan.Expression) -> plan.Expression:
     """Returns the name of the object for a stored regclass or its like, and any other value as it is."""
     type_ = shown_type(value.type)
     return value if type_ is value.type else plan.Call(type_, type_.name, (value,))
+
+
+def has_stored_names(type_: Type) -> bool:
+    return type_.name in STORED_NAMES if type_.composite is None else any(map(has_stored_names, type_.composite.types))
+
+
+def shown_in_rows(builder: RowBuilder, value: plan.Expression) -> plan.Expression:
+    """Returns shown() of the value, or of each field of a row."""
+    if value.type.composite is None or not has_stored_names(value.type):
+        return shown(value)
+    fields, is_null = builder.parts(value)
+    named = [shown_in_rows(builder, builder.resolve_type(field)) for field in fields]
+    return builder.row(record(value.type.composite.names, [field.type for field in named]), named, is_null)
 
 
 def with_names_shown(statement: plan.Query | plan.Change) -> plan.Query | plan.Change:

@@ -20,7 +20,7 @@ from phantomdb.core.context import StatementContext
 from phantomdb.core.errors import DatabaseClosed, PhantomError
 from phantomdb.core.errors.statements import UndefinedTable
 from phantomdb.core.storage.file_names import COLUMN_COPIES
-from phantomdb.core.storage.limits import FORMAT_OF_TYPES
+from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS, FORMAT_OF_TYPES
 from phantomdb.core.support import machine
 from phantomdb.core.support.budgets import current_budget
 from phantomdb.core.support.old_members import old_members
@@ -132,6 +132,11 @@ class QueryEngine:
     def has_older_nodes(self) -> bool:
         """Whether the cluster may still have nodes that lack the newest types."""
         return self.store.allowed_format() < FORMAT_OF_TYPES
+
+    @property
+    def allows_newest_definitions(self) -> bool:
+        """Whether all nodes of the cluster read format 6."""
+        return self.store.allowed_format() >= FORMAT_OF_DEFINITIONS
 
     def may_have_outdated_keys(self) -> bool:
         """Whether a table has stems, or a key that is more than plain values in order. These may have an outdated

@@ -14,12 +14,14 @@ Foreign keys, policies and triggers for each statement see an update.
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core import context
 from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.support.bounded import Bounded
+from phantomdb.core.tables.row_triggers import BlockTrigger, Routines
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.write_rules import Operation
@@ -58,6 +60,29 @@ def warn_of_move(router: Router, new: Sequence[Value], old: Sequence[Value]) -> 
         if context.running() is None:  # a fast statement, which has no notices
             raise GiveUp
         context.warn("ON CONFLICT DO UPDATE has moved a row to another partition, which PostgreSQL refuses; use UPDATE")
+
+
+class RoutingTrigger(BlockTrigger):
+    """A trigger BEFORE INSERT that warns if it gives a row to another partition. PostgreSQL refuses that, but released
+    versions did not."""
+
+    def __init__(self, inner: BlockTrigger, router: Router) -> None:
+        vars(self).update(vars(inner))
+        self._inner, self._router = inner, router
+
+    def fire(
+        self, routines: Routines | None, new: Sequence[Value] | None, old: Sequence[Value] | None
+    ) -> Sequence[Value] | None:
+        given, router = tuple(new or ()), self._router
+        row = self._inner.fire(routines, new, old)
+        if row is not None and any(row[at] != given[at] for at in router.inputs):
+            with suppress(QueryError):  # of a key that the trigger has mended, or that the checks will refuse
+                if router.partition_of(row) != router.partition_of(given):
+                    context.warn(
+                        f'trigger "{self.trigger.name}" has chosen another partition for a row, which may miss that '
+                        "partition's BEFORE triggers; PostgreSQL refuses this, so give the key in the INSERT"
+                    )
+        return row
 
 
 class PartitionMove(NamedTuple):

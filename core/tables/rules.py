@@ -188,6 +188,10 @@ class TableRules(RowRules):
         triggers = self._triggers(event, assigned)
         for_rows = [trigger for trigger in triggers if not trigger.trigger.for_statement]
         before = [trigger for trigger in for_rows if not trigger.trigger.is_after]
+        if before and event == "INSERT" and table.partitioning is not None:
+            from phantomdb.core.tables.partition_writes import RoutingTrigger
+
+            before = [RoutingTrigger(trigger, self.router) for trigger in before]
         move = self._move if event == "UPDATE" else None
         if move is not None and not before and move.router.inputs.isdisjoint(positions):
             move = None

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from phantomdb.core import context
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.activity.history import TEXT_MAX
-from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
+from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Table
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     GroupingError,
@@ -289,6 +289,8 @@ class BaseSqlSession(ABC):
 
             for text in mismatch_warnings(map(catalog.get, entry.used)):
                 self.session.warn(text)
+        if statement.kind in CHANGES:
+            self._warn_of_stored_values(statement, list(map(catalog.get, entry.used)))
         if entry.fast is not None:
             entry.fast.text = statement.text[:TEXT_MAX]
         if self.session.engine.shortcuts.are_on and not (entry.frames or entry.fields or same or past):
@@ -299,6 +301,21 @@ class BaseSqlSession(ABC):
         if not entry.frames:
             self._plans.bound.put(key, entry)
         return entry
+
+    def _warn_of_stored_values(self, statement: parse.Statement, used: Sequence[object]) -> None:
+        session, texts = self.session, list[str]()
+        if (styles := session.scope.styles) is not None:
+            from phantomdb.frontends.sql.warnings import of_styles
+
+            texts += of_styles(used, styles)
+        # A dump empties the search path. Our shell gives this warning by itself, for any script.
+        if statement.kind == "InsertStmt" and not any(session.search_path) and session.backend.protocol == "postgres":
+            from phantomdb.core.indexes.stems import other_stems, written_columns
+
+            tables = [item for item in used if isinstance(item, Table)]
+            texts += [other_stems(table.name, [one.name]) for table in tables for one in written_columns(table)]
+        for text in texts:
+            session.warn(text)
 
     def _dependencies(self, queries: QueryBinder, bound: BoundStatement) -> Dependencies | None:
         """Sessions with temporary objects each have another catalog, and would take a shared plan from each other."""

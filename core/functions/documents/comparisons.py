@@ -149,12 +149,12 @@ def _readings(types: Sequence[Type], *operands: Any) -> list[object] | None:
     return found
 
 
-def _json_readings(types: Sequence[Type], *operands: Any) -> list[object]:
+def _json_readings(types: Sequence[Type], *operands: object) -> list[object]:
     """The JSON values, or the elements of arrays of them, and for a string also the values that JSON lacks and writes
     so, such as times."""
     found: list[object] = []
     for type_, operand in zip(types, operands, strict=True):
-        for item in (operand,) if type_.element is None else operand:
+        for item in operand if type_.element is not None and isinstance(operand, list | tuple) else (operand,):
             found.append(item)
             if isinstance(item, str) and _ANY_BEGINNING.match(item):
                 found += _conversions(item, (Kind.DECIMAL, Kind.BOOL, Kind.JSON))

@@ -233,7 +233,7 @@ _register_path("#>>", (JSON, TEXTS), TEXT, _as_text(_at_path), None, "... as tex
 _register_steps = partial(_register, operation=Operation.PATH, is_variadic=True, members=_first_step)
 _register_steps("jsonb_extract_path", (JSON, TEXT), JSON, _at_steps, None, "the value at a path")
 _register_steps("jsonb_extract_path_text", (JSON, TEXT), TEXT, _as_text(_at_steps), None, "... as text")
-_register(
+scalar(
     "with quotes",
     (Like.ANY,),
     lambda types: types[0],

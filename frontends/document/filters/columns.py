@@ -11,7 +11,7 @@ import math
 from collections.abc import Iterable, Mapping
 from decimal import Decimal
 from operator import is_
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from bson import Decimal128
 
@@ -33,11 +33,11 @@ class ColumnOperands:
             if (inner := type_.innermost).kind in (Kind.DECIMAL, Kind.FLOAT) or inner.is_padded
         }
 
-    def filter(self, filter_: Mapping[str, Any]) -> Mapping[str, Any]:
+    def filter(self, filter_: Mapping[str, object]) -> Mapping[str, object]:
         """A valid filter with its values converted; the same object if none needs that."""
-        converted = {}
+        converted: dict[str, object] = {}
         for name, value in filter_.items():
-            if name in ("$and", "$or", "$nor"):
+            if name in ("$and", "$or", "$nor") and isinstance(value, list | tuple):
                 converted[name] = _same_or(value, [self.filter(part) for part in value])
             else:
                 converted[name] = value if name.startswith("$") else self.operand(name, value)

@@ -18,9 +18,9 @@ from phantomdb.core.errors.statements import (
     WrongObjectType,
 )
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import VOLATILE, facts
+from phantomdb.core.plans.facts import VOLATILE, facts, is_dynamic_comparison
 from phantomdb.core.values import BOOL, TEXT, Type, composed, record
-from phantomdb.core.values.coercion import category
+from phantomdb.core.values.coercion import category, same_shape, without_parameters
 from phantomdb.frontends.sql.binding.binders import BY_BYTES, BaseExpressionBinder
 from phantomdb.frontends.sql.binding.json import calls as json_calls
 from phantomdb.frontends.sql.binding.scope import Relation
@@ -271,9 +271,25 @@ class RowBinder:
         strict = operator[0]
         result: plan.Expression = builder.compare(operator, *pairs[-1])
         for a, b in reversed(pairs[:-1]):
-            tail = plan.Call(BOOL, "and", (builder.compare("=", a, b), result))
-            result = plan.Call(BOOL, "or", (builder.compare(strict, a, b), tail))
+            decided = builder.compare(strict, a, b)
+            runs_now = self.binder.queries.names.runs_as is not None  # older releases could not read it in a definition
+            if runs_now and _is_volatile(a, b) and not is_dynamic_comparison(decided):  # each is computed once
+                less, greater = (plan.TRUE, plan.FALSE) if strict == "<" else (plan.FALSE, plan.TRUE)
+                place = builder.call("order of", decided.arguments)
+                result = plan.Call(BOOL, "choice", (place, less, result, greater, plan.Literal(BOOL, None)))
+            else:
+                result = plan.Call(BOOL, "or", (decided, plan.Call(BOOL, "and", (builder.compare("=", a, b), result))))
         return result
+
+    def _volatile_pair(self, left: plan.Expression, right: plan.Expression) -> list[plan.Expression] | None:
+        """Returns two rows in one type if one is volatile, and so must not be computed for each field; else None."""
+        one, other = left.type.composite, right.type.composite
+        if not (one and other and _is_volatile(left, right)) or len(one.types) != len(other.types):
+            return None
+        if not all(map(same_shape, one.types, other.types)):
+            return None
+        common = record(one.names, list(map(without_parameters, one.types)))
+        return [plan.Cast(common, plan.Cast(TEXT, row, True), True) for row in (left, right)]
 
     def compared_whole(
         self, operator: str, left: plan.Expression, right: plan.Expression, position: int | None
@@ -285,6 +301,8 @@ class RowBinder:
         is_stored = left.type == right.type and plan.Column in (type(left), type(right))  # an index may serve it
         if is_stored or left.type.composite is None:  # or beside a field of a collection
             return builder.compare(operator, left, right, position)
+        if (pair := self._volatile_pair(left, right)) is not None:
+            return builder.compare(operator, pair[0], pair[1], position)
         one, other = builder.parts(left), builder.parts(right)
         if len(one.fields) != len(other.fields):
             raise DatatypeMismatch("cannot compare record types with different numbers of columns", position=position)
@@ -327,6 +345,8 @@ class RowBinder:
 
     def differ(self, left: plan.Expression, right: plan.Expression) -> plan.Expression:
         """Binds IS DISTINCT FROM of values of composite types."""
+        if (pair := self._volatile_pair(left, right)) is not None:
+            return self.builder.call("is distinct from", pair)
         one, other = self.builder.parts(left), self.builder.parts(right)
         if len(one.fields) != len(other.fields):
             raise SyntaxFailure(_UNEQUAL)
@@ -354,6 +374,10 @@ class RowBinder:
             missing = self._is_missing(relation)
             return self.builder.case([(missing, self.builder.literal(None))], self.builder.literal(1))
         return self.binder.bind(node)
+
+
+def _is_volatile(*values: plan.Expression) -> bool:
+    return any(facts(value).traits & VOLATILE for value in values)
 
 
 def parts_of(node: pg.Node) -> list[pg.Node] | None:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from phantomdb.core import context
 from phantomdb.core.catalog import alteration
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.definition import without_null_default
@@ -146,7 +147,10 @@ def change_type(ddl: DdlContext, catalog: Catalog, table: int, name: str, node: 
 
     after = replace(after, checks=tuple(map(rebound_check, of.checks)), indexes=tuple(map(rebound_index, of.indexes)))
     using = Written.behind_word(ddl.statement, node["raw_default"]) if "raw_default" in node else None
-    change = alteration.change_type(catalog, after, column, _conversion(queries, of, column, type_, using))
+    queries.builder.styles = context.styles()  # only for the conversion, which is not stored
+    conversion = _conversion(queries, of, column, type_, using)
+    queries.builder.styles = None
+    change = alteration.change_type(catalog, after, column, conversion)
     change = with_sequences(ddl.names, table, change)
     if not is_moved:
         return change

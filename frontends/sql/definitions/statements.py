@@ -189,6 +189,8 @@ def _perform(
     if statement.kind == "CreateTableAsStmt":
         queries.past = sql.names_then(sql.past_catalogs(statement, parameters), fields)
     is_table_as = statement.node.get("CreateTableAsStmt", {}).get("objtype") == "OBJECT_TABLE"
+    if is_table_as or statement.is_select_into:
+        builder.styles = sql.session.scope.styles
     if (is_table_as or statement.is_select_into) and not variables:
         queries.running = Running(sql.session, parameter_values(statement.parameters, parameters))
     definition = DefinitionBinder(queries).bind(statement)

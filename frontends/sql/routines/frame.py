@@ -6,7 +6,7 @@ A variable of a composite type holds a tuple. SQL has such a value as a text, wh
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Any, NamedTuple, NoReturn
 
 from phantomdb.core import context
@@ -23,13 +23,15 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.query.fast.attempts import NeedsSession
 from phantomdb.core.query.result import Result, Row
 from phantomdb.core.values import RECORD, TEXT, Composite, Type, array, composed
-from phantomdb.core.values.casts import caster, fields_of, keeps_values, output_text, record_of
+from phantomdb.core.values.casts import caster, fields_of, keeps_values, output_text, record_of, writer
 from phantomdb.core.values.coercion import FROM_ZERO, LOST_BOUND, can_cast, with_bounds_of
 from phantomdb.core.values.coercion import Context as CastContext
+from phantomdb.core.values.styles import Styles
 from phantomdb.frontends.sql._ext.frames import FrameFields
 from phantomdb.frontends.sql.routines.checks import check_widths
 
 FOUND = 0  # the slot of that variable
+_OTHER_STYLES = Styles("SQL", "DMY", "iso_8601", "escape", "0")  # they concern each type that any style does
 Conversion = Callable[[Any], object]  # of a value that is not NULL
 
 
@@ -263,6 +265,12 @@ def _field_converter(source: Type, target: Type) -> Conversion:
     return lambda value: sql_value(converted(value, source, target), target)
 
 
+def _styled_text(source: Type, plain: Conversion, fit: Conversion, held: object) -> object:
+    """Returns a value as the text that the session's DateStyle and its like ask for."""
+    value, styles = sql_value(held, source), context.styles()
+    return plain(value) if styles is None else fit(writer(source, styles)(value))
+
+
 @lru_cache(maxsize=1024)
 def _converter(source: Type, target: Type) -> Conversion:
     if 0 < dimensions(target) < dimensions(source):  # a cast would make texts of the inner arrays
@@ -281,6 +289,8 @@ def _converter(source: Type, target: Type) -> Conversion:
             ],
             *missing,
         )
+    if target.is_text and not source.is_text and source.data_type.styled_format(_OTHER_STYLES) is not None:
+        return partial(_styled_text, source, caster(source, target), caster(TEXT, target))
     if own is None and other is None and can_cast(source, target, CastContext.ASSIGNMENT):
         return caster(source, target)
     read = caster(TEXT, target)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import tarfile
 from pathlib import Path
 
+import psycopg
 import pytest
 import Stemmer
 
@@ -101,3 +102,15 @@ def test_an_import_names_the_column(file: str, text: str, tmp_path: Path, capsys
     import_file(str(tmp_path / "db"), job, is_named=False)
     said = capsys.readouterr().err
     assert said.count('"page"."words"') == 1 and '"made"' not in said
+
+
+@pytest.mark.slow
+def test_a_dump_with_inserts_or_stemmed_constants_warns() -> None:
+    with phantomdb.open(":memory:") as db, psycopg.connect(phantomdb.url(db), autocommit=True) as client:
+        notices: list[str] = []
+        client.add_notice_handler(lambda notice: notices.append(str(notice.message_primary)))
+        client.execute("CREATE TABLE page (words tsvector); INSERT INTO page VALUES ('own')")
+        client.execute("SELECT pg_catalog.set_config('search_path', '', false)")
+        client.execute("INSERT INTO public.page VALUES ('''univers'':1')")
+        client.execute("CREATE VIEW public.v AS SELECT words @@ 'univers'::tsquery FROM public.page")
+        assert ["another stemmer" in notice for notice in notices] == [True, True]

@@ -6,6 +6,7 @@ import pyarrow as pa
 import pytest
 
 import phantomdb
+from phantomdb.core.storage.limits import FORMAT_OF_TYPES
 from phantomdb.errors import CharacterNotInRepertoire, FeatureNotSupported
 from tests.support.tables.notes import state_of
 
@@ -150,3 +151,54 @@ def test_with_before_a_recursive_union_is_refused_by_its_name(session):
 def test_a_load_does_not_cut_a_name_at_nul(data):
     with phantomdb.open(":memory:") as db, pytest.raises(CharacterNotInRepertoire):
         db.load("made", data, create=True)
+
+
+@pytest.mark.parametrize("body", ["NEW.k := NEW.k + 5", "SELECT NEW.k + 5 INTO NEW.k FROM t"])
+def test_a_trigger_that_chooses_another_partition_warns(session, body):
+    session.sql(f"""{PARTITIONED};
+        CREATE FUNCTION later() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN {body}; RETURN NEW; END $$;
+        CREATE TRIGGER later BEFORE INSERT ON p FOR EACH ROW EXECUTE FUNCTION later()""")
+    for key in range(8):
+        session.sql("INSERT INTO p VALUES (?)", [key])
+        assert has_warned(session, "another partition") is (key >= 5)
+    session.collection("p").insert_one({"k": 8})
+    assert session.sql("SELECT count(*) FROM high").scalar() == 4
+
+
+@pytest.mark.parametrize(
+    ("test", "expected"),
+    [
+        ("(nextval('s'), 1) < (1, 2)", True),
+        ("(nextval('s'), 1) >= (0.5, 2)", True),
+        ("(nextval('s'), 1) > (NULL, 0)", None),
+        ("next_pair() = ROW(1, 1)", True),
+        ("next_pair() < ROW(1, 2)::pair", True),
+        ("next_pair() IS DISTINCT FROM ROW(1, 1)::pair", False),
+    ],
+)
+def test_a_comparison_of_rows_computes_a_volatile_part_once(session, test, expected):
+    session.sql("""CREATE SEQUENCE s; CREATE TYPE pair AS (a int, b int);
+        CREATE FUNCTION next_pair() RETURNS pair LANGUAGE sql AS $$ SELECT nextval('s')::int, 1 $$""")
+    assert session.sql(f"SELECT {test}, nextval('s')").fetchall() == [(expected, 2)]
+
+
+def test_the_text_of_a_row_has_the_name_of_a_regclass(session):
+    session.sql("CREATE TABLE r (id int, rel regclass); INSERT INTO r VALUES (1, 't'); UPDATE t SET name = r FROM r")
+    assert session.sql("SELECT name, r::text, concat(r) FROM r, t").fetchall() == [("(1,t)",) * 3]
+
+
+def test_stored_texts_follow_datestyle_or_warn(session):
+    session.sql("""SET DateStyle = German; CREATE TABLE d AS SELECT a, a::text AS b FROM make_date(2024, 1, 2) a;
+        ALTER TABLE d ALTER a TYPE text, ALTER b SET DEFAULT current_date""")
+    assert session.sql("TABLE d").fetchall() == [("02.01.2024",) * 2]
+    session.sql("DO $$ DECLARE day text; BEGIN day := date '2024-01-03'; UPDATE t SET name = day; END $$")
+    assert session.sql("SELECT name FROM t").scalar() == "03.01.2024"
+    session.sql("INSERT INTO d DEFAULT VALUES")
+    assert has_warned(session, "DateStyle")
+
+
+def test_a_regclass_and_a_cast_to_name_are_accepted_beside_older_nodes():
+    with phantomdb.open(":memory:") as db:
+        db.store.allowed_format = lambda: FORMAT_OF_TYPES
+        db.sql("CREATE TABLE r (rel regclass, x text CHECK (x::name = x)); INSERT INTO r VALUES ('r'::regclass, 'a')")
+        assert db.sql("SELECT rel::regclass::text FROM r").scalar() == "r"
