@@ -1,4 +1,4 @@
-"""The last release's own tests of its clients, DB-API and SQLAlchemy dialect pass with the present code.
+"""The last release's own fast tests of its public interface pass with the present code.
 
 They come from git's history, so a change cannot adapt them. Each is a program that ran against the release.
 """
@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from itertools import chain
 from pathlib import Path
 
 import pytest
@@ -14,19 +15,68 @@ import pytest
 from tests.support.paths import environment
 from tests.support.released import NEWEST, unpack
 
-# What may fail, and why that breaks no program. A release empties the list.
-CORRECTED = {
-    "client/test_lost_sessions.py": "it imports the guess of whether a text writes, by which a call committed twice",
-    "client/test_python_data.py::test_what_cannot_be_read_is_refused_by_name": "an option without effect only warns",
+# Each part runs in a process of its own. Its patterns are paths below tests/.
+PARTS = {
+    "dbapi": "dbapi",
+    "sqlalchemy": "sqlalchemy",
+    "client": "client protocol",
+    "embedded": "core/test_*.py core/access core/backups core/files core/python_functions concurrency",
+    "plugins": "frontends/test_plugins.py test_pytest_plugin.py",
+    "sql": "frontends/sql",
+    "documents": "frontends/document",
+    "graphql": "frontends/graphql",
+    "postgres": "frontends/postgres",
+    "server": "server",
+    "cli": "cli",
 }
+IN_CI = "dbapi", "sqlalchemy"
+
+# What may fail, by the reason why that breaks no program. A release empties both lists.
+CORRECTED = {
+    "an option without effect only warns, since 0.2.0 took it": [
+        "client/test_python_data.py::test_what_cannot_be_read_is_refused_by_name",
+        "core/files/test_load_arguments.py::test_a_frame_refuses_what_it_would_ignore",
+        "core/files/test_load_arguments.py::test_a_file_refuses_what_it_would_ignore",
+    ],
+    "a definition keeps the function that it names, so another of that name need not be refused": [
+        "core/access/test_owners.py::test_a_role_does_not_slip_its_function_into_the_view_of_another",
+        "core/access/test_owners.py::test_a_body_refuses_what_hides_another_schema",
+    ],
+    "CASCADE drops the field, as in PostgreSQL": [
+        (
+            "frontends/sql/definitions/test_domains_of_parts.py::"
+            "test_what_would_go_untested_or_lose_a_type_is_refused[DROP DOMAIN positive CASCADE]"
+        )
+    ],
+    "a STABLE function does not see the rows of its statement, as in PostgreSQL": [
+        "frontends/sql/routines/test_earlier_view.py::test_a_check_counts_the_rows_of_its_own_statement"
+    ],
+}
+# These use parts of the source that no release has offered to programs.
+INTERNAL = [
+    "client/test_lost_sessions.py",
+    "frontends/postgres/test_values.py::test_a_binary_numeric_has_the_scale_of_its_column",
+    (
+        "frontends/sql/definitions/test_costs.py::"
+        "test_a_replaced_function_and_a_renamed_label_leave_alone_what_does_not_use_them"
+    ),
+    "frontends/sql/syntax/test_nodes.py",
+]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("folder", [pytest.param("client", marks=pytest.mark.long), "dbapi", "sqlalchemy"])
-def test_the_tests_of_the_last_release_pass(folder: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    "part", [pytest.param(part, marks=() if part in IN_CI else pytest.mark.long(split=True)) for part in PARTS]
+)
+def test_the_tests_of_the_last_release_pass(part: str, tmp_path: Path) -> None:
     release = tmp_path / NEWEST
     unpack(NEWEST, release, "tests", "docs", "clients", "README.md", "pyproject.toml")
-    command = [sys.executable, "-m", "pytest", "-q", "--tb=short", "-m", "not slow and not long", f"tests/{folder}"]
-    command += [f"--{'deselect' if '::' in name else 'ignore'}=tests/{name}" for name in CORRECTED]
+    command = [sys.executable, "-m", "pytest", "-q", "--tb=short", "-m", "not slow and not long"]
+    for pattern in PARTS[part].split():
+        paths = sorted(str(path.relative_to(release)) for path in release.glob(f"tests/{pattern}"))
+        assert paths, f"the release has no tests/{pattern}"
+        command += paths
+    for name in chain(INTERNAL, *CORRECTED.values()):
+        command.append(f"--{'deselect' if '::' in name else 'ignore'}=tests/{name}")
     done = subprocess.run(command, cwd=release, env=environment(release), capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout[-8000:] + done.stderr[-2000:]
