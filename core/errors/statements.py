@@ -51,7 +51,7 @@ def of_both(kind: type[QueryError], earlier: type[QueryError]) -> type[QueryErro
     return type(kind.__name__, (kind, earlier), members)
 
 
-def _restored(kind: type[QueryError], earlier: type[QueryError], arguments: tuple[object, ...]) -> QueryError:
+def _restored(kind: type, earlier: type, arguments: tuple[object, ...]) -> QueryError:
     error = of_both(kind, earlier)()
     error.args = arguments
     return error

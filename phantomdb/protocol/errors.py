@@ -168,7 +168,8 @@ def error_of(message: dict[str, Any]) -> Exception:
     if (earlier := _classes().get(message.get("earlier_code", ""))) and not issubclass(earlier, kind):
         from phantomdb.core.errors.statements import of_both
 
-        kind = of_both(kind, earlier)
+        bases: tuple[type, type] = kind, earlier
+        kind = of_both(*bases)
     new: Any = OSError.__new__ if issubclass(kind, OSError) else Exception.__new__  # MemoryError's refuses subclasses
     error: PhantomError = new(kind)
     if kind is PhantomError:  # a code of a newer server
