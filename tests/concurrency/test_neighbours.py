@@ -265,6 +265,7 @@ def test_repeatable_read_keeps_its_snapshot_after_it_has_passed(db: Any, begun: 
 
 
 @pytest.mark.parametrize("level", LEVELS)
+@pytest.mark.own_store("a worker lends the locks of its readers to the owner")
 def test_a_definition_passes_a_transaction_that_has_only_read(db: Any, begun: Begun, level: str) -> None:
     renewing, lasting = begun(READ_COMMITTED, ROW), begun("repeatable read", ROW)
     begun(level, ALTER).commit()

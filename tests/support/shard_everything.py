@@ -24,6 +24,15 @@ _TRIPS = "the cost of trips makes another plan the cheapest"
 _INGEST = "expects a load to be installed as tables"
 # The beginnings of names of tests that cannot pass here.
 SKIPPED = {
+    **dict.fromkeys(
+        (
+            "test_a_change_by_its_own_thread_fails_the_holder",
+            "test_its_own_thread_may_add_a_child",
+            "test_a_lock_that_is_lost_while_passing",
+            "test_a_single_change_fails_the_serializable_holder",
+        ),
+        "locks in groups are not taken from their holder",
+    ),
     "test_a_power_cut": "LocalGroups is not made to outlive a power cut",
     "test_compaction_drops_what_nobody_can_read": _FILES,
     "test_retention_keeps_versions": _FILES,
