@@ -69,6 +69,7 @@ def test_import_is_light(tmp_path: Path) -> None:
     assert loaded - loaded_by("import __future__, sys", tmp_path) <= {"phantomdb"}
 
 
+@pytest.mark.slow
 def test_put_and_get_load_nothing_heavy(tmp_path: Path) -> None:
     program = PUT_AND_GET.replace("sys.argv[1]", repr(str(tmp_path / "data"))).replace("print", "str")
     loaded = loaded_by(program, tmp_path)

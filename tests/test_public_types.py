@@ -193,6 +193,7 @@ def test_an_awaited_cursor_is_closed_by_its_block(tmp_path: Path) -> None:
     assert asyncio.run(read()) == [{"_id": 1}]
 
 
+@pytest.mark.slow
 def test_the_package_runs_as_the_command() -> None:
     done = subprocess.run([sys.executable, "-m", "phantomdb", "version"], capture_output=True, text=True, check=True)
     assert phantomdb.__version__ in done.stdout

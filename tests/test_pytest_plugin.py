@@ -10,6 +10,8 @@ from pathlib import Path
 from tests.support.paths import ROOT, environment
 from tests.support.waiting import PATIENCE_S
 
+pytestmark = pytest.mark.slow
+
 PLUGIN = "phantomdb.pytest_plugin"
 
 

@@ -100,6 +100,7 @@ def held() -> Iterator[dict[str, object]]:
 
 
 @pytest.mark.parametrize("module", MODULES)
+@pytest.mark.slow
 def test_released_names_take_their_released_calls(module: str) -> None:
     assert losses(module_named(module), RELEASED[module]) == []
 

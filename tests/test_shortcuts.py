@@ -102,6 +102,7 @@ def test_reordered_parameters_are_counted_in_every_run(db: phantomdb.Database) -
                 db.sql("SELECT $2 - $1", wrong)
 
 
+@pytest.mark.slow
 def test_a_change_of_many_rows_is_shown_and_counted(db: phantomdb.Database) -> None:
     db.sql("INSERT INTO ware SELECT i, 'cup' FROM generate_series(3, 6000) AS g(i)")
     text = "UPDATE ware SET name = name"
@@ -140,6 +141,7 @@ def test_fast_calls_count_nothing_and_a_server_counts_what_needs_a_thread() -> N
         assert missed(db, lambda: db.sql("SELECT max(name) FROM ware")) == {"server_statement": 1}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", [phantomdb.open, phantomdb.connect])
 def test_the_switch_turns_every_fast_path_off_and_changes_no_result(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, way: Callable[[Path], Any]

@@ -55,6 +55,7 @@ def another(item: dataclasses.Field[Any]) -> Any:
     return item.metadata["low" if item.default == item.metadata["high"] else "high"]
 
 
+@pytest.mark.slow
 def test_programs_of_this_machine_share_its_folder(tmp_path: Path) -> None:
     """Without a word about it, with keys too; and when it has ended, nothing of it is left."""
     keys.add(tmp_path, "web", Role.READER)
@@ -200,6 +201,7 @@ def test_a_websocket_message_over_the_body_limit_closes_the_socket(tmp_path: Pat
         assert closed.value.rcvd is not None and closed.value.rcvd.code == 1009
 
 
+@pytest.mark.slow
 def test_a_public_host_needs_a_key(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

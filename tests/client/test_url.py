@@ -49,6 +49,7 @@ def answer(url: str, query: str = "SELECT id FROM item") -> object:
         return connection.execute(query).fetchone()[0]
 
 
+@pytest.mark.slow
 def test_the_drivers_of_postgresql_take_it(folder: Path) -> None:
     async def by_asyncpg() -> object:
         async with asyncpg.create_pool(phantomdb.url(folder), min_size=3) as pool:

@@ -95,6 +95,7 @@ def bank(path: Path, *, threads: int, transfers: int, seed: int = 1, **options: 
         assert total(db.kv.scan()) == ACCOUNTS * BALANCE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("durability", ["none", "commit"])
 @pytest.mark.parametrize("partitions", [1, 4])
 def test_no_money_is_made_or_lost(tmp_path: Path, partitions: int, durability: str) -> None:

@@ -165,6 +165,7 @@ def test_what_runs_again_by_itself_does_not_wait_for_its_own_thread(db: Any) -> 
                 action()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", [OPTIMISTIC, "snapshot"])
 @pytest.mark.parametrize("held", [FOR_UPDATE, FOR_SHARE])
 @pytest.mark.parametrize("is_single", [True, False])
@@ -231,6 +232,7 @@ def begun(db: Any, monkeypatch: pytest.MonkeyPatch) -> Iterator[Begun]:
         yield make
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("levels", list(itertools.product(LEVELS, repeat=2)))
 def test_after_begin_the_second_goes_on(db: Any, begun: Begun, levels: tuple[str, str]) -> None:
     pairs = [(FOR_SHARE, FOR_UPDATE), (CHILD, FOR_UPDATE), (FOR_UPDATE, FOR_SHARE), (FOR_UPDATE, CHILD)]

@@ -119,6 +119,7 @@ def test_an_excluded_row_waits_too(db, commits):
     assert error is None if commits else isinstance(error, ExclusionViolation)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("commits", [True, False])
 @pytest.mark.parametrize("document", [{"_id": 1, "n": 9}, {"_id": 2, "code": 1, "n": 9}])
 @pytest.mark.parametrize(

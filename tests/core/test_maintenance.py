@@ -91,6 +91,7 @@ def test_a_checkpoint_on_another_device_copies() -> None:
     assert state_of(memory, "/copy") == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "fault", [("link", ".table"), ("pwrite", "MANIFEST"), ("sync_dir", "/copy"), ("rename", "CURRENT")]
 )

@@ -159,6 +159,7 @@ def some_value(chance: random.Random, depth: int = 0) -> Any:
     return items if kind == 6 else {str(place): item for place, item in enumerate(items)}
 
 
+@pytest.mark.slow
 def test_random_values_are_read_back_and_damage_is_harmless() -> None:
     chance = random.Random(1)
     for _ in range(1000):
@@ -315,6 +316,7 @@ def test_calls_that_the_fast_path_cannot_answer_are_left_to_the_general_path(cal
         assert answer_of(Frames(100), server.client, 0)[4] == [()]
 
 
+@pytest.mark.slow
 def test_damaged_calls_are_answered_or_left_to_the_general_path() -> None:
     """Each ends in an answer, or is left for the general path, which reports the damage."""
     chance, left = random.Random(1), 0

@@ -191,6 +191,7 @@ def test_a_commit_may_be_sent_again(client: Client) -> None:
     assert client.rows("DELETE FROM number WHERE n < 0 RETURNING n") == [[-71]]
 
 
+@pytest.mark.slow
 def test_concurrent_begins_beyond_the_limit_get_503() -> None:
     """Also when many begin at once."""
     with served("", transactions_max=5, threads=8) as client, ThreadPoolExecutor(20) as pool:
@@ -233,6 +234,7 @@ def test_a_body_sent_after_an_early_answer_is_skipped(client: Client) -> None:
         assert received.count(b"HTTP/1.1 ") == 2 and b"}HTTP/1.1 200" in received
 
 
+@pytest.mark.slow
 def test_clients_that_send_or_read_too_slowly_lose_their_connection(
     client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:

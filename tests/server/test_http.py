@@ -26,10 +26,11 @@ from phantomdb.server.graphql import websocket
 from tests.support.server.protocols import Http, Server
 from tests.support.waiting import PATIENCE_S, until
 
+pytestmark = pytest.mark.slow
+
 Serve = Callable[..., Server]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("offer", ["h2c", "TLS/1.2, HTTP/2.0"])
 @pytest.mark.parametrize("is_chunked", [False, True])
 def test_an_offer_of_another_protocol_is_ignored(serve: Serve, offer: str, is_chunked: bool) -> None:
@@ -152,7 +153,6 @@ class Transaction:
 CHANGE = "UPDATE item SET name = 'two'"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "texts",
     [
@@ -173,7 +173,6 @@ def test_a_repeated_commit_is_answered_as_committed(serve: Serve, texts: tuple[s
     ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "texts",
     [(CHANGE,), (CHANGE, "ROLLBACK"), (f"ROLLBACK; {CHANGE}",), ("SELECT 1 / 0",), ("SELECT 1 / 0", "COMMIT")],

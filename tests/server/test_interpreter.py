@@ -72,6 +72,7 @@ def test_a_mounted_application_leaves_the_switch_interval_alone() -> None:
     assert sys.getswitchinterval() == before
 
 
+@pytest.mark.slow
 def test_a_process_that_serves_maps_no_memory_for_each_deep_call() -> None:
     script = """
 import resource
@@ -87,6 +88,7 @@ print(resource.getrusage(resource.RUSAGE_SELF).ru_minflt - before)"""
     assert page_faults < 1000
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("first", ["pass", "Budget(1)"])
 def test_a_budget_counts_the_arenas_of_a_process_that_serves_and_they_are_given_back(first: str) -> None:
     script = f"""

@@ -29,6 +29,7 @@ def test_a_key_is_checked_once(tmp_path: Path, pool: ThreadPoolExecutor, monkeyp
     assert len(checked) == 1
 
 
+@pytest.mark.slow
 def test_guesses_at_one_key_do_not_turn_another_away(
     tmp_path: Path, pool: ThreadPoolExecutor, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -23,6 +23,7 @@ URL = "https://app.example.org/roles"
 AS_MEMBER, AS_VISITOR = notes(1), notes(3)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("path", "claims"),
     [
@@ -109,6 +110,7 @@ def provider(monkeypatch: pytest.MonkeyPatch) -> Provider:
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("left", [[{**JWK, "kid": "two"}], [{**JWK, "use": "enc"}], []])
 @pytest.mark.parametrize("subject", ["a", "new"])
 def test_the_first_token_after_a_quiet_time_is_judged_by_the_newest_keys(

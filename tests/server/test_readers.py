@@ -14,6 +14,8 @@ from phantomdb.server.node.peer import Peer
 from tests.support.server.protocols import Http, Node, Server, code_of
 from tests.support.waiting import PATIENCE_S, until
 
+pytestmark = pytest.mark.slow
+
 Serve = Callable[..., Server]
 CHANGES = (
     "UPDATE item SET name = 'two'",
@@ -74,7 +76,6 @@ def test_a_stalled_reader_holds_no_turn(serve: Serve) -> None:
     change_all(server)
 
 
-@pytest.mark.slow
 def test_results_of_readers_displace_none_of_writers(serve: Serve) -> None:
     server = serve(results_max=4)
     text = "SELECT repeat('x', 1000) FROM generate_series(1, 1000000)"

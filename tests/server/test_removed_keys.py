@@ -22,6 +22,8 @@ from phantomdb.server.admission.turns import Turn
 from tests.support.server.served import Client, served
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.slow
+
 WATCHED = "subscription { itemById(id: 1) { name } }"
 Headers = dict[str, str]
 

@@ -109,6 +109,7 @@ def test_a_foreign_host_or_origin_is_forbidden(client: Client, headers: dict[str
     assert client.rows("SELECT 1", headers={"origin": str(client.base_url), "sec-fetch-site": "same-origin"}) == [[1]]
 
 
+@pytest.mark.slow
 def test_a_statement_stops_when_its_time_is_over_and_gives_its_thread_back() -> None:
     with served(threads=1, queue=0, request_timeout_s=0.5) as client:
         assert client.sql(ENDLESS, status=504)["code"] == "statement_timeout"
@@ -128,6 +129,7 @@ def test_requests_are_refused_while_all_threads_are_taken_and_there_is_no_queue(
         assert client.rows("SELECT 1") == [[1]]
 
 
+@pytest.mark.slow
 def test_keys_have_their_roles_and_change_without_a_restart(tmp_path: Path) -> None:
     """Also while the server runs: made, removed, wrong."""
     with served(keys_folder=str(tmp_path)) as client:

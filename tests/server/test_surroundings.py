@@ -25,6 +25,7 @@ from tests.support.server.served import served
 PAGE = "http://localhost:5173"
 
 
+@pytest.mark.slow
 def test_the_console_works_below_a_path() -> None:
     async def look(db: phantomdb.Database) -> None:
         mounted = Starlette(routes=[Mount("/db", application(db, ServerOptions()))])
@@ -84,6 +85,7 @@ print(asyncio.run_coroutine_threadsafe(ask(), loop).result())
 """
 
 
+@pytest.mark.slow
 def test_a_program_ends_though_pages_are_unread() -> None:
     """Its event loop never does, as where a server for WSGI has the application."""
     done = subprocess.run([sys.executable, "-c", UNREAD], check=False, capture_output=True, text=True, timeout=100)

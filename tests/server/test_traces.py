@@ -7,6 +7,7 @@ import pytest
 from phantomdb.server.traces import provider_for
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("variables", "name"),
     [

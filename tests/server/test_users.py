@@ -118,6 +118,7 @@ BAD = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", BAD)
 def test_bad_tokens_are_refused_and_not_taken_for_anonymous(client: Client, kind: str) -> None:
     assert ask(client, BAD[kind]()) == 401
@@ -250,6 +251,7 @@ def test_non_graphql_routes_refuse_tokens_and_anonymous_callers(client: Client, 
         assert client.request(operation.method, path, json=body, headers=headers).status_code == status
 
 
+@pytest.mark.slow
 def test_keys_work_beside_tokens_and_a_token_cannot_use_their_transactions(serve: Serve, tmp_path: Path) -> None:
     admin, client = keys.add(tmp_path, "root", Role.ADMIN), serve(anonymous_role="visitor")
     assert (ask(client, admin), ask(client, token()), ask(client, None)) == (notes(1, 2, 3), notes(1), notes(3))

@@ -25,6 +25,8 @@ from tests.support.server.tokens import NOTES, bearer, key_file, token
 from tests.support.server.workers import SHORT_STALL, Served, with_workers
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Served]:
@@ -185,7 +187,6 @@ def test_programs_of_the_machine_reach_the_same_database(server: Served) -> None
         assert attached.sql("SELECT v FROM t WHERE k = 3").fetchall() == [(3,)]
 
 
-@pytest.mark.slow
 def test_no_node_can_join(server: Served, tmp_path: Path) -> None:
     with pytest.raises(phantomdb.PhantomError, match="--workers"):
         ask(nodes_at(f"127.0.0.1:{server.port}"), "invite", timeout_s=30)

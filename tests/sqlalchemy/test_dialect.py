@@ -153,6 +153,7 @@ atexit.register(engine.dispose)
 """
 
 
+@pytest.mark.slow
 def test_what_is_closed_when_python_ends_is_closed_in_silence(tmp_path: Path) -> None:
     done = subprocess.run(
         [sys.executable, "-c", AT_EXIT, tmp_path / "data"], capture_output=True, text=True, check=False
@@ -345,6 +346,7 @@ DOCUMENT = {"a": [1, 2.5, None, True, {"b": "c"}], "d": 10**18}
 KEY = uuid.UUID(int=5)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "type_, values",
     [
@@ -550,6 +552,7 @@ def test_a_reflected_table_can_be_made_again(engine: sa.Engine, tmp_path: Path) 
     other.dispose()
 
 
+@pytest.mark.slow
 def test_a_shared_database_is_reflected_alike(tmp_path: Path) -> None:
     metadata, found = sa.MetaData(), []
     sa.Table(

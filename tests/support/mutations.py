@@ -322,13 +322,15 @@ MUTATIONS = {
         "core/query/repetition.py",
         "self._dropped_locks.update(dict.fromkeys(self._locks))",
         "pass",
-        "tests/frontends/sql/test_locked_rows.py::test_a_dropped_attempt_gives_back_its_rows_and_advisory_locks",
+        "tests/frontends/sql/transactions/test_locked_rows.py"
+        "::test_a_dropped_attempt_gives_back_its_rows_and_advisory_locks",
     ),
     "scans see the changes in WITH": Mutation(
         "core/query/rows/changes.py",
         "EarlierRows(make_scan(assembly), assembly.changes.earlier)",
         "make_scan(assembly)",
-        "tests/frontends/sql/test_changes_in_with.py::test_scans_do_not_see_a_change_among_writes_that_have_spilled",
+        "tests/frontends/sql/changes/test_changes_in_with.py"
+        "::test_scans_do_not_see_a_change_among_writes_that_have_spilled",
     ),
     "a lock does not stop writers": Mutation(
         "core/storage/locks/holder.py",
@@ -340,7 +342,7 @@ MUTATIONS = {
         "core/query/sessions/definitions.py",
         "if after is not change.catalog:",
         "if False:",
-        "tests/frontends/sql/test_changes.py::test_an_index_made_over_rows_is_used",
+        "tests/frontends/sql/changes/test_changes.py::test_an_index_made_over_rows_is_used",
     ),
     "a column copy ignores the transaction's own writes": Mutation(
         "core/query/copies/reading.py",

@@ -21,6 +21,8 @@ from phantomdb.core.storage.transactions import ISOLATIONS
 from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import Server, are_equal, eventually, status
 
+pytestmark = pytest.mark.slow
+
 PATIENCE_S = 60  # a guard against waiting for ever
 
 # Runs `-m phantomdb.cli ...` with calls that wait for an election however slow the machine is.
@@ -172,7 +174,6 @@ def test_a_transaction_is_gone_when_its_leader_returns(cluster: Cluster, isolati
     assert cluster.sql(3, "SELECT * FROM note").json()["rows"] == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("number", "how"), [(1, "transfer"), (3, "transfer"), (3, "silence")])
 def test_a_leader_change_closes_websockets_and_event_streams(cluster: Cluster, number: int, how: str) -> None:
     url, query = f"{cluster.servers[number - 1].http}/graphql", {"query": "subscription { item { id } }"}

@@ -362,6 +362,7 @@ def test_a_commit_fails_when_the_term_of_its_locks_has_ended() -> None:
 # -------------------------------------------------------------------- failures are local
 
 
+@pytest.mark.slow
 def test_a_group_without_a_majority_stops_only_its_keys_and_those_prepared_with_it_as_primary() -> None:
     with script() as scene:
         scene.lead(ROOT, 5)

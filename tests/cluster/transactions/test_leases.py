@@ -91,6 +91,7 @@ def test_a_caller_with_a_grant_needs_neither_a_settled_log_nor_a_running_lease()
         assert grants.lease.holds(has_grant=True) and not grants.lease.holds()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_planned", [True, False])
 def test_the_next_leader_of_the_root_waits_for_the_end_of_all_leases(is_planned: bool) -> None:
     with script() as scene:

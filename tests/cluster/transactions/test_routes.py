@@ -89,6 +89,7 @@ def test_statements_by_key_need_no_other_node(db: Any, trips: list[object], kind
     assert db.sql("SELECT count(*) FROM item").fetchone() == (0,)
 
 
+@pytest.mark.slow
 def test_documents_by_id_need_no_other_node(db: Any, trips: list[object]) -> None:
     items = db.create_collection("item", shard_key={"_id": "hashed"})
 
@@ -168,6 +169,7 @@ def test_routed_statements_keep_lastval_and_see_the_open_transaction(db: Any) ->
     db.sql("ROLLBACK")
 
 
+@pytest.mark.slow
 def test_a_client_follows_the_leaders_of_groups(cluster: list[Nearby], db: Any, trips: list[object]) -> None:
     db.sql("CREATE TABLE item (id bigint PRIMARY KEY) PARTITION BY HASH (id)")
     until_routed(trips, lambda n: db.sql("SELECT * FROM item WHERE id = ?", [n]))
@@ -215,6 +217,7 @@ def until_at_their_nodes(tenants: list[tuple[int, int]], node_of: Callable[[int]
     eventually(lambda: all(node_of(org) == node for org, node in 2 * tenants), 30)
 
 
+@pytest.mark.slow
 def test_a_join_and_a_call_run_at_their_tenants_node(db: Any, tenants: list[tuple[int, int]]) -> None:
     join = f"SELECT {HERE}, count(*) FROM remark r JOIN task t ON (t.org, t.id) = (r.org, r.task) WHERE r.org = :org"
     until_at_their_nodes(tenants, lambda org: db.sql(join, {"org": org}).fetchone()[0])

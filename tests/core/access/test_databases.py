@@ -57,6 +57,7 @@ def test_no_function_of_an_oid_tells_of_another_database(db):
         assert [call for call in calls if tells(bob, call)] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "query",
     [

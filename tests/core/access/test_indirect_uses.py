@@ -164,6 +164,7 @@ def test_a_name_in_a_cast_needs_usage_on_its_schema(db):
         bob.sql(f"SELECT {', '.join(uses)}")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("result", "body"),
     [

@@ -5,6 +5,7 @@ import pytest
 from tests.support.tables.notes import ids, state_of
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("setup", "text"),
     [

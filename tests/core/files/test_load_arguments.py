@@ -139,6 +139,7 @@ def test_exports_collections_and_changes_follow_schema_and_search_path(served: S
     assert [exported(name).split() for name in ("sale", "shop.sale", "public.sale")] == [[b"a"], [b"1"], []]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [{"replace": True}, {"shema": "shop"}, {"skip": 1}, {"columns": "n"}])
 def test_a_frame_refuses_what_it_would_ignore(db: Any, options: dict[str, Any]) -> None:
     with pytest.raises(InvalidArgument, match=min(options)):

@@ -10,6 +10,7 @@ import phantomdb
 from phantomdb.core.errors.statements import UntranslatableCharacter
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["csv, HEADER", "jsonl", "parquet", "arrow", "text"])
 def test_an_export_keeps_the_character(kind: str) -> None:
     row, file = (1, "a\x001", None if kind == "text" else {"k": "a\0b"}), io.BytesIO()

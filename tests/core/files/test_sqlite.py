@@ -68,6 +68,7 @@ def test_types_and_defaults_are_carried_over(moved: tuple[Any, str]) -> None:
     assert db.sql("SELECT count(*) FROM pg_indexes WHERE indexname = 'by_price'").scalar() == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("statement", "sqlstate"),
     [

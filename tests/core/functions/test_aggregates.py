@@ -34,6 +34,8 @@ from phantomdb.core.values import (
     decimal,
 )
 
+pytestmark = pytest.mark.slow
+
 D = Decimal
 
 NAN = math.nan
@@ -183,7 +185,6 @@ def run_in_duckdb(
         raise vector_functions.translate(error) from None
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("name", "types", "rows", "expected"), CASES, ids=IDS)
 def test_duckdb_gives_the_same_aggregate(
     connection: Any,

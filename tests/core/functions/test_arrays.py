@@ -235,6 +235,7 @@ def test_array_position_remove_and_any_agree_with_array_positions(items: list[in
         assert bool(call("= any", (INT, wanted), (INTS, items))) is bool(positions)
 
 
+@pytest.mark.slow
 @given(st.lists(st.text("ab,", max_size=3), max_size=4))
 def test_splitting_undoes_joining(texts: list[str]) -> None:
     joined = call("array_to_string", (TEXTS, texts), (TEXT, ";"))

@@ -20,6 +20,7 @@ pytestmark = pytest.mark.variants("lowest", "newest")
 D = Decimal
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "arguments", "expected"),
     [
@@ -177,6 +178,7 @@ def test_wrong_arguments_have_postgresqls_sqlstates(name: str, arguments: tuple[
     assert state_of(name, *arguments) == sqlstate
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "arguments", "expected"),
     [

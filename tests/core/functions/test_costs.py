@@ -22,6 +22,7 @@ def sql() -> Iterator[SqlSession]:
         yield session
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("value", "calls"),
     [

@@ -142,6 +142,7 @@ def test_a_day_is_a_day_of_the_session_zone() -> None:
     assert call("+", (TIMESTAMPTZ, start), (INTERVAL, "1 day")) == datetime(2024, 3, 10, 17, tzinfo=UTC)
 
 
+@pytest.mark.slow
 @given(st.datetimes(min_value=datetime(1, 2, 1), max_value=datetime(9999, 11, 1)), st.integers(-20, 20))
 def test_months_keep_the_day_or_end_the_month(moment: datetime, months: int) -> None:
     try:
@@ -155,6 +156,7 @@ def test_months_keep_the_day_or_end_the_month(moment: datetime, months: int) -> 
     assert moved.time() == moment.time()
 
 
+@pytest.mark.slow
 @given(st.datetimes(), st.datetimes())
 def test_adding_a_difference_inverts_it_and_age_is_antisymmetric(a: datetime, b: datetime) -> None:
     assert arithmetic.add(b, arithmetic.difference(a, b)) == a
@@ -382,6 +384,7 @@ def test_justify_carries_hours_and_days(name: str, span: str, expected: Interval
     assert call(name, (INTERVAL, span)) == expected
 
 
+@pytest.mark.slow
 @given(st.builds(Interval, st.integers(-900, 900), st.integers(-900, 900), st.integers(-(10**14), 10**14)))
 def test_justified_parts_have_one_sign(span: Interval) -> None:
     months, days, microseconds = arithmetic.justify_interval(span)

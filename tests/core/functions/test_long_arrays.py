@@ -27,6 +27,7 @@ def places(wanted: int | None) -> list[int]:
     return [place for place, item in enumerate(ITEMS, 1) if item == wanted]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("expression", "expected"),
     [

@@ -61,6 +61,7 @@ def test_a_value_is_that_of_postgresql(db: phantomdb.Database, value: str, expec
     assert db.sql(f"SELECT ({value})::text").fetchall() == [(expected,)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("statement", "sqlstate"),
     [

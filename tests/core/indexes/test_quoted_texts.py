@@ -56,6 +56,7 @@ def write_beside_older_nodes(folder: Path, *values: object) -> None:
         assert db.sql("SELECT made FROM t WHERE id = 0").scalar() == f'"{KEY}"'
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("read_only", [True, False])
 def test_indexes_with_quotes_answer_rightly_before_and_after_they_are_rebuilt(tmp_path: Path, read_only: bool) -> None:
     write_beside_older_nodes(tmp_path, KEY, date(2024, 1, 5), '"1x10"')

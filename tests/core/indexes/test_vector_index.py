@@ -225,6 +225,7 @@ def test_a_large_index_that_grew_from_empty_is_as_good(db: phantomdb.Database, k
         assert recall(db, vectors[100:], vectors[:100], kind, below) >= 0.98, below
 
 
+@pytest.mark.slow
 def test_rows_of_another_model_get_another_centre(db: phantomdb.Database, taken: list[bytes]) -> None:
     index, vectors = create(db, 64), clustered(3000, 64, 1) + 100
     insert(db, clustered(600, 64))
@@ -297,6 +298,7 @@ def test_duplicates_come_by_row_key_and_few_are_read(db: phantomdb.Database, tak
     assert 0 < len(taken) < 20
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("definition", "state"),
     [
@@ -328,6 +330,7 @@ def test_definitions_are_taken_or_refused_as_by_pgvector(db: phantomdb.Database,
     assert db.verify()
 
 
+@pytest.mark.slow
 def test_the_index_follows_changes_of_its_table(db: phantomdb.Database) -> None:
     vectors = clustered(500, 40)
     db.sql(create(db, 40))
@@ -441,6 +444,7 @@ def test_a_writer_cannot_commit_under_a_set_that_truncate_has_removed(db: phanto
             session.commit()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("many_centres")
 def test_rows_that_change_during_the_build_are_entered_once(
     db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch

@@ -203,6 +203,7 @@ def test_a_function_reads_in_its_statement_and_cannot_write_or_commit(db):
     assert db.sql("SELECT count(*) FROM item").scalar() == 3
 
 
+@pytest.mark.slow
 def test_endless_recursion_through_sql_is_an_error(db):
     db.create_function("again", lambda: db.sql("SELECT again()").scalar(), returns=int)
     with pytest.raises(errors.QueryError):
@@ -369,6 +370,7 @@ def test_rows_may_be_objects_dicts_tuples_or_arrow(db):
 # -------------------------------------------------------------------- batches
 
 
+@pytest.mark.slow
 def test_a_function_over_batches_gets_many_rows_at_a_time(large):
     sizes = []
 
@@ -388,6 +390,7 @@ def test_a_function_over_batches_gets_many_rows_at_a_time(large):
         assert txn.sql("SELECT max(halved(n)) FROM number").scalar() == 500
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("executor", ["row", "vector"])
 @pytest.mark.parametrize(("returned", "message"), [([], "0 values"), (["a"], "array of bigint"), ([0.5], "array of")])
 def test_a_wrong_batch_is_refused(db, executor, returned, message):

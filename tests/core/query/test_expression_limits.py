@@ -28,6 +28,7 @@ def call(name: str, *arguments: str) -> Any:
     return registry.resolve(name, [TEXT] * len(arguments)).overload.python(*arguments)
 
 
+@pytest.mark.slow
 def test_a_match_beyond_its_limit_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(expressions, "MATCH_SECONDS_MAX", 0.1)
     with pytest.raises(StatementTooComplex) as caught:
@@ -45,6 +46,7 @@ def test_the_statements_deadline_stops_a_match() -> None:
         call("~", TEXT_VALUE, PATTERN)
 
 
+@pytest.mark.slow
 def test_cancelling_stops_a_backtracking_pattern(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(expressions, "MATCH_SECONDS_MAX", 1.0)
     cancellation = Cancellation()
@@ -55,6 +57,7 @@ def test_cancelling_stops_a_backtracking_pattern(monkeypatch: pytest.MonkeyPatch
     timer.join()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["like", "ilike"])
 def test_the_deadline_stops_a_long_pattern_of_like(name: str) -> None:
     pattern = "%" + "a_" * 1000 + "b%"

@@ -28,6 +28,7 @@ def db() -> Iterator[phantomdb.Database]:
         yield db
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("value", "expected"),
     [
@@ -48,6 +49,7 @@ def test_averages_show_the_digits_of_postgresql(db: phantomdb.Database) -> None:
     assert list(map(str, row)) == ["6000.5000000000000000", "0.33333333333333333333", "42003.500000000000"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "query",
     [
@@ -104,6 +106,7 @@ def test_a_constant_interval_beyond_arrows_does_not_wrap(is_parameter: bool) -> 
         assert db.sql(query, parameters).scalar() == "3000000:00:00"
 
 
+@pytest.mark.slow
 def test_the_sums_of_large_averages_obey_policies() -> None:
     with phantomdb.open(":memory:") as db:
         db.sql("""CREATE ROLE member;

@@ -68,6 +68,7 @@ def applied(rows: list[Any], steps: Any) -> list[Any]:
     return made
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
 def test_first_result_and_steps_are_the_query_run_anew(kept: phantomdb.Database, seed: int) -> None:
     choose = random.Random(seed)
@@ -112,6 +113,7 @@ def test_first_result_and_steps_are_the_query_run_anew(kept: phantomdb.Database,
         assert shown[name] == kept.sql(QUERIES[name]).fetchall(), name
 
 
+@pytest.mark.slow
 @settings(max_examples=100, suppress_health_check=[HealthCheck.too_slow], deadline=None)
 @given(st.lists(st.integers(0, 9), unique=True), st.lists(st.integers(0, 9), unique=True), st.sets(st.integers(0, 9)))
 def test_applied_steps_turn_the_old_rows_into_the_new(before: list[int], after: list[int], changed: set[int]) -> None:
@@ -158,6 +160,7 @@ ACTIONS = st.lists(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=60, suppress_health_check=[HealthCheck.function_scoped_fixture], deadline=None)
 @given(ACTIONS)
 def test_all_subscribers_of_one_query_end_with_its_rows(

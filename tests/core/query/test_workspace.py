@@ -15,6 +15,8 @@ import phantomdb
 from phantomdb.core.errors.statements import OutOfQueryMemory
 from phantomdb.core.query.workspace import PARTS, SpillPartitions, Workspace
 
+pytestmark = pytest.mark.slow
+
 ITEMS = st.lists(st.tuples(st.integers(0, 3), st.binary(max_size=9)))
 
 
@@ -66,7 +68,6 @@ def many(tmp_path: Path) -> Any:
         yield many
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("way", ["find", "aggregate"])
 def test_documents_are_sorted_in_bounded_memory(many: Any, way: str) -> None:
     tracemalloc.start()

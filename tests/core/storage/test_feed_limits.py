@@ -13,6 +13,7 @@ from phantomdb.core.storage import feed
 ROWS = 5000
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("memtable_bytes", [16 << 20, 1 << 20])  # by the log; past it, as tables
 def test_a_commit_beyond_the_limit_ends_feeds_but_not_live_queries(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, memtable_bytes: int

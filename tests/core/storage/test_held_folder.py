@@ -98,6 +98,7 @@ def test_open_finds_the_backup_in_an_emptied_folder(tmp_path: Path) -> None:
             assert restored.kv.get(b"a") is None
 
 
+@pytest.mark.slow
 def test_close_leaves_no_file_open_and_old_readers_remove_none(tmp_path: Path) -> None:
     folder = tmp_path / "data"
     db = phantomdb.open(folder)
@@ -118,6 +119,7 @@ def test_close_leaves_no_file_open_and_old_readers_remove_none(tmp_path: Path) -
     assert contents(folder) == contents(tmp_path / "backup")
 
 
+@pytest.mark.slow
 def test_open_waits_for_a_program_that_is_closing(tmp_path: Path) -> None:
     program = (
         "import sys, time, phantomdb; db = phantomdb.open(sys.argv[1]); db.store.announce_close(); "

@@ -62,6 +62,7 @@ def test_as_of_takes_a_timestamp_a_moment_or_a_distance(opened: Opener) -> None:
         db.kv.snapshot(1 << 70)
 
 
+@pytest.mark.slow
 def test_a_moment_parts_what_came_before_from_what_came_after(opened: Opener) -> None:
     """However near: without a pause there are several in a millisecond."""
     db = opened(retention_s=3600)
@@ -224,6 +225,7 @@ def test_watch_delivers_commits_as_they_happen(db: phantomdb.Database) -> None:
     assert [batch.changes[0].value for batch in got] == [b"v" * 500] * 300
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("durability", ["none", "commit"])
 def test_a_feed_misses_nothing_that_is_committed_while_it_begins(opened: Opener, durability: str) -> None:
     """With everything up to its beginning read from a snapshot, a feed has all the rest."""

@@ -17,6 +17,8 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage import transactions
 from tests.support.server.served import shared_database
 
+pytestmark = pytest.mark.slow
+
 
 def set_hold_max(monkeypatch: pytest.MonkeyPatch, seconds: float) -> None:
     monkeypatch.setattr(transactions, "HOLD_MAX_S", seconds)

@@ -58,6 +58,7 @@ def tables(disk: MemoryFileSystem) -> set[str]:
 # ------------------------------------------------------------------ what is there afterwards
 
 
+@pytest.mark.slow
 @PARTITIONS
 def test_all_pairs_appear_at_once(partitions: int) -> None:
     disk = MemoryFileSystem()
@@ -145,6 +146,7 @@ ACTIONS = st.lists(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=25, suppress_health_check=[HealthCheck.too_slow])
 @given(ACTIONS, st.sampled_from((1, 3)))
 def test_any_history_equals_a_dictionary(actions: list[tuple[str, int, int]], partitions: int) -> None:

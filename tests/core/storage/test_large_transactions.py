@@ -46,6 +46,7 @@ def fill(txn: Any, numbers: range, value: bytes = b"new") -> None:
         txn.kv.put(key(number), value)
 
 
+@pytest.mark.slow
 @PARTITIONS
 @pytest.mark.own_store("looks at the files on a disk in memory")
 def test_a_large_transaction_appears_at_once(partitions: int) -> None:
@@ -198,6 +199,7 @@ STEPS = st.lists(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=25, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(STEPS)
 def test_any_history_equals_a_dictionary(steps: list[tuple[str, int, int]]) -> None:

@@ -297,6 +297,7 @@ def crash_cases() -> list[int]:
     return list(range(before, disk.operations + 1))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step", crash_cases())
 @pytest.mark.parametrize("mode", ["lost", "kept", "torn"])
 def test_a_crash_at_any_step_leaves_a_whole_tree(step: int, mode: Literal["lost", "kept", "torn"]) -> None:
@@ -438,6 +439,7 @@ def test_a_torn_tail_of_any_length_is_cut_off() -> None:
     assert manifest.name != path.removeprefix(f"{FOLDER}/")  # nothing is written behind a torn tail
 
 
+@pytest.mark.slow
 def test_a_flipped_bit_anywhere_is_found() -> None:
     files, path, data, trees, ends = written()
     for position in range(len(data)):
@@ -651,6 +653,7 @@ EDIT = st.builds(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=50)
 @given(EDIT)
 def test_edits_survive_json(edit: Edit) -> None:

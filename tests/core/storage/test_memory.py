@@ -51,6 +51,7 @@ def test_a_compaction_leaves_the_cache_as_warm_as_it_was(opened: Any, cached_sha
         assert block_reads(db) - before > 100  # what was cold is cold
 
 
+@pytest.mark.slow
 def test_the_cache_borrows_what_memtables_do_not_use(opened: Any) -> None:
     db = opened(memtable_bytes=16 * MIB, block_cache_bytes=8 * MIB)
     assert db.stats()["cache_budget_bytes"] == (8 + 12) * MIB  # one memtable of four is there

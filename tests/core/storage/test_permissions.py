@@ -32,6 +32,7 @@ def mode(path: Path) -> int:
     return path.stat().st_mode & 0o777
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "own", "expected"),
     [

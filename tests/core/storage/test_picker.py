@@ -531,6 +531,7 @@ def simulate(steps: Iterable[Step]) -> Simulation:
     return world
 
 
+@pytest.mark.slow
 @settings(max_examples=60)
 @given(st.lists(STEP, max_size=60))
 @example(

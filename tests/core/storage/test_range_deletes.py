@@ -12,6 +12,7 @@ from phantomdb.core.filesystems import MemoryFileSystem
 KEYS = [b"%02d" % number for number in range(60)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(8))
 def test_reads_are_right_while_partitions_are_flushed_at_different_times(seed: int) -> None:
     random, rows = Random(seed), dict[bytes, bytes]()

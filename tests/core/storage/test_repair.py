@@ -102,6 +102,7 @@ def test_repair_reports_the_key_range_of_a_lost_block() -> None:
     assert report.as_dict()["files"][0]["lost_bytes"] == loss.size > 0
 
 
+@pytest.mark.slow
 @PARTITIONS
 @pytest.mark.parametrize("gone", ["CURRENT", "MANIFEST", "both"])
 def test_the_manifest_is_rebuilt(partitions: int, gone: str) -> None:

@@ -19,6 +19,7 @@ from tests.support.paths import TESTS
 SAMPLES = sorted((TESTS / "samples").glob("format-*.tar.xz"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sample", SAMPLES, ids=lambda sample: sample.name.partition(".")[0])
 def test_a_released_database_opens_whole(sample: Path, tmp_path: Path) -> None:
     unpack(sample, tmp_path)

@@ -127,6 +127,7 @@ def test_level_sizes_and_space_amplification_are_computed() -> None:
 LETTERS = st.text("abcdefgh", min_size=1, max_size=2)
 
 
+@pytest.mark.slow
 @given(st.lists(LETTERS, unique=True).map(sorted), LETTERS, LETTERS)
 def test_overlapping_finds_what_a_plain_search_finds(keys: list[str], one: str, other: str) -> None:
     level = tuple(table(index, 1, *pair) for index, pair in enumerate(zip(keys[::2], keys[1::2], strict=False)))
@@ -135,6 +136,7 @@ def test_overlapping_finds_what_a_plain_search_finds(keys: list[str], one: str, 
     assert overlapping(level, smallest, largest) == expected
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.integers(1, 12), st.integers(0, 1), st.integers(0, 3), st.booleans()), max_size=40))
 def test_any_edits_equal_a_dictionary(steps: list[tuple[int, int, int, bool]]) -> None:
     """Tables of one key each, its number: any set of them is a tree."""

@@ -181,6 +181,7 @@ def test_loading_a_module_is_neither_counted_nor_interrupted(tmp_path: Path, mon
     run_within(budget, work)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("allocator", ["pymalloc", "malloc", "malloc_debug"])
 def test_objects_are_counted_whichever_allocator_python_was_started_with(allocator: str) -> None:
     program = """if True:

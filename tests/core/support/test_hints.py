@@ -102,6 +102,7 @@ def test_unfit_parameters_get_a_hint() -> None:
                 db.load("item", rows)
 
 
+@pytest.mark.slow
 def test_load_makes_a_named_index_a_column_and_explains_its_refusals(tmp_path: Path) -> None:
     """A frame's index is a column if it has a name, for one program as for several."""
     frame = pd.DataFrame({"City": ["Ulm"]}, index=pd.Index([7], name="id"))
@@ -115,6 +116,7 @@ def test_load_makes_a_named_index_a_column_and_explains_its_refusals(tmp_path: P
                 db.load("city", pd.DataFrame({"City": [[1], 2]}))
 
 
+@pytest.mark.slow
 def test_an_unfit_target_of_open_or_connect_gets_a_hint(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     for target in ("localhost:8643", "phantomdb://localhost:8643", "sqlite:///shop"):
@@ -163,6 +165,7 @@ def test_hinted_methods_of_other_libraries_are_not_attributes() -> None:
             assert name not in dir(thing) and not hasattr(thing, name)
 
 
+@pytest.mark.slow
 def test_a_locked_database_hints_at_connect(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path):
         other = f"import phantomdb; phantomdb.open({str(tmp_path)!r})"
@@ -170,6 +173,7 @@ def test_a_locked_database_hints_at_connect(tmp_path: Path) -> None:
         assert "phantomdb.connect()" in done.stderr
 
 
+@pytest.mark.slow
 def test_submodules_are_attributes_of_the_package_without_an_import() -> None:
     program = "import phantomdb as p; print(p.aio.each.__name__, p.dbapi.apilevel, p.errors.__name__)"
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)

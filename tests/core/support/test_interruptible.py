@@ -38,6 +38,7 @@ def alarm() -> Iterator[None]:
     signal.signal(signal.SIGALRM, before)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sent", [signal.SIGINT, signal.SIGALRM])
 @pytest.mark.usefixtures("alarm", "ctrl_c")
 def test_a_signal_ends_a_long_query(sent: signal.Signals) -> None:

@@ -134,6 +134,7 @@ with phantomdb.connect(sys.argv[1]) as db:
 """
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="elsewhere the twins are always on")
 def test_portable_mode_needs_no_linux_only_calls_and_maps_no_log(tmp_path: Path) -> None:
     subprocess.run(

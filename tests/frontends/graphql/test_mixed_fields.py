@@ -13,6 +13,7 @@ import phantomdb
 VALUES = [datetime(2024, 1, 5), datetime(2024, 1, 15), "2024-01-15T00:00:00Z", 5, UUID(int=1)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("where", "operand", "found"),
     [

@@ -273,6 +273,7 @@ WIDENED: list[tuple[str, dict[str, Any]]] = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("text", "variables"), WIDENED)
 def test_an_omitted_filter_value_is_refused(db: phantomdb.Database, text: str, variables: dict[str, Any]) -> None:
     everything = "{ flight { id miles airlineCode booking { id passenger } } }"

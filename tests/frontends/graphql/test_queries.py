@@ -233,6 +233,7 @@ $ {"tags": ["x", "q"]}
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("executor", ["row", "vector"])
 def test_each_type_of_value_has_its_json(executor: str) -> None:
     with graphql_database("""

@@ -205,6 +205,7 @@ def test_reads_obey_grants_and_policies(shared: phantomdb.Database, example: Exa
         example.check(ada)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("example", WRITES, ids=str)
 def test_writes_obey_grants_and_policies(shared: phantomdb.Database, example: Example) -> None:
     for isolation in ("serializable", "read committed"):
@@ -229,6 +230,7 @@ def test_schemas_are_valid(shared: phantomdb.Database, role: str) -> None:
     assert ("  note: Note\n" in text) == (role != "nobody"), "a relation to a table with policies is nullable"
 
 
+@pytest.mark.slow
 def test_suggestions_and_node_ids_reveal_nothing_hidden(shared: phantomdb.Database) -> None:
     ada = As(shared)
     for text in ("{ payrol { id } }", "{ person { secre } }", "query ($w: PayrolWhere) { me }"):

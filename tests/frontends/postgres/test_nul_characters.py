@@ -51,6 +51,7 @@ def test_copy_names_the_value(db: phantomdb.Database, connect: Connect, value: s
             copied(client, kind)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("value", VALUES)
 def test_a_text_that_only_spells_the_character_is_dumped(db: phantomdb.Database, connect: Connect, value: str) -> None:
     store(db, value, r"\u0000 \000")

@@ -52,6 +52,7 @@ def test_a_definition_depends_on_its_operator(db: phantomdb.Database, use: str) 
     db.sql("DROP FUNCTION joined CASCADE; INSERT INTO t VALUES (3, '')")
 
 
+@pytest.mark.slow
 def test_operators_work_after_reopening_and_in_a_copy(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path) as db:
         db.sql(EVERYTHING)

@@ -204,6 +204,7 @@ def test_predefined_roles_watch_and_end_sessions(db: phantomdb.Database, connect
     assert ops.execute(end, [app.info.backend_pid]).fetchall() == [(True,)]
 
 
+@pytest.mark.slow
 def test_a_user_creates_users_but_none_with_the_name_of_a_key(db: phantomdb.Database, tmp_path: Path) -> None:
     db.sql("CREATE USER boss PASSWORD 'secret' CREATEROLE")
     keys.add(tmp_path, "ada", Role.ADMIN)

@@ -20,6 +20,8 @@ from phantomdb.frontends.postgres.formats import BINARY_FORMAT, RowFormat
 from tests.support.postgresql.server import PostgresServer
 from tests.support.postgresql.wire import SYNC, Wire, bind, describe, execute, parse, query, served
 
+pytestmark = pytest.mark.slow
+
 VALUES = {
     "boolean": ["t", "f"],
     "smallint": ["-32768", "7"],
@@ -95,7 +97,6 @@ def echo(client: Wire, type_: str, value: bytes | None, given: int, wanted: int)
     ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("type_", "text"), CASES)
 def test_text_and_binary_values_equal_postgresqls(both: tuple[Wire, Wire], type_: str, text: str) -> None:
     ours, theirs = both
@@ -106,7 +107,6 @@ def test_text_and_binary_values_equal_postgresqls(both: tuple[Wire, Wire], type_
             assert echo(ours, type_, value, given, wanted) == echo(theirs, type_, value, given, wanted)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("type_", VALUES)
 def test_malformed_binary_values_cause_no_internal_error(both: tuple[Wire, Wire], type_: str) -> None:
     for value in (
@@ -159,7 +159,6 @@ def test_binary_records_and_object_names_equal_postgresqls(both: tuple[Wire, Wir
     assert ours == theirs
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("type_", VALUES)
 def test_binary_copy_reads_and_writes_postgresqls_file(
     db: phantomdb.Database, both: tuple[Wire, Wire], type_: str
@@ -245,7 +244,6 @@ def test_arrays_with_quotes_are_read_as_postgresql_reads_them(both: tuple[Wire, 
         assert echo(ours, type_, text.encode(), 0, 0) == echo(theirs, type_, text.encode(), 0, 0), text
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("type_", "text"), CASES)
 def test_values_in_json_equal_postgresqls(both: tuple[Wire, Wire], type_: str, text: str) -> None:
     asked = parse(f"SELECT json_build_array($1::{type_}, NULL::{type_})"), bind(text.encode()), execute(), SYNC

@@ -159,6 +159,7 @@ def either(request: pytest.FixtureRequest) -> Iterator[SqlSession]:
         yield session
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "expected"),
     [

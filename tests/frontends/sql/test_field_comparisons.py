@@ -188,6 +188,7 @@ def test_an_index_does_not_hide_a_time_of_another_type(db: phantomdb.Database) -
     assert db.sql(text).scalar() == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("index", [[("v", 1)], [("v", -1)], [("kind", 1), ("v", 1)]])
 @pytest.mark.parametrize(
     ("usual", "stray", "text"),

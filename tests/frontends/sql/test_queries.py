@@ -23,6 +23,7 @@ def sql() -> Iterator[SqlSession]:
         yield session
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("query, expected", QUERIES, ids=[query for query, _ in QUERIES])
 def test_each_clause_gives_postgresqls_rows(sql: SqlSession, query: str, expected: list[tuple[Any, ...]]) -> None:
     rows = sql.execute(query).fetchall()

@@ -38,6 +38,7 @@ def show(sql: SqlSession, name: str) -> Any:
 # -------------------------------------------------------------------- transactions
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "isolation", "is_read_only"),
     [
@@ -188,6 +189,7 @@ def test_set_constraints_defers_checks_to_the_commit(sql: SqlSession) -> None:
 # -------------------------------------------------------------------- settings
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "name", "shown"),
     [
@@ -239,6 +241,7 @@ def test_reset_restores_defaults(sql: SqlSession) -> None:
     assert sql.session.search_path == ("public",) and sql.session.settings.values == {}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "kind"),
     [

@@ -63,6 +63,7 @@ def shared(monkeypatch: pytest.MonkeyPatch) -> list[int]:
     return counts
 
 
+@pytest.mark.slow
 def test_commits_of_many_clients_share_their_waits(db: Any, shared: list[int]) -> None:
     def work(me: int) -> None:
         for number in range(50):
@@ -75,6 +76,7 @@ def test_commits_of_many_clients_share_their_waits(db: Any, shared: list[int]) -
     assert sum(shared) > 40 * CLIENTS, "most are known"
 
 
+@pytest.mark.slow
 def test_concurrent_increments_of_one_row_all_count(db: Any) -> None:
     """Those that meet another one are tried again."""
 

@@ -127,6 +127,7 @@ TAKEN: list[tuple[Type, list[Any], list[Any]]] = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("type_, taken, refused", TAKEN, ids=[str(type_) for type_, _, _ in TAKEN])
 def test_a_column_takes_its_own_class_and_refuses_others(
     house: House, type_: Type, taken: list[Any], refused: list[Any]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 import time
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -91,6 +92,7 @@ def test_dropped_guard_frees_the_rest() -> None:
     assert guard.freed == 10
 
 
+@pytest.mark.slow
 @given(st.lists(st.sampled_from(["enter", "leave oldest", "leave newest", "defer", "poll"]), max_size=200))
 def test_an_item_is_freed_only_after_its_readers_have_left(steps: list[str]) -> None:
     """An item goes only when all who were inside at its unlinking have left."""

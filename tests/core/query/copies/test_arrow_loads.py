@@ -132,6 +132,7 @@ def test_one_nul_does_not_make_a_file_utf_16(database: phantomdb.Database, tmp_p
     assert database.sql("SELECT v FROM l ORDER BY v").fetchall() == [("a",), ("a\0b",)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("definition", "error"),
     [

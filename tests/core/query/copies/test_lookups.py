@@ -39,6 +39,7 @@ def kept_at(db: phantomdb.Database) -> list[int]:
     return [kept.timestamp for kept in db.queries.copies.lookups._kept.values() if kept.is_whole]
 
 
+@pytest.mark.slow
 def test_lookups_need_no_copy(db: phantomdb.Database) -> None:
     db.sql("CREATE TABLE k AS SELECT id AS n, s FROM t")
     sql = session_of(db, None)
@@ -140,6 +141,7 @@ def test_lookups_agree_with_scans_while_the_table_changes(db: phantomdb.Database
         assert looked_up(db, text.format(""), reader) == ask(db, text.format(" + 0"), reader)
 
 
+@pytest.mark.slow
 def test_each_reader_sees_its_snapshot_and_its_own_writes(db: phantomdb.Database) -> None:
     old, own = session_of(db, None), session_of(db, None)
     old.execute("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1 FROM t WHERE id = 1")

@@ -59,6 +59,7 @@ def test_write_skew_is_refused(db: phantomdb.Database, runs: list[bool], read: s
         two.execute("COMMIT")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "read, parameters",
     [

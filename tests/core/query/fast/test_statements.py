@@ -606,6 +606,7 @@ def test_cached_statements_follow_ddl_of_their_own_transaction(db: phantomdb.Dat
         assert sql.execute(text, (1, "x")).fetchall() == [(1, "x", 5)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [

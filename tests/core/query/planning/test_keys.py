@@ -48,6 +48,7 @@ INSERT INTO talk VALUES (1, 1), (2, 1), (3, 2), (4, 9)
 TALKS = "FROM event e FULL JOIN talk t ON t.event = e.id"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("executor", ["row", "vector"])
 @pytest.mark.parametrize(
     ("query", "row_count", "is_compared"),
@@ -78,6 +79,7 @@ def test_a_key_may_have_several_matches_under_another_collation() -> None:
         assert sql.execute("SELECT count(*) FROM person p LEFT JOIN tag ON tag.name = p.any_tag").scalar() == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("query", "found", "scan_count"),
     [

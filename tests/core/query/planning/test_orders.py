@@ -5,6 +5,7 @@ import pytest
 import phantomdb
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("subquery", "answer"),
     [

@@ -142,6 +142,7 @@ def test_a_committed_load_needs_no_second_look(database: phantomdb.Database) -> 
     assert database.queries.statistics.foreign is None
 
 
+@pytest.mark.slow
 def test_plans_use_an_analyze_inside_a_transaction(database: phantomdb.Database) -> None:
     database.sql("CREATE INDEX ON t (n)")
     with database.session() as session:
@@ -151,6 +152,7 @@ def test_plans_use_an_analyze_inside_a_transaction(database: phantomdb.Database)
     assert "rows=3)" in str(database.sql("EXPLAIN SELECT b FROM t WHERE n = 7000").fetchall())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "value", ["i / 3", "i / 20", "i / 20000", "i % 7", "i / 5 % 40", "nullif(i / 3 % 2, 0) * (i / 3)"]
 )

@@ -83,6 +83,7 @@ def test_numerics_that_arrow_cannot_hold_reach_pandas(db: Any) -> None:
         result.arrow()
 
 
+@pytest.mark.slow
 def test_polars_gets_intervals_as_durations_unless_they_have_months(db: Any) -> None:
     hours = datetime.timedelta(hours=26)
     assert db.sql(beside_null("interval '1 day 2 hours'")).polars()["x"].to_list() == [hours, None]

@@ -22,6 +22,7 @@ def sql() -> Iterator[SqlSession]:
         yield session
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", ["a", "-id", "few", "rare", "f", "f::numeric", "ARRAY[few, a]", "to_jsonb(few)"])
 @pytest.mark.parametrize("direction", ["", "DESC", "NULLS FIRST", "DESC NULLS LAST", ", a DESC"])
 def test_a_page_is_a_slice_of_all_rows(sql: SqlSession, key: str, direction: str) -> None:

@@ -64,6 +64,7 @@ def test_the_first_ids_of_a_period_are_not_searched_among_all_ids(db, query):
     assert "event_at_idx" in explained(db, query)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "query",
     [
@@ -92,6 +93,7 @@ def test_a_guarded_bound_is_not_computed_early(db, guarded):
         assert session.sql(f"SELECT count(*) FROM calendar JOIN event ON id < 2 AND {condition}").scalar() == 600
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("zone", ["Europe/Berlin", "America/Sao_Paulo", "Australia/Lord_Howe"])
 @pytest.mark.parametrize("step", ["+ '1 day'", "- interval '1 month'", "+ '1 month 1 day'", "- interval '1 day 01:00'"])
 def test_both_executors_step_over_changes_of_the_clock_alike(db, zone, step):

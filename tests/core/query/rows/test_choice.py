@@ -35,6 +35,7 @@ def explained(db, query, *parameters):
     return "\n".join(line for (line,) in db.sql(f"EXPLAIN {query}", parameters))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("query", "rows"),
     [
@@ -51,6 +52,7 @@ def test_an_index_is_kept_where_duckdb_would_compare_all_pairs(db, query, rows):
     assert db.sql(query).fetchall() == rows
 
 
+@pytest.mark.slow
 def test_members_of_jsonb_keep_a_query_in_the_row_executor_for_more_rows():
     with phantomdb.open(":memory:") as db:
         db.sql("CREATE TABLE event (id int PRIMARY KEY, tenant int, data jsonb, kind text)")
@@ -121,6 +123,7 @@ def test_a_sort_compares_uuids_by_their_numbers(db, monkeypatch):
     assert db.sql(f"{query} ORDER BY 1").fetchall() == [*expected, (None,)]
 
 
+@pytest.mark.slow
 def test_a_large_join_does_not_fail_for_rows_that_have_no_partner(opened):
     db = opened()
     db.sql("""CREATE TABLE a AS SELECT id, CASE id % 2 WHEN 0 THEN '1' ELSE 'x' END AS v
@@ -148,6 +151,7 @@ def test_a_condition_guards_the_next_one_in_a_large_table_too(db, aggregate, val
         assert session.sql(form.format(query)).scalar() == value
 
 
+@pytest.mark.slow
 def test_a_stream_does_not_fail_late_for_a_guarded_condition(db):
     query = "SELECT n + m = 20020 OR 1 / (20020 - n - m) < 9 FROM job, generate_series(1, 20) m"
     with db.session() as session:
@@ -174,6 +178,7 @@ def test_subqueries_leave_a_page_in_its_order(db, query):
     assert [row[0] for row in db.sql(query)] == list(range(20000, 19800, -5))
 
 
+@pytest.mark.slow
 def test_a_nested_page_keeps_its_order_too(db):
     page = "(SELECT id FROM job WHERE n % 5 = part AND n > 19900 ORDER BY -n)"
     query = f"SELECT (SELECT array_agg(greatest(id, {BELOW})) FROM {page} x) FROM generate_series(0, 1) part"

@@ -314,6 +314,7 @@ def nested(depth: int) -> Expression:
     return found
 
 
+@pytest.mark.slow
 def test_nesting_beyond_the_limit_raises_statement_too_complex() -> None:
     assert value(nested(evaluate.MAX_NESTING), [True]) is True
     for depth in (evaluate.MAX_NESTING + 1, 100_000):
@@ -321,6 +322,7 @@ def test_nesting_beyond_the_limit_raises_statement_too_complex() -> None:
             value(nested(depth), [True])
 
 
+@pytest.mark.slow
 def test_long_chains_are_not_nested() -> None:
     found: Expression = call("=", col(1), of(0))
     for number in range(1, 5000):

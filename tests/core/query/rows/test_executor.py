@@ -81,6 +81,7 @@ def explained(sql: SqlSession, query: str, parameters: tuple[Any, ...] = ()) -> 
     return "\n".join(row[0] for row in sql.execute(f"EXPLAIN {query}", parameters).fetchall())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("query", "access"),
     [
@@ -151,6 +152,7 @@ def test_an_index_that_does_not_serve_is_not_taken(shop: SqlSession, query: str,
     assert access in explained(shop, query)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("index", ["(j.x)", "(j.x) WITH (multi_key)"])
 def test_documents_are_found_by_an_index_on_a_path(index: str) -> None:
     """What ->> gives as text may be any value of JSON; a multi-key index has an array by its elements."""
@@ -201,6 +203,7 @@ def test_a_large_join_takes_the_vector_executor_and_a_small_count_does_not(shop:
     assert "Executor: rows" in explained(shop, "SELECT count(*) FROM customer")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("word", ["UNION", "UNION ALL", "INTERSECT"])
 def test_many_small_parts_of_a_set_operation_take_the_row_executor(shop: SqlSession, word: str) -> None:
     """DuckDB's time to plan them grows with the square of their number."""
@@ -237,6 +240,7 @@ def test_the_row_executor_gives_up_a_run_that_reads_too_much(shop: SqlSession, m
     assert any(found is not None for found in runs) and kept._passed == 1
 
 
+@pytest.mark.slow
 def test_plans_change_with_table_size_and_indexes(shop: SqlSession) -> None:
     with phantomdb.open("/db2", file_system=MemoryFileSystem(), durability="none") as db:
         sql = SqlSession(db.session())
@@ -270,6 +274,7 @@ def test_the_figures_of_a_table_are_estimated_and_kept(shop: SqlSession) -> None
     assert known is shop.session.engine.statistics.of(table)
 
 
+@pytest.mark.slow
 def test_the_size_of_a_large_table_is_estimated(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(statistics, "COUNTED_ROWS", 500)
     with phantomdb.open("/db3", file_system=MemoryFileSystem(), durability="none") as db:
@@ -494,6 +499,7 @@ def test_a_join_does_not_begin_at_the_row_that_all_refer_to() -> None:
         assert db.sql(query).fetchall() == [(4,), (5,), (6,)] and "Executor: rows" in shown and "rows=9000" not in shown
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("aggregate", ["sum", "avg"])
 def test_a_total_of_numerics_does_not_keep_its_values(aggregate: str) -> None:
     with phantomdb.open(":memory:") as db, db.session() as session:

@@ -138,6 +138,7 @@ def rows_scanned(db, query):
     return sum(counts)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("query", PAGES)
 def test_a_page_reads_few_rows_and_gives_the_right_ones(db, query):
     assert db.sql(query).fetchall() == answer(db, query, "vector") != []
@@ -223,6 +224,7 @@ def test_a_rare_value_is_found_by_its_index_although_the_statistics_know_only_an
         assert "job_state_idx" in "\n".join(line for (line,) in db.sql(f"EXPLAIN {query}", ["new"]))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "level",
     [
@@ -248,6 +250,7 @@ def test_a_query_with_effects_runs_once_although_it_is_not_materialized(db, sour
     assert db.sql(query).fetchall() == [(10,)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("bound", "count"), [("n > 7990", 10), ("7990 < n", 10), ("n <= 3 OR n = 99", 4), ("m = 1", 1001)]
 )

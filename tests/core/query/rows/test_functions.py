@@ -43,6 +43,7 @@ def sql() -> Iterator[SqlSession]:
         yield session
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("query", QUERIES)
 def test_functions_give_the_same_rows_in_both_executors(sql: SqlSession, query: str) -> None:
     found = []

@@ -66,6 +66,7 @@ def check(session, calls, query, function, most):
     assert 0 < len(calls) <= most
 
 
+@pytest.mark.slow
 @FUNCTIONS
 @pytest.mark.parametrize(("query", "most"), PAGES)
 def test_a_function_is_called_for_the_rows_of_the_page_alone(db, calls, function, query, most):

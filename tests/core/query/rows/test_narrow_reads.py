@@ -114,6 +114,7 @@ def answer(db: phantomdb.Database, query: str, executor: str) -> list[tuple[obje
         return session.sql(f"{query} -- {executor}").fetchall()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("query", NARROW)
 def test_few_rows_are_read(db: phantomdb.Database, query: str, monkeypatch: pytest.MonkeyPatch) -> None:
     plan = "\n".join(line for (line,) in db.sql(f"EXPLAIN ANALYZE {query}"))
@@ -127,11 +128,13 @@ def test_few_rows_are_read(db: phantomdb.Database, query: str, monkeypatch: pyte
     assert narrowed == answer(db, query, "vector") != []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("query", WIDE)
 def test_all_rows_that_decide_the_answer_are_read(db: phantomdb.Database, query: str) -> None:
     assert answer(db, query, "row") == [(WIDE[query],)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot", "read committed"])
 @pytest.mark.parametrize(("direction", "beyond"), [("ASC", ">"), ("DESC", "<")])
 def test_pages_by_keys_give_each_row_once(db: phantomdb.Database, isolation: str, direction: str, beyond: str) -> None:

@@ -17,6 +17,8 @@ from phantomdb.core.query.rows import paused
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.utility import cursors
 
+pytestmark = pytest.mark.slow
+
 COUNT = 3000
 TABLES = f"""
 CREATE TABLE kind (id int PRIMARY KEY, name text);

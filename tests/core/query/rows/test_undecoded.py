@@ -130,6 +130,7 @@ def decoded_at_once(db: phantomdb.Database, text: str) -> list[str]:
         return rows_of(db, f"{text} -- planned again")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("expression", OF_MEMBERS)
 def test_an_expression_has_the_same_values_for_a_part_of_an_object(db: phantomdb.Database, expression: str) -> None:
     for where in ("true", "id = 4", "mail = '4@x'", """data @> '{"a": 1}'""", f"({expression})::text IS NOT NULL"):
@@ -137,6 +138,7 @@ def test_an_expression_has_the_same_values_for_a_part_of_an_object(db: phantomdb
         assert rows_of(db, text) == decoded_at_once(db, text) == rows_of(db, text, "vector")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("text", WITH_THE_WHOLE)
 def test_whatever_else_reads_an_object_gets_all_of_it(db: phantomdb.Database, text: str) -> None:
     assert rows_of(db, text) == decoded_at_once(db, text) != []

@@ -12,6 +12,8 @@ from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
 
+pytestmark = pytest.mark.slow
+
 SETUP = """
 CREATE TABLE t (id integer PRIMARY KEY, g text, k integer, v numeric(8,2), f double precision, b boolean);
 INSERT INTO t SELECT i, CASE WHEN i % 7 > 0 THEN 'g' || i % 3 END, CASE WHEN i % 5 > 0 THEN i * 31 % 6 END,

@@ -43,6 +43,7 @@ def fallbacks(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return reasons
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "is_bounded"),
     [

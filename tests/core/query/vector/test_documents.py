@@ -65,6 +65,7 @@ def test_bytes_of_jsonb_are_those_that_indexes_have_stored() -> None:
     )
 
 
+@pytest.mark.slow
 @given(DOCUMENTS, DOCUMENTS)
 def test_bytes_of_jsonb_are_in_its_order(left: Any, right: Any) -> None:
     for a, b in ((left, right), ([left], [left, right]), ({"a": left}, {"a": right})):
@@ -83,6 +84,7 @@ def test_arrays_of_documents_keep_their_order_as_bytes() -> None:
     assert compared(place([1]), place([2])) == compared(key([1]), key([2]))
 
 
+@pytest.mark.slow
 @given(DOCUMENTS, TEXTS)
 def test_fields_are_read_from_bytes_as_from_documents(document: Any, name: str) -> None:
     for operator in ("->", "->>"):

@@ -101,6 +101,7 @@ def endless() -> p.Node:
 # -------------------------------------------------------------------- results
 
 
+@pytest.mark.slow
 def test_rows_are_fetched_in_pieces(executor: VectorExecutor) -> None:
     result = run(executor, project(series(300_000), value("x")))
     first = result.fetchmany(3)
@@ -173,6 +174,7 @@ def test_a_field_of_a_flexible_table_is_read(executor: VectorExecutor) -> None:
     assert result.fetchall() == [({"b": 1},), ([1, 2],), (None,)]
 
 
+@pytest.mark.slow
 def test_streams_and_tables_of_any_size_are_scanned(executor: VectorExecutor, source: MemorySource) -> None:
     for count in (0, 1, 5, 50_000):
         for source.as_stream in (False, True):
@@ -384,6 +386,7 @@ def test_a_query_over_the_memory_limit_fails_and_the_executor_stays_usable() -> 
         executor.close()
 
 
+@pytest.mark.slow
 def test_large_work_spills_to_disk_and_cleans_up(tmp_path: Path) -> None:
     executor = plans.executor(
         memory_limit_bytes=64 << 20, temporary_folder=str(tmp_path / "spill"), temporary_bytes=2 << 30
@@ -451,6 +454,7 @@ def test_errors_of_the_source_come_out_as_they_are(executor: VectorExecutor) -> 
 # -------------------------------------------------------------------- the end of the process
 
 
+@pytest.mark.slow
 def test_an_open_database_is_closed_in_silence_when_the_process_ends(tmp_path: Path) -> None:
     text = (
         f"import phantomdb\ndatabase = phantomdb.open({str(tmp_path / 'db')!r})\n"
@@ -460,6 +464,7 @@ def test_an_open_database_is_closed_in_silence_when_the_process_ends(tmp_path: P
     assert (ended.returncode, ended.stderr) == (0, "")
 
 
+@pytest.mark.slow
 def test_rows_are_made_as_they_are_wanted() -> None:
     """Whatever was fetched before, and in whatever way."""
     with phantomdb.open(":memory:") as db:

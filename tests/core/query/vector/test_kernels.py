@@ -90,12 +90,14 @@ def test_a_text_is_parsed_as_the_definition_does_or_left_to_it():
         assert not encoded or encoded == write_document(read_json(text)), text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("type_", ["json", "jsonb"])
 def test_invalid_documents_have_the_same_errors(db, type_):
     texts = ["1", '{"a": 1}', "[]", "", "[1,]", "{,}", '{"a"}', "01", "nul", "1 1", r'"\u0000"', r'"\ud800"', '"\n"']
     assert_cast_alike(db, "text", texts, f"{type_}::text")
 
 
+@pytest.mark.slow
 def test_containment(db):
     chance = random.Random(2)
     db.sql("CREATE TABLE t (id int PRIMARY KEY, doc jsonb)")
@@ -258,6 +260,7 @@ def test_patterns_that_duckdb_gets_match_and_replace_alike(db):
     assert_alike(db, f"SELECT {', '.join(matches[:400] + replacements[:600])} FROM t ORDER BY id")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("pattern", ["(a", "a**", "[b-a]", "a{2,1}"])
 def test_an_invalid_pattern_has_our_error(db, pattern):
     db.sql("CREATE TABLE t AS SELECT 'a' AS s; SET phantomdb.executor = 'vector'")
@@ -321,6 +324,7 @@ def test_lists_of_keys_pass_over_null(db):
     assert_alike(db, f"SELECT {', '.join(values)} FROM t ORDER BY doc")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("value", ["sum(d)", "ARRAY[NULL, -sum(d)]", "sum(d)::text", "json_agg(sum(d)) OVER ()"])
 def test_a_sum_of_hours_that_arrow_cannot_hold_is_right(db, value):
     db.sql("CREATE TABLE t AS SELECT interval '1000 hours' AS d FROM generate_series(1, 10000)")
@@ -331,6 +335,7 @@ def test_a_sum_of_hours_that_arrow_cannot_hold_is_right(db, value):
         db.sql(f"SELECT {value} FROM t").fetchall()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("value", "executor"),
     [
@@ -356,6 +361,7 @@ def test_a_running_statistic_takes_each_row_once(db, monkeypatch):
     assert len(added) == 50
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("source", ["ARRAY(SELECT n FROM t WHERE {})", "(SELECT array_agg(n) FROM t WHERE {})::int[]"])
 def test_an_array_of_a_subquery_is_joined_by_a_hash(db, source):
     db.sql("CREATE TABLE t AS SELECT nullif(n, 3) AS n FROM generate_series(1, 5) n")
@@ -396,6 +402,7 @@ def test_members_of_documents_and_their_errors(db, name):
             db.sql(query.format(other)).fetchall()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["percentile_cont", "percentile_disc"])
 @pytest.mark.parametrize("order", ["x", "x DESC", "n NULLS FIRST"])
 def test_percentiles_round_alike(db, name, order):
@@ -413,6 +420,7 @@ def test_a_correlation_has_the_last_digit_of_postgresql(db):
     assert db.sql(f"SELECT DISTINCT {test} FROM t GROUP BY g").fetchall() == [(True,)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("zone", ["UTC", "Pacific/Kiritimati", "America/Adak"])
 def test_ages_and_averages_of_intervals(db, zone):
     db.sql(f"""SET TIME ZONE '{zone}'; CREATE TABLE t AS SELECT n, now() + nullif(n % 300, 0) * interval '31:07' AS at,
@@ -464,6 +472,7 @@ def test_ranges_are_made_and_tested_alike(db, name, element, points):
         db.sql(f"SELECT {name}(a.v, b.v) FROM p a, p b").fetchall()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("type_", ["int", "bigint", "numeric(9, 2)", "numeric"])
 def test_only_the_averages_of_top_groups_are_divided(db, type_):
     db.sql(

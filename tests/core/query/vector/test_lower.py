@@ -147,6 +147,7 @@ SAMPLES: list[tuple[Type, Any]] = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("type_, given", SAMPLES)
 def test_literals_and_parameters_of_each_type_are_returned_unchanged(run: Runner, type_: Type, given: Any) -> None:
     for found in (run.one(p.Literal(type_, given)), run.one(p.Parameter(type_, 0), parameters=(given,))):
@@ -212,6 +213,7 @@ def test_a_constant_that_raises_raises_when_it_is_reached(run: Runner) -> None:
         run.one(call("/", 1, 0))
 
 
+@pytest.mark.slow
 def test_a_long_chain_of_conditions_is_one_level(run: Runner) -> None:
     scan, c = numbers(run, *range(10))
     condition: p.Expression = call("=", c, 0)
@@ -220,6 +222,7 @@ def test_a_long_chain_of_conditions_is_one_level(run: Runner) -> None:
     assert run.sorted(p.Filter(scan, condition)) == [(0,), (2,), (4,), (6,), (8,)]
 
 
+@pytest.mark.slow
 def test_too_deep_nesting_is_refused(run: Runner) -> None:
     scan, c = numbers(run, 1)
 
@@ -276,6 +279,7 @@ def test_sort_and_limit_give_the_first_rows(run: Runner) -> None:
     assert run(p.Limit(p.Sort(scan, (up(b), up(a))), three), a) == [(1,)]
 
 
+@pytest.mark.slow
 def test_an_order_stays_under_a_projection(run: Runner) -> None:
     scan, c = numbers(run, *[(number * 7919) % 300_007 for number in range(300_007)])
     found = run(project(p.Sort(scan, (up(c),)), call("+", c, 1)))
@@ -590,6 +594,7 @@ def compared(operator: str, left: tuple[Any, ...], right: tuple[Any, ...]) -> bo
     return operator in ("<=", ">=")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("operator", OPERATORS)
 @pytest.mark.parametrize("width", [1, 2])
 def test_any_and_all_follow_three_valued_logic(run: Runner, operator: str, width: int) -> None:

@@ -19,6 +19,7 @@ def db():
         yield database
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "query",
     [

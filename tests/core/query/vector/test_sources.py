@@ -177,6 +177,7 @@ def test_large_tables_are_streamed(narrow: phantomdb.Database, scans: Scans, mon
         assert transaction.sql("SELECT count(*), sum(a) FROM t").fetchall() == [(79_000, 4500 * 79)]
 
 
+@pytest.mark.slow
 def test_little_of_a_large_table_is_read_before_it_is_streamed(
     narrow: phantomdb.Database, scans: Scans, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -199,6 +200,7 @@ def test_little_of_a_large_table_is_read_before_it_is_streamed(
 # -------------------------------------------------------------------- stopping
 
 
+@pytest.mark.slow
 def test_a_timeout_stops_a_scan(narrow: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     """Both while it is read at once and while it is streamed."""
     narrow.sql("CREATE TABLE t (id int PRIMARY KEY, a int)")

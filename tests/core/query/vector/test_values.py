@@ -37,6 +37,7 @@ def in_both(sql: SqlSession, value: str, parameters: list[object]) -> list[list[
     return answers
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("value", "parameters"),
     [

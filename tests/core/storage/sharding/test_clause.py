@@ -87,6 +87,7 @@ def test_tables_partitioned_by_equal_keys_share_their_groups(db: phantomdb.Datab
     assert requests_of(groups, lambda: one().fetchall()) == {"trip": 1, "read": 1}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot", "read committed"])
 def test_a_table_is_sharded_and_gathered_within_transactions(
     db: phantomdb.Database, groups: LocalGroups, isolation: str
@@ -119,6 +120,7 @@ def test_a_table_stays_sharded_if_its_alteration_is_rolled_back(db: phantomdb.Da
     assert is_sharded(counts(db, groups, "orders"), 400)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "change",
     [
@@ -144,6 +146,7 @@ def test_changes_of_the_key_keep_rows_and_rule_together(
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("text", ["TRUNCATE orders", "DROP TABLE orders", "DROP SCHEMA public CASCADE"])
 def test_removed_rows_leave_the_groups(db: phantomdb.Database, groups: LocalGroups, text: str) -> None:
     db.sql(ORDERS + "; " + FILL)
@@ -188,12 +191,14 @@ def test_cluster_spread_moves_the_declared_tables_while_they_are_written(
     assert counts(plain, groups, "other") == {ROOT: 1} and plain.sql(ALL).fetchall() == ROWS
 
 
+@pytest.mark.slow
 def test_loaded_rows_are_sharded_over_the_groups(db: phantomdb.Database, groups: LocalGroups) -> None:
     db.sql("CREATE TABLE t (id int PRIMARY KEY) PARTITION BY HASH (id)")
     db.load("t", pa.table({"id": range(25_000)}))
     assert is_sharded(counts(db, groups, "t"), 25_000)
 
 
+@pytest.mark.slow
 def test_collections_are_placed_as_their_sharding_says(db: phantomdb.Database, groups: LocalGroups) -> None:
     documents = db.frontend("document")
     db.create_collection("a", shard_key={"_id": "hashed"})

@@ -77,6 +77,7 @@ def count_groups(db: phantomdb.Database, groups: LocalGroups, run: Callable[[], 
     return len(asked)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("index", "tasks"),
     [("task", 200), ("task, up", 200), ("", 200), pytest.param("task", 9000, marks=pytest.mark.slow)],
@@ -121,6 +122,7 @@ OF_SETTING = """CREATE FUNCTION own() RETURNS int STABLE LANGUAGE plpgsql
     SET app.tenant = 1"""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("tenant", ["current_setting('app.tenant')::int", "own()"])
 @pytest.mark.parametrize("switch", ["switch(id)", "set_config('app.tenant', '2', false)"])
 @pytest.mark.parametrize("link", ["task = t.id", "task = t.id AND tenant = t.tenant"])
@@ -135,6 +137,7 @@ def test_children_are_found_after_the_query_has_changed_its_tenant(
         assert session.sql(text).fetchall() == [("2", 2)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("tenant", ["own()", "1 AND switch(t.id) = '2'"])
 def test_a_function_that_cannot_change_the_tenant_stays_in_the_group(
     db: phantomdb.Database, groups: LocalGroups, tenant: str
@@ -194,6 +197,7 @@ HISTORIES = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("history", HISTORIES)
 def test_the_child_of_another_tenant_is_found_however_it_came(db: phantomdb.Database, history: str) -> None:
     create(db, DEFERRED)
@@ -242,6 +246,7 @@ def test_it_is_found_where_the_catalog_has_no_id_for_shared_tenants(
     assert db.sql(JOIN.format(1)).fetchall() == [(1,)]
 
 
+@pytest.mark.slow
 def test_it_is_found_after_a_load_and_in_the_past(db: phantomdb.Database) -> None:
     create(db)
     db.load("task", pa.table({"id": [1], "tenant": [1]}))
@@ -254,6 +259,7 @@ def test_it_is_found_after_a_load_and_in_the_past(db: phantomdb.Database) -> Non
         assert db.sql(text).fetchall() == [(1,)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("type_", ["text", "varchar(40)", 'text COLLATE "de-x-icu"', "char(40)", "uuid", "numeric"])
 def test_it_is_found_for_tenants_of_other_types_and_two_columns(db: phantomdb.Database, type_: str) -> None:
     own, other = f"'{1:032}'", f"'{2:032}'"

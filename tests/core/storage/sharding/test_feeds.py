@@ -21,6 +21,8 @@ from phantomdb.core.tables.sharding import shard_tables
 from phantomdb.testing.local_groups import LocalGroups
 from tests.support.tables.placement import counts, is_sharded
 
+pytestmark = pytest.mark.slow
+
 SETUP = """CREATE TABLE account (id int PRIMARY KEY, money int, note text) PARTITION BY HASH (id);
            CREATE TABLE small (id int PRIMARY KEY, money int, note text)"""
 

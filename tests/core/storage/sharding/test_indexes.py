@@ -9,6 +9,8 @@ from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.testing.local_groups import LocalGroups
 from tests.support.indexes import by_index, column
 
+pytestmark = pytest.mark.slow
+
 
 def test_equal_values_meet_in_one_group(db: phantomdb.Database) -> None:
     db.sql("CREATE TYPE pair AS (a int, b numeric)")

@@ -58,6 +58,7 @@ def test_a_large_transaction_has_one_timestamp(
     assert db.kv.get(b"done") == b"1" and db.verify()
 
 
+@pytest.mark.slow
 @CLAUSES
 def test_a_conflict_in_the_last_piece_leaves_nothing(db: phantomdb.Database, groups: LocalGroups, clause: str) -> None:
     fill(db, clause)
@@ -68,6 +69,7 @@ def test_a_conflict_in_the_last_piece_leaves_nothing(db: phantomdb.Database, gro
     assert not any(one.prepared or list(one.rows(b"p")) for one in groups.participants.values())
 
 
+@pytest.mark.slow
 @CLAUSES
 def test_a_half_finished_commit_stays_atomic_after_a_leader_change(
     db: phantomdb.Database, groups: LocalGroups, monkeypatch: pytest.MonkeyPatch, clause: str

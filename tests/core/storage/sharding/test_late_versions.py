@@ -283,6 +283,7 @@ def walk(stack: ExitStack, seed: int, steps: int) -> None:
         node.db.verify()
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(4)
 def test_any_order_of_events_keeps_late_versions_right(stack: ExitStack, seed: int) -> None:
     walk(stack, seed, 120)

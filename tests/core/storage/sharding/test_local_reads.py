@@ -71,6 +71,7 @@ def test_only_the_first_change_and_that_after_a_savepoint_enter_the_group(
     assert plain.sql("SELECT id FROM member WHERE name = 'new' ORDER BY id").fetchall() == [(0,), (1,), (2,)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("order", ["ASC", "DESC"])
 @pytest.mark.parametrize("taken", [1, 32, 33, 160, 690])
 def test_a_scan_goes_on_at_the_next_leader(
@@ -98,6 +99,7 @@ READS: dict[str, Callable[[Participant, int], object]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", READS)
 def test_a_read_sees_the_commit_that_it_has_waited_for(kind: str) -> None:
     """A snapshot may be later than a commit that is under way. Its first read must show what its second shows."""

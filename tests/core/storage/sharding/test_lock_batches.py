@@ -50,6 +50,7 @@ def locked_jobs(db: phantomdb.Database) -> list[int]:
     return sorted({*range(1, 101)} - {*ids(db, f"{JOBS} FOR UPDATE SKIP LOCKED")})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["UPDATE", "NO KEY UPDATE", "SHARE", "KEY SHARE"])
 def test_each_group_gets_one_request(db: phantomdb.Database, groups: LocalGroups, one: Session, mode: str) -> None:
     assert requests_of(groups, lambda: one.sql(f"{JOBS} FOR {mode}"))["lock"] == 4
@@ -62,6 +63,7 @@ def test_parents_in_the_root_are_locked_in_all_groups(groups: LocalGroups, one: 
         two.sql("SET lock_timeout = 1; INSERT INTO job VALUES (0, 0, 7)")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [
@@ -127,6 +129,7 @@ def test_a_changed_row_fails_a_lasting_snapshot(db: phantomdb.Database, groups: 
     assert groups.requests["read"] < 20
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("end", ["", "COMMIT"])
 @pytest.mark.parametrize("taken", range(1, 6))
 def test_a_row_that_is_taken_after_the_question_leaves_no_lock(

@@ -19,6 +19,8 @@ from phantomdb.core.storage.sharding import changes, feed, moved_rows
 from phantomdb.core.tables.changes import watch_rows
 from phantomdb.testing.local_groups import LocalGroups
 
+pytestmark = pytest.mark.slow
+
 SETUP = """CREATE TABLE item (shop int, id int, price int, note text, PRIMARY KEY (shop, id));
            CREATE UNIQUE INDEX ON item (price); CREATE TABLE other (id int PRIMARY KEY);
            INSERT INTO item SELECT n % 7, n, n, repeat('x', n % 3 * 2500) FROM generate_series(1, 40) n"""
@@ -63,7 +65,6 @@ def cases() -> Iterator[Any]:
         yield pytest.param(history, way, marks=() if is_quick else pytest.mark.long)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("history", "way"), [*cases()])
 def test_the_feed_is_that_of_a_database_without_groups(
     db: phantomdb.Database, groups: LocalGroups, history: str, way: str, monkeypatch: pytest.MonkeyPatch

@@ -23,6 +23,8 @@ from tests.support.indexes import by_index, column
 from tests.support.searches import IN_GROUPS, RARE, SEARCHES, assert_searches, change, create, watch_methods, write
 from tests.support.tables.placement import requests_of
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def calls(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> list[str]:
@@ -30,7 +32,6 @@ def calls(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return watch_methods(monkeypatch)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
 def test_random_histories(db: phantomdb.Database, calls: list[str], isolation: str) -> None:
     rng, moment = Random(isolation), db.store.now()
@@ -119,7 +120,6 @@ def test_a_search_waits_for_a_prepared_writer(
     assert column(db, text) == list(range(20)) and not unfinished
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "statement",
     ["TRUNCATE doc", "ALTER TABLE doc REMOVE PARTITIONING", "REINDEX TABLE doc", "UPDATE doc SET id = id + 1000"],

@@ -34,6 +34,8 @@ from phantomdb.testing.local_groups import LocalGroups
 from tests.support.paths import TESTS
 from tests.support.tables.placement import counts, groups_asked, is_sharded, keys_by_place, requests_of, table_of
 
+pytestmark = pytest.mark.slow
+
 LEVELS = ["serializable", "snapshot", "read committed"]
 BY_TENANT = " PARTITION BY HASH (tenant)"
 
@@ -253,7 +255,6 @@ ACTIONS = [
 EVERYTHING = ["TABLE task", "TABLE remark", "TABLE log"]
 
 
-@pytest.mark.slow
 @pytest.mark.seeds(3)
 def test_random_statements_answer_as_on_tables_that_are_not_sharded(
     db: phantomdb.Database, reference: phantomdb.Database, seed: int
@@ -402,7 +403,6 @@ def test_triggers_policies_and_partitions_work_on_such_a_table(db: phantomdb.Dat
     verify(db)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "change",
     [
@@ -437,7 +437,6 @@ def test_changes_of_the_definition_keep_all_rows(db: phantomdb.Database, groups:
     assert not any(keys_by_place(groups, number) for number in ids)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("key", ["PRIMARY KEY", ""])
 def test_loads_aggregates_and_copies_have_all_rows(plain: phantomdb.Database, key: str) -> None:
     plain.sql(f"CREATE TABLE t (id int {key}, tenant int)" + BY_TENANT)
@@ -573,7 +572,6 @@ def outcome(call: Callable[[Collection], object], db: phantomdb.Database) -> obj
         return error.details
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
 def test_random_calls_answer_as_on_a_collection_that_is_not_sharded(
     db: phantomdb.Database, reference: phantomdb.Database, seed: int
@@ -628,7 +626,6 @@ def test_a_collection_is_sharded_by_a_field(db: phantomdb.Database, groups: Loca
     verify(db)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("definition", ["COLLECTION t", "TABLE t (_id int PRIMARY KEY, tenant int, n int, kind int)"])
 def test_an_update_changes_a_row_once_although_it_moves_ahead(plain: phantomdb.Database, definition: str) -> None:
     plain.sql(f"CREATE {definition}{BY_TENANT}")

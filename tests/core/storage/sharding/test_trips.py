@@ -151,6 +151,7 @@ def test_bulk_writes_still_find_their_violations(both: Both) -> None:
         run_undone(spread, "INSERT INTO orders SELECT i, -1 FROM generate_series(19900, 20001) i")
 
 
+@pytest.mark.slow
 def test_loads_and_documents_check_their_keys_in_batches(
     db: phantomdb.Database, groups: LocalGroups, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -205,6 +206,7 @@ LOGGED = """
 ITEMS = "INSERT INTO item SELECT {}, i % 5 FROM generate_series(1, 1000) i"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("key", "step", "most"), [("i", 333, 150), ("i * 7919 % 1009", 3, 1150), ("-i", 333, 1150)])
 def test_a_trigger_that_inserts_skips_trips_only_for_keys_that_are_free(
     db: phantomdb.Database, groups: LocalGroups, key: str, step: int, most: int
@@ -214,6 +216,7 @@ def test_a_trigger_that_inserts_skips_trips_only_for_keys_that_are_free(
     assert db.sql("SELECT count(*), count(*) FILTER (WHERE tenant = -1) FROM log").fetchone() == (1000, 1000 // step)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
 def test_a_key_that_was_free_without_a_trip_is_validated(db: phantomdb.Database, isolation: str) -> None:
     db.sql(LOGGED)

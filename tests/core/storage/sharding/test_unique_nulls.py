@@ -13,6 +13,8 @@ from phantomdb.core.tables.agreement import check_tables
 from phantomdb.testing.local_groups import LocalGroups
 from tests.support.tables.placement import counts, groups_asked, is_sharded
 
+pytestmark = pytest.mark.slow
+
 TABLE = """CREATE TABLE person (tenant int, id int, email text, kind int DEFAULT 1, PRIMARY KEY (tenant, id))
     PARTITION BY HASH (tenant)"""
 FILL = "INSERT INTO person SELECT n % 20, n FROM generate_series(1, 200) n"

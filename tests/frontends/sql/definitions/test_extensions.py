@@ -186,6 +186,7 @@ def test_drop_names_the_users_of_an_extension_and_cascade_drops_them(db: phantom
     ]
 
 
+@pytest.mark.slow
 def test_the_system_tables_list_what_an_extension_brings_in_its_schema(db: phantomdb.Database) -> None:
     query = """SELECT typname, typnamespace::regnamespace::text, format_type(oid, NULL)
         FROM pg_type WHERE typname ~ 'hstore'

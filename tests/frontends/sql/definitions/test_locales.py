@@ -25,6 +25,7 @@ def shop() -> Iterator[ProgramSession]:
         yield session
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("executor", ["row", "vector"])
 def test_texts_without_a_collation_have_the_databases(shop: ProgramSession, executor: str) -> None:
     shop.sql(f"SET phantomdb.executor = {executor}")

@@ -753,6 +753,7 @@ def test_catalog_objects_are_decoded_as_they_were_encoded(sql: Sql) -> None:
 # -------------------------------------------------------------------- with rows
 
 
+@pytest.mark.slow
 def test_ddl_fills_copies_truncates_and_checks_the_stored_rows() -> None:
     from tests.support.sql.database import sql_database
 

@@ -41,6 +41,7 @@ def test_others_keep_the_array_as_it_was(db: phantomdb.Database, change: str) ->
     assert given == [1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("type_", "body", "text"),
     [

@@ -99,6 +99,7 @@ def test_trees_of_sql_have_the_declared_types() -> None:
     assert not set(SQL.mismatches(trees(), "list[Node]"))
 
 
+@pytest.mark.slow
 def test_trees_of_plpgsql_have_the_declared_types() -> None:
     parsed = list(bodies())
     assert not set(PLPGSQL.mismatches(parsed, "list[list[Node]]"))

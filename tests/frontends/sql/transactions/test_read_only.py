@@ -69,6 +69,7 @@ def test_a_python_function_may_not_change_temporary_rows(db, session):
         session.sql("SELECT clear()")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("text", ["INSERT INTO kept VALUES (1)", "TRUNCATE kept", "COPY kept FROM '{}'"])
 @pytest.mark.parametrize("limit", ["SET TRANSACTION READ ONLY", "SET ROLE reader", "SET ROLE guest"])
 def test_a_refused_change_fails_the_transaction(db, tmp_path, limit, text):

@@ -26,6 +26,7 @@ def kept(sql: SqlSession) -> list[int]:
     return [a for (a,) in sql.execute("SELECT a FROM t ORDER BY a").fetchall()]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "sqlstate", "expected"),
     [
