@@ -7,6 +7,8 @@ import sys
 import tomllib
 from pathlib import Path
 
+import pytest
+
 from tests.support.paths import ROOT, environment
 from tests.support.waiting import PATIENCE_S
 
