@@ -46,7 +46,8 @@ def export(result: RowStream, path: str, form: FileFormat, report: Report | None
 @contextmanager
 def appearing(path: str) -> Iterator[IO[bytes]]:
     """A file to write to. An existing file is replaced only when the new one is complete. May raise StorageError."""
-    if os.path.exists(path) and (not os.path.isfile(path) or os.path.abspath(path).startswith("/dev/")):
+    is_stream = os.path.dirname(os.path.abspath(path)) in ("/dev", "/dev/fd")  # /dev/shm has ordinary files
+    if os.path.exists(path) and (is_stream or not os.path.isfile(path)):
         with opened(path, "wb") as file:  # a pipe, a device, standard output
             yield file
         return
