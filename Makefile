@@ -2,7 +2,7 @@
 #
 #   make demo       build, then the main job on real data (flights of New York, 2013), with a report
 #   make serve      a server with that data and the world's cities, until Ctrl-C
-#   make cluster    five servers with the flights spread over them; one is killed in the middle of transfers
+#   make cluster    five servers with the flights sharded over them; one is killed in the middle of transfers
 #   make test       the fast tests: every subsystem, a real server and three real nodes
 #   make test-slow  the other tests of every commit: clusters, crashes, other people's clients, PostgreSQL's suites
 #   make soak       the long tests and all variants, for hours; MINUTES=n runs what has waited longest, and resumes

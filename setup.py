@@ -1,5 +1,9 @@
 """Builds the extensions: the .pyx files of the folders named _ext. All else about the package is in pyproject.toml.
 
+An extension is compiled into build/release/extensions, and copied from there into a wheel or beside its source, so that
+one compilation serves both. Contents decide whether it is up to date, not times: pip installs a new copy of Cython for
+each build, and a file that a power loss cut short has the time of a whole one.
+
 Environment, all optional:
   PHANTOMDB_DEBUG=1           the invariants build: bounds checks, assertions, object counts, symbols. It goes to
                               build/debug/lib (a whole package; put it on PYTHONPATH), never in place.
@@ -10,17 +14,22 @@ Environment, all optional:
 from __future__ import annotations
 
 import contextlib
+import functools
 import gc
+import hashlib
+import multiprocessing
 import os
-import struct
+import shutil
 import subprocess
 import sys
 import tempfile
-import time
+from collections.abc import Iterator
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
 
+import Cython
 from Cython.Build import cythonize
+from Cython.Build.Dependencies import create_dependency_tree
 from Cython.Compiler.Errors import CompileError
 from setuptools import Extension, setup
 from setuptools.command.build_ext import build_ext
@@ -29,16 +38,15 @@ from setuptools.command.build_py import build_py
 # Through the links, as Python sees them.
 PACKAGES = "core", "cluster", "protocol", "frontends/postgres", "frontends/sql"
 SOURCES = tuple(Path("phantomdb", package, "_ext") for package in PACKAGES)
-PROBES = "phantomdb.core._ext.storage.probes."  # for tests: built in place and in the checked builds only
+PROBES = "phantomdb.core._ext.storage.probes."  # for tests: left out of wheels
 SHARED = "phantomdb._cython"  # Cython's support code, once for all extensions
 JOBS = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 SANITIZER = os.environ.get("PHANTOMDB_SANITIZE", "")
 CHECKED = bool(SANITIZER) or os.environ.get("PHANTOMDB_DEBUG") == "1"
 STRICT = os.environ.get("PHANTOMDB_STRICT") == "1"
-# What Cython made for one clone serves the others, too; only Cython itself complains.
-IS_CACHED = bool(os.environ.get("CYTHON_CACHE_DIR")) and not STRICT
 FLAVOUR = SANITIZER or ("debug" if CHECKED else "release")
 BUILD = Path("build") / FLAVOUR
+GENERATED, COMPILED = BUILD / "cython", BUILD / "extensions"
 
 # The one place for directives; no source file sets its own.
 DIRECTIVES = {
@@ -48,6 +56,7 @@ DIRECTIVES = {
     "cdivision": True,
     "initializedcheck": CHECKED,
     "embedsignature": True,
+    "emit_code_comments": CHECKED,
     "auto_pickle": False,  # much code for each class; one that is copied asks for it
 }
 # What the generated code cannot avoid is silenced; everything else that -Wall finds is ours to mend.
@@ -66,59 +75,23 @@ if CHECKED:
 else:
     # What runs once, at import, is long and not worth optimizing. Clang does not know the attribute.
     COMPILE += [
-        "-O2",
+        "-O1",
         "-g0",
         *(["-fno-plt"] if sys.platform == "linux" else []),
         "-DCYTHON_COMPRESS_STRINGS=0",
         '-DCYTHON_SMALL_CODE=__attribute__((cold, optimize("O0")))',
         "-Wno-unknown-attributes",
     ]
-# Loops over bytes gain from -O3. The other extensions mostly call Python, and would only take longer to compile.
-# Less than this costs speed: with -O2 for these and less inlining, a statement takes 4 to 6 % more instructions.
+# Only the loops of search gain from -O3. The rest waits for memory or calls Python: at -O2 it takes nearly twice as
+# long to compile, and runs about 2 % faster.
 SEARCH = "phantomdb.core._ext.search."
-PLAIN_C = "phantomdb.core._ext.storage.", "phantomdb.core._ext.values.", SEARCH
+KERNELS = SEARCH + "vector_", SEARCH + "bm25", SEARCH + "postings"
 SAME_FLOATS = ["-ffp-contract=off", "-fno-math-errno"]  # every processor gives the same bytes: see distances.h
 LINK = ["-pthread"]
-LAST_LINE = b"#endif /* Py_PYTHON_H */\n"  # of the C that Cython generates
-HEAD_BYTES, MACH_O_SEGMENT = 1 << 16, 0x19
 if SANITIZER:
     COMPILE += [f"-fsanitize={SANITIZER}", "-fno-omit-frame-pointer"]
     LINK += [f"-fsanitize={SANITIZER}"]
-if STRICT:
-    COMPILE += ["-Werror"]
-gc.set_threshold(1_000_000)  # else Cython spends a quarter of its time in collections
-
-
-def stated_size(head: bytes) -> int:
-    """How long a shared library is at least, by its first bytes. Raises ValueError or struct.error if it is none."""
-    if head.startswith(b"\x7fELF"):  # the table of sections comes last
-        (sections_at,), (size, count) = struct.unpack_from("=Q", head, 40), struct.unpack_from("=HH", head, 58)
-        return int(sections_at + size * count)
-    if head.startswith(b"\xcf\xfa\xed\xfe"):  # Mach-O: commands, some of which name segments of the file
-        position, end = 32, 0
-        for _ in range(struct.unpack_from("<I", head, 16)[0]):
-            command, size = struct.unpack_from("<II", head, position)
-            if command == MACH_O_SEGMENT:
-                end = max(end, sum(struct.unpack_from("<QQ", head, position + 40)))
-            position += size
-        return end
-    if head.startswith(b"\xca\xfe\xba\xbe"):  # Mach-O for several processors: where each part lies
-        (count,) = struct.unpack_from(">I", head, 4)
-        return int(max(sum(struct.unpack_from(">II", head, 16 + 20 * part)) for part in range(count)))
-    raise ValueError("no shared library")
-
-
-def is_whole(path: Path) -> bool:
-    """Whether generated C or an extension has its end. What a killed build or a power loss cut short has the time of
-    one that is up to date."""
-    with path.open("rb") as file:
-        if path.suffix == ".c":
-            file.seek(max(0, path.stat().st_size - len(LAST_LINE)))
-            return file.read() == LAST_LINE
-        try:
-            return path.stat().st_size >= stated_size(file.read(HEAD_BYTES))
-        except (ValueError, struct.error):
-            return False
+COLLECT_AFTER = 1_000_000  # objects; with Python's default, Cython spends a quarter of its time collecting garbage
 
 
 def sources(pattern: str) -> list[Path]:
@@ -137,7 +110,7 @@ def extensions() -> list[Extension]:
             depends=sorted(map(str, used)),
             include_dirs=sorted({str(header.parent) for header in used}),
             extra_compile_args=COMPILE
-            + (["-O3"] if name.startswith(PLAIN_C) and not CHECKED else [])
+            + (["-O3"] if name.startswith(KERNELS) and not CHECKED else [])
             + (SAME_FLOATS if name.startswith(SEARCH) else []),
             extra_link_args=LINK,
             libraries=["pthread", "dl"],
@@ -147,104 +120,158 @@ def extensions() -> list[Extension]:
     ]
 
 
+@contextlib.contextmanager
+def captured_stderr() -> Iterator[list[str]]:
+    """Holds back what this process and its children write to stderr. At the end it is printed, and is in the list."""
+    lines: list[str] = []
+    saved = os.dup(2)
+    with tempfile.TemporaryFile("w+", errors="replace") as file:
+        os.dup2(file.fileno(), 2)
+        try:
+            yield lines
+        finally:
+            sys.stderr.flush()
+            os.dup2(saved, 2)
+            os.close(saved)
+            file.seek(0)
+            lines += file
+            sys.stderr.writelines(lines)
+
+
+class Progress:
+    """One line. A terminal gets it anew at each step; in a log it grows at each tenth."""
+
+    def __init__(self, title: str, total: int) -> None:
+        self.title, self.total, self.done = title, total, 0
+        print(title, end="", flush=True)
+
+    def advance(self, steps: int) -> None:
+        before, now = 100 * self.done // self.total, 100 * (self.done + steps) // self.total
+        self.done += steps
+        if sys.stdout.isatty():
+            print(f"\r{self.title} {now}%", end="", flush=True)
+        elif now // 10 > before // 10:
+            print(f" {now}%", end="", flush=True)
+
+    def close(self) -> None:
+        print(flush=True)
+
+
+class Stamp:
+    """A file beside a compiled extension, with one hash of the extension and of all that it was made of."""
+
+    def __init__(self, output: Path, inputs: list[Path], options: str) -> None:
+        self.output, self.inputs = output, inputs
+        self._path = output.with_suffix(".stamp")
+        self._made_of = hashlib.sha256(b"\0".join([options.encode(), *map(Path.read_bytes, inputs)])).digest()
+
+    def is_current(self) -> bool:
+        return self._path.exists() and self.output.exists() and self._path.read_bytes() == self._hash()
+
+    def write(self) -> None:
+        self._path.write_bytes(self._hash())
+
+    def _hash(self) -> bytes:
+        return hashlib.sha256(self._made_of + self.output.read_bytes()).digest()
+
+
 class BuildExtensions(build_ext):
-    """Cython, then C, both in parallel; generated C stays below build/."""
+    """Translates what is out of date to C, compiles it, and copies all extensions to where the caller wants them."""
 
-    parallel: int | bool | None
+    build_lib: str
     extensions: list[Extension]
-    done_count = 0
-
-    def finalize_options(self) -> None:
-        super().finalize_options()
-        if not self.parallel:
-            self.parallel = JOBS
-        if CHECKED and self.inplace:
-            raise SystemExit(f"a {FLAVOUR} build never goes in place; run: python setup.py build")
 
     def run(self) -> None:
-        if self.inplace or self.editable_mode:
-            # One place for both, so that `pip install -e` after `build_ext --inplace` compiles nothing again.
-            self.build_lib, self.build_temp = str(BUILD / "inplace"), str(BUILD / "temp")
-        elif not CHECKED:
-            self.extensions = [extension for extension in self.extensions if not extension.name.startswith(PROBES)]
+        if CHECKED and self.inplace:
+            raise SystemExit(f"a {FLAVOUR} build never goes in place; run: python setup.py build")
         self._remove_leftovers()
-        started = time.time()
-        if not any(BUILD.rglob("*.c")):
-            print(f"   translating {len(self.extensions)} extensions to C, {JOBS} at a time", flush=True)
-        complaints = self._cythonize()
-        try:
-            if complaints and STRICT:
-                raise SystemExit("Cython complains, and in a strict build that is an error:\n" + "\n".join(complaints))
-            super().run()
-        finally:
-            # Complaints come only with a compilation: forget what this run generated, so that they come again.
-            for extension in self.extensions if complaints else []:
-                generated = Path(extension.sources[0])
-                if generated.stat().st_mtime >= started:
-                    generated.unlink()
+        # Looking for warnings takes time, and pip does not show them.
+        self._warnings = ["-Werror"] if STRICT else [] if self.inplace or CHECKED else ["-w"]
+        target, self.build_lib = self.build_lib, str(COMPILED)
+        super().run()
+        self.build_lib = target
+        if not self.inplace:
+            self.extensions = [each for each in self.extensions if CHECKED or not each.name.startswith(PROBES)]
+            self._copy_to(Path(target))
+
+    def copy_extensions_to_source(self) -> None:
+        self._copy_to(Path())
+
+    def _copy_to(self, folder: Path) -> None:
+        for extension in self.extensions:
+            name = self.get_ext_filename(extension.name)
+            compiled, copy = COMPILED / name, folder / name
+            if not copy.exists() or copy.read_bytes() != compiled.read_bytes():
+                copy.parent.mkdir(parents=True, exist_ok=True)
+                copy.unlink(missing_ok=True)  # a running program keeps the file that it has loaded
+                shutil.copy(compiled, copy)
 
     def _remove_leftovers(self) -> None:
-        """Removes files that were cut short, and extensions whose source has moved: they could still be imported."""
-        names = tuple(extension.name for extension in extensions())
+        """Removes what was made of sources that have moved or gone: it could still be imported."""
+        names = tuple(extension.name for extension in self.extensions)
         for path in (*BUILD.rglob("*.c"), *BUILD.rglob("*.so"), *sources("*.so"), *Path("phantomdb").glob("*.so")):
-            module = ".".join((*path.parent.parts, path.name.partition(".")[0]))
-            if not (module.endswith(names) and is_whole(path)):
+            if not ".".join((*path.parent.parts, path.name.partition(".")[0])).endswith(names):
                 path.unlink()
 
     def build_extensions(self) -> None:
-        link = self.compiler.link_shared_object
+        stamps = {extension.name: self._stamp(extension) for extension in self.extensions}
+        if not self.force and all(stamp.is_current() for stamp in stamps.values()):
+            return
+        # Any version of Cython will do, but only one: the extensions share its support code.
+        made_by = COMPILED / f"cython-{Cython.__version__}"
+        if self.force or not made_by.exists():
+            shutil.rmtree(COMPILED, ignore_errors=True)
+            COMPILED.mkdir(parents=True)
+            made_by.touch()
+        stale = [extension for extension in self.extensions if not stamps[extension.name].is_current()]
+        jobs = min(self.parallel or JOBS, len(stale))
+        title = f"   compiling {len(stale)} of {len(self.extensions)} extensions, {jobs} at a time:"
+        with contextlib.closing(Progress(title, 3 * len(stale))) as progress:  # C takes twice as long as Cython
+            complaints = self._translate(stale, jobs, progress)
+            if complaints and STRICT:
+                raise SystemExit("Cython complains, and in a strict build that is an error: see above")
+            with ThreadPoolExecutor(jobs) as pool:
+                for stamp in pool.map(self._compile, stale, [stamps[extension.name] for extension in stale]):
+                    # Without a stamp a complaint comes again, so that a strict build sees it.
+                    if not any(f"{path.name}:" in complaints for path in stamp.inputs):
+                        stamp.write()
+                    progress.advance(2)
 
-        def link_beside(objects: list[str], output: str, **options: Any) -> None:
-            """A linker that is killed leaves a file that may have its full length."""
-            unfinished = Path(f"{output}.unfinished")
-            unfinished.unlink(missing_ok=True)
-            link(objects, str(unfinished), **options)
-            unfinished.replace(output)
+    def _stamp(self, extension: Extension) -> Stamp:
+        tree = create_dependency_tree(quiet=True)
+        used = {*extension.depends, *(path for source in extension.sources for path in tree.all_dependencies(source))}
+        own = {path for name in used if (path := Path(os.path.relpath(name))).parts[0] == "phantomdb"}
+        options = DIRECTIVES, self.compiler.compiler_so, self.compiler.linker_so, extension.extra_compile_args, LINK
+        return Stamp(COMPILED / self.get_ext_filename(extension.name), sorted(own), repr(options))
 
-        self.compiler.link_shared_object = link_beside
-        super().build_extensions()
-
-    def build_extension(self, ext: Extension) -> None:
-        output = Path(self.get_ext_fullpath(ext.name))
-        before = output.stat().st_mtime_ns if output.exists() else 0
-        super().build_extension(ext)
-        self.done_count += 1
-        if output.stat().st_mtime_ns != before:
-            print(f"   compiled {ext.name} ({self.done_count} of {len(self.extensions)})", flush=True)
-
-    def _cythonize(self) -> list[str]:
-        """Put the generated C in place of each .pyx; return Cython's warnings and performance hints."""
-        # Cython's workers write to the process's own stderr: catch it below Python.
-        sys.stderr.flush()
-        saved = os.dup(2)
-        with tempfile.TemporaryFile() as captured:
-            os.dup2(captured.fileno(), 2)
+    def _translate(self, stale: list[Extension], jobs: int, progress: Progress) -> str:
+        """Puts the generated C in place of each .pyx. Returns Cython's warnings and performance hints."""
+        for extension in stale:  # Cython keeps a C file that it does not recognize, and copies headers by their times
+            for name in (extension.name.replace(".", "/") + ".c", *extension.depends):
+                (GENERATED / name).unlink(missing_ok=True)
+        translate = functools.partial(
+            cythonize,
+            build_dir=str(GENERATED),
+            compiler_directives=DIRECTIVES,
+            force=True,
+            quiet=True,
+            shared_utility_qualified_name=SHARED,
+        )
+        start = multiprocessing.get_context("spawn")
+        with captured_stderr() as output, ProcessPoolExecutor(jobs, start, gc.set_threshold, (COLLECT_AFTER,)) as pool:
             try:
-                # Two lines a module say less than build_extension's one.
-                with open(os.devnull, "w") as nowhere, contextlib.redirect_stdout(nowhere):
-                    generated = cythonize(
-                        self.extensions,
-                        nthreads=JOBS,
-                        build_dir=str(BUILD / "cython"),
-                        compiler_directives=DIRECTIVES,
-                        force=self.force,
-                        cache=IS_CACHED,
-                        shared_utility_qualified_name=SHARED,
-                    )
+                for extension, (translated,) in zip(stale, pool.map(translate, stale), strict=True):
+                    extension.sources = translated.sources
+                    progress.advance(1)
             except CompileError as error:
                 raise SystemExit(f"{error}: see above") from None
-            finally:
-                sys.stderr.flush()
-                os.dup2(saved, 2)
-                os.close(saved)
-                captured.seek(0)
-                output = captured.read().decode("utf-8", "replace")
-                sys.stderr.write(output)
-        by_name = {extension.name: extension for extension in generated}
-        for extension in self.extensions:
-            extension.sources = by_name[extension.name].sources
-            extension.depends = by_name[extension.name].depends
-        return [line for line in output.splitlines() if "performance hint:" in line or line.startswith("warning:")]
+        return "".join(line for line in output if "performance hint:" in line or line.startswith("warning:"))
+
+    def _compile(self, extension: Extension, stamp: Stamp) -> Stamp:
+        stamp.output.unlink(missing_ok=True)  # else setuptools would go by its time
+        extension.extra_compile_args += self._warnings
+        self.build_extension(extension)
+        return stamp
 
 
 class BuildPython(build_py):

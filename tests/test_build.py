@@ -1,4 +1,4 @@
-"""A build that was killed, or a machine that lost power, leaves files that end early: the next build mends them."""
+"""The build compiles what has changed or was damaged, and nothing else."""
 
 from __future__ import annotations
 
@@ -6,78 +6,95 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
+from tests.support.paths import ROOT
+
 pytestmark = pytest.mark.slow
 
-ROOT = Path(__file__).resolve().parent.parent
+SOURCES = "phantomdb/core/_ext"
+FILES = {
+    "one.pyx": "from phantomdb.core._ext.numbers cimport FIRST, SECOND\n\ndef value():\n    return FIRST + SECOND\n",
+    "numbers.pxd": 'cdef enum:\n    FIRST = 1\n\ncdef extern from "numbers.h":\n    int SECOND\n',
+    "numbers.h": "#define SECOND 10\n",
+}
 
 
-def build(folder: Path) -> None:
-    done = subprocess.run(
-        [sys.executable, "setup.py", "-q", "build_ext", "--inplace"],
-        cwd=folder,
-        check=False,
-        capture_output=True,
-        text=True,
-    )
-    assert done.returncode == 0, done.stdout + done.stderr
+def build(folder: Path, where: str = "--inplace", *, is_strict: bool = False) -> str:
+    """Returns what the build prints. Raises CalledProcessError if it fails."""
+    environment = {**os.environ, "PHANTOMDB_STRICT": str(int(is_strict))}
+    command = [sys.executable, "setup.py", "-q", "build_ext", where]
+    return subprocess.check_output(command, cwd=folder, env=environment, text=True)
+
+
+def value(folder: Path) -> int:
+    program = "import phantomdb.core._ext.one as one; print(one.value())"
+    return int(subprocess.check_output([sys.executable, "-S", "-c", program], cwd=folder, env={}))
 
 
 @pytest.fixture(scope="module")
-def project(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """One small extension, built."""
+def original(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("project")
     shutil.copy(ROOT / "setup.py", folder)
-    extensions = folder / "phantomdb" / "core" / "_ext"
+    extensions = folder / SOURCES
     extensions.mkdir(parents=True)
     for package in (extensions.parents[1], extensions.parent, extensions):
         (package / "__init__.py").touch()
-    (extensions / "one.pyx").write_text("def value():\n    return 1\n")
-    build(folder)
+    for name, text in FILES.items():
+        (extensions / name).write_text(text)
+    (line,) = build(folder).splitlines()
+    assert "compiling 2 of 2" in line and line.endswith("100%")
     return folder
 
 
-def halve(path: Path) -> None:
-    os.truncate(path, path.stat().st_size // 2)
+@pytest.fixture
+def project(original: Path, tmp_path: Path) -> Path:
+    """One small extension and Cython's shared one, built in place."""
+    return shutil.copytree(original, tmp_path / "project")
 
 
-def empty(path: Path) -> None:
-    os.truncate(path, 0)
+def test_one_compilation_serves_the_tree_and_a_wheel(project: Path) -> None:
+    for name in FILES:
+        (project / SOURCES / name).touch()
+    assert build(project, "--build-lib=wheel") == ""
+    assert value(project / "wheel") == 11
 
 
-@pytest.mark.parametrize("spoil", [empty, halve])
 @pytest.mark.parametrize(
-    "patterns",
-    [
-        ("phantomdb/**/one.*.so",),
-        ("build/**/one.*.so",),
-        ("build/**/one.c", "**/one.*.so"),
-        ("build/**/one.o", "**/one.*.so"),
-    ],
-    ids=["in place", "built", "generated", "objects"],
+    "name, old, new, expected", [("one.pyx", "+", "-", -9), ("numbers.pxd", "1", "2", 12), ("numbers.h", "1", "2", 21)]
 )
-def test_a_file_cut_short_is_made_again(
-    project: Path, patterns: tuple[str, ...], spoil: Callable[[Path], None]
-) -> None:
-    found = [path for pattern in patterns for path in project.glob(pattern)]
-    assert len(found) >= len(patterns)
+def test_a_change_is_compiled_whatever_its_time(project: Path, name: str, old: str, new: str, expected: int) -> None:
+    (project / SOURCES / name).write_text(FILES[name].replace(old, new))
+    os.utime(project / SOURCES / name, (1, 1))
+    assert "compiling 1 of 2" in build(project)
+    assert value(project) == expected
+
+
+def test_extensions_of_two_versions_of_cython_are_never_mixed(project: Path) -> None:
+    (version,) = project.glob("build/**/cython-*")
+    version.rename(version.with_name("cython-3.0.0"))
+    assert build(project) == ""
+    (project / SOURCES / "numbers.h").write_text("#define SECOND 0\n")
+    assert "compiling 2 of 2" in build(project)
+
+
+def test_a_strict_build_fails_for_a_warning_that_an_earlier_build_has_seen(project: Path) -> None:
+    (project / SOURCES / "one.pyx").write_text("def value():\n    return 1\n    return 2\n")
+    build(project)
+    with pytest.raises(subprocess.CalledProcessError):
+        build(project, is_strict=True)
+
+
+@pytest.mark.parametrize("pattern", ["phantomdb/**/one.*.so", "build/**/one.*.so", "build/**/one.*"])
+def test_what_a_power_loss_has_damaged_is_made_again(project: Path, pattern: str) -> None:
+    found = list(project.glob(pattern))
+    assert found
     for path in found:
-        spoil(path)
+        path.write_bytes(bytes(path.stat().st_size))
     build(project)
-    program = "import phantomdb.core._ext.one as one; assert one.value() == 1"
-    subprocess.run([sys.executable, "-c", program], cwd=project, env={}, check=True)
-
-
-def test_what_a_killed_linker_left_is_no_extension(project: Path) -> None:
-    (extension,) = project.glob("build/**/one.*.so")
-    extension.with_name(extension.name + ".unfinished").write_bytes(b"\0" * extension.stat().st_size)
-    extension.unlink()
-    build(project)
-    assert extension.read_bytes().startswith(b"\x7fELF")
+    assert value(project) == 11
 
 
 def test_an_extension_whose_source_has_gone_is_removed(project: Path) -> None:

@@ -6,7 +6,6 @@ import re
 import shutil
 import subprocess
 import sys
-import sysconfig
 import tarfile
 import tomllib
 import venv
@@ -37,7 +36,7 @@ HEAVY = [
 ]
 
 LOCK = ROOT / "requirements" / "lock.txt"
-EXTENSIONS, BUILD = ("phantomdb/core/_ext", "phantomdb/protocol/_ext"), "build/release"
+COMPILED = "build/release/extensions"
 STATIC = "phantomdb/server/console/static"  # the console's pages
 
 PUT_AND_GET = """
@@ -128,17 +127,9 @@ def unpacked(sdist: Path, folder: Path) -> Path:
 
 @pytest.fixture(scope="module")
 def wheel(sdist: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Built from the sdist. Its extensions have just been compiled in the tree. When all that a compilation reads is
-    the same there, they are taken as they are, which saves minutes."""
+    """Built from the sdist, with the tree's compiled extensions: the build takes those whose sources are the same."""
     sources = unpacked(sdist, tmp_path_factory.mktemp("sources"))
-    read = [
-        path for folder in EXTENSIONS for path in (ROOT / folder).rglob("*") if path.suffix in {".pyx", ".pxd", ".h"}
-    ]
-    for path in (ROOT / "setup.py", *read):
-        assert (sources / path.relative_to(ROOT)).read_bytes() == path.read_bytes(), path
-    place = f"lib.{sysconfig.get_platform()}-{sys.implementation.cache_tag}"
-    shutil.copytree(ROOT / BUILD / "cython", sources / BUILD / "cython")
-    shutil.copytree(ROOT / BUILD / "inplace", sources / BUILD / place, ignore=shutil.ignore_patterns("probes"))
+    shutil.copytree(ROOT / COMPILED, sources / COMPILED)
     return built(sources, tmp_path_factory.mktemp("wheel"))
 
 
