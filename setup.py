@@ -25,9 +25,9 @@ import sys
 import tempfile
 from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from importlib.metadata import version
 from pathlib import Path
 
-import Cython
 from Cython.Build import cythonize
 from Cython.Build.Dependencies import create_dependency_tree
 from Cython.Compiler.Errors import CompileError
@@ -218,7 +218,7 @@ class BuildExtensions(build_ext):
         if not self.force and all(stamp.is_current() for stamp in stamps.values()):
             return
         # Any version of Cython will do, but only one: the extensions share its support code.
-        made_by = COMPILED / f"cython-{Cython.__version__}"
+        made_by = COMPILED / f"cython-{version('cython')}"
         if self.force or not made_by.exists():
             shutil.rmtree(COMPILED, ignore_errors=True)
             COMPILED.mkdir(parents=True)
