@@ -17,7 +17,6 @@ import contextlib
 import functools
 import gc
 import hashlib
-import multiprocessing
 import os
 import shutil
 import subprocess
@@ -82,8 +81,8 @@ else:
         '-DCYTHON_SMALL_CODE=__attribute__((cold, optimize("O0")))',
         "-Wno-unknown-attributes",
     ]
-# Only the loops of search gain from -O3. The rest waits for memory or calls Python: at -O2 it takes nearly twice as
-# long to compile, and runs about 2 % faster.
+# Only the loops of search gain from -O3. The rest waits for memory or calls Python: at -O2 it takes half as long
+# again to compile, and runs about 2 % faster.
 SEARCH = "phantomdb.core._ext.search."
 KERNELS = SEARCH + "vector_", SEARCH + "bm25", SEARCH + "postings"
 SAME_FLOATS = ["-ffp-contract=off", "-fno-math-errno"]  # every processor gives the same bytes: see distances.h
@@ -158,21 +157,38 @@ class Progress:
 
 
 class Stamp:
-    """A file beside a compiled extension, with one hash of the extension and of all that it was made of."""
+    """A file beside a compiled extension: one hash of it and of all that it was made of, then the names of those files.
+    To find them takes Cython seconds, so only a build that compiles asks it."""
 
-    def __init__(self, output: Path, inputs: list[Path], options: str) -> None:
-        self.output, self.inputs = output, inputs
-        self._path = output.with_suffix(".stamp")
-        self._made_of = hashlib.sha256(b"\0".join([options.encode(), *map(Path.read_bytes, inputs)])).digest()
+    def __init__(self, extension: Extension, output: Path, options: object) -> None:
+        declarations = [str(path) for name in extension.sources if (path := Path(name).with_suffix(".pxd")).exists()]
+        self.output, self.inputs = output, [*extension.sources, *declarations, *extension.depends]
+        self._path, self._options = output.with_suffix(".stamp"), repr((options, self.inputs)).encode()
+        self._contents = b""
 
     def is_current(self) -> bool:
-        return self._path.exists() and self.output.exists() and self._path.read_bytes() == self._hash()
+        try:
+            expected, *names = self._path.read_text("utf-8").splitlines()
+            return expected == self._hash(self._read(names))
+        except (OSError, ValueError):
+            return False
+
+    def read_inputs(self) -> None:
+        """Comes before the compilation, so that an edit in the meantime leaves the extension out of date."""
+        tree = create_dependency_tree(quiet=True)
+        used = {path for name in self.inputs if name.endswith(".pyx") for path in tree.all_dependencies(name)}
+        own = [name for name in map(os.path.relpath, used) if name.startswith("phantomdb/")]
+        self.inputs = sorted({*self.inputs, *own})
+        self._contents = self._read(self.inputs)
 
     def write(self) -> None:
-        self._path.write_bytes(self._hash())
+        self._path.write_text("\n".join([self._hash(self._contents), *self.inputs]), "utf-8")
 
-    def _hash(self) -> bytes:
-        return hashlib.sha256(self._made_of + self.output.read_bytes()).digest()
+    def _read(self, names: list[str]) -> bytes:
+        return b"\0".join([self._options, *(Path(name).read_bytes() for name in names)])
+
+    def _hash(self, contents: bytes) -> str:
+        return hashlib.sha256(contents + self.output.read_bytes()).hexdigest()
 
 
 class BuildExtensions(build_ext):
@@ -227,22 +243,21 @@ class BuildExtensions(build_ext):
         jobs = min(self.parallel or JOBS, len(stale))
         title = f"   compiling {len(stale)} of {len(self.extensions)} extensions, {jobs} at a time:"
         with contextlib.closing(Progress(title, 3 * len(stale))) as progress:  # C takes twice as long as Cython
+            for extension in stale:
+                stamps[extension.name].read_inputs()
             complaints = self._translate(stale, jobs, progress)
             if complaints and STRICT:
                 raise SystemExit("Cython complains, and in a strict build that is an error: see above")
             with ThreadPoolExecutor(jobs) as pool:
                 for stamp in pool.map(self._compile, stale, [stamps[extension.name] for extension in stale]):
                     # Without a stamp a complaint comes again, so that a strict build sees it.
-                    if not any(f"{path.name}:" in complaints for path in stamp.inputs):
+                    if not any(f"{Path(name).name}:" in complaints for name in stamp.inputs):
                         stamp.write()
                     progress.advance(2)
 
     def _stamp(self, extension: Extension) -> Stamp:
-        tree = create_dependency_tree(quiet=True)
-        used = {*extension.depends, *(path for source in extension.sources for path in tree.all_dependencies(source))}
-        own = {path for name in used if (path := Path(os.path.relpath(name))).parts[0] == "phantomdb"}
         options = DIRECTIVES, self.compiler.compiler_so, self.compiler.linker_so, extension.extra_compile_args, LINK
-        return Stamp(COMPILED / self.get_ext_filename(extension.name), sorted(own), repr(options))
+        return Stamp(extension, COMPILED / self.get_ext_filename(extension.name), options)
 
     def _translate(self, stale: list[Extension], jobs: int, progress: Progress) -> str:
         """Puts the generated C in place of each .pyx. Returns Cython's warnings and performance hints."""
@@ -257,8 +272,8 @@ class BuildExtensions(build_ext):
             quiet=True,
             shared_utility_qualified_name=SHARED,
         )
-        start = multiprocessing.get_context("spawn")
-        with captured_stderr() as output, ProcessPoolExecutor(jobs, start, gc.set_threshold, (COLLECT_AFTER,)) as pool:
+        pool = ProcessPoolExecutor(jobs, initializer=gc.set_threshold, initargs=(COLLECT_AFTER,))
+        with captured_stderr() as output, pool:
             try:
                 for extension, (translated,) in zip(stale, pool.map(translate, stale), strict=True):
                     extension.sources = translated.sources
