@@ -7,6 +7,7 @@ import os
 import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack
+from datetime import datetime
 from pathlib import Path
 
 import psycopg
@@ -228,3 +229,24 @@ def test_outdated_indexes_are_built_again_after_finalize(tmp_path: Path, stack: 
         eventually(lambda: all("Access: index" in plan_of(db, query) for query in queries))
         assert {query: column(db, query) for query in queries} == queries
         assert column(db, "SELECT count(*) FROM host") == [253]
+
+
+def test_an_index_over_the_text_of_a_time_stays_right_in_a_rolling_upgrade(tmp_path: Path, stack: ExitStack) -> None:
+    """0.3.0 has stored the text with JSON's quotes."""
+    servers, url = three_nodes(built("8c120bf"), tmp_path, stack)
+    with phantomdb.connect(url) as db:
+        db.sql("CREATE TABLE event (_id integer PRIMARY KEY, o jsonb)")
+        db.collection("event").insert_many([{"_id": n, "o": {"at": datetime(1800 + n, 1, 1)}} for n in range(200)])
+        db.sql("CREATE INDEX by_time ON event ((o ->> 'at'))")
+    query = "SELECT _id FROM event WHERE o ->> 'at' BETWEEN '1999' AND '2100' ORDER BY o ->> 'at'"
+    for number, server in servers.items():
+        assert server.stop() == 0
+        server.start()
+        eventually(lambda server=server: status(server)["survives"] == 1)
+        with phantomdb.connect(url) as db:
+            db.collection("event").update_one({"_id": number}, {"$set": {"o.at": datetime(2000 + number, 1, 1)}})
+    with phantomdb.connect(url) as db:
+        assert column(db, query) == [199, 1, 2, 3]
+        eventually(lambda: ask(nodes_at(url), "finalize") == members.FORMAT)
+        eventually(lambda: "Access: index" in plan_of(db, query))
+        assert column(db, query) == [199, 1, 2, 3]
