@@ -318,6 +318,7 @@ class FinishedCursor(Cursor):
 
     count = 0
     is_in_loop = False
+    opened_as = None
 
     def __init__(self, description: Description) -> None:
         self.names, self.types = description.columns or ((), ())
