@@ -89,6 +89,7 @@ class Operation(StrEnum):
     HAS_ANY_ELEMENT = auto()
     MATCHES_FILTER = auto()
     READINGS = auto()  # the values of any type that equal one of its arguments
+    QUANTIFIED_READINGS = auto()  # ANY or ALL beside a field, which reads each text of its array so
     PROMOTE = auto()  # a value of any type, in the type in which it is compared
     WRITE_JSON = auto()  # it writes each argument once, into a json text; also as an aggregate
 

@@ -29,7 +29,6 @@ from phantomdb.core.values.coercion import compared_type
 
 T = TypeVar("T")
 _ORDERS = ("<", "<=", ">", ">=")
-_QUANTIFIED = {f"dynamic {symbol} {word}" for symbol in (*_ORDERS, "=", "<>") for word in ("any", "all")}
 _MEMBERSHIPS = {Operation.EQUAL: "= any", Operation.IN: "= any", Operation.NOT_EQUAL: "<> all"}
 _EQUALITIES = (*_MEMBERSHIPS, Operation.DISTINCT, Operation.NOT_DISTINCT)
 _MAY_BE_DATETIME = (Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.ANY)
@@ -46,9 +45,11 @@ def in_utc(definition: T) -> T:
     could otherwise move a bound in time by SET TimeZone or DateStyle."""
 
     def fixed(part: plan.Part) -> plan.Part:
-        if isinstance(part, plan.Call) and part.operation is Operation.READINGS:
+        if not isinstance(part, plan.Call):
+            return part
+        if part.operation is Operation.READINGS:
             return plan.Call(part.type, "dynamic readings in UTC", part.arguments)
-        if isinstance(part, plan.Call) and part.name in _QUANTIFIED and part.arguments[1].type.element == TEXT:
+        if part.operation is Operation.QUANTIFIED_READINGS and part.arguments[1].type.element == TEXT:
             return plan.Call(part.type, f"{part.name} in UTC", part.arguments)
         return part
 

@@ -348,7 +348,8 @@ for _name, _test in _TESTS.items():
     for _word in ("any", "all"):
         _shown = f"({{0}} {_symbol} {_word.upper()} ({{1}}))"
         _make = partial(_quantified, _test, _word == "any")
-        _define_comparison(f"{_name} {_word}", BOOL, partial(_make, _readings), _shown)
+        _operation = Operation.QUANTIFIED_READINGS if _mode == "dynamic" else Operation.OTHER
+        _define_comparison(f"{_name} {_word}", BOOL, partial(_make, _readings), _shown, operation=_operation)
         if _mode == "dynamic":
             _define_comparison(f"{_name} {_word} in UTC", BOOL, partial(_make, _readings_in_utc), _shown)
 

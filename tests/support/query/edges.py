@@ -137,7 +137,7 @@ def signatures() -> dict[str, list[Signature]]:
     for overload in registry.all_overloads():
         if overload.volatility is not Volatility.VOLATILE and overload.name not in (*_OF_PLANS, _OF_SETTINGS):
             for types in _argument_types(overload):
-                if "cstring[]" not in types:  # which no column can hold
+                if {"cstring[]", "any[]"}.isdisjoint(types):  # which no column of a table can hold
                     found.setdefault(overload.name, []).append(Signature(overload.name, overload.kind, types))
     return {name: list(dict.fromkeys(choices)) for name, choices in found.items()}
 
