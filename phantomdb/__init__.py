@@ -149,15 +149,25 @@ def __dir__() -> list[str]:
     return sorted({*globals(), *_MODULES})
 
 
-class _OldModuleFinder:
-    """Finds the modules of earlier releases. It stands last among the finders, so only a failed import reaches it."""
+class _LastFinder:
+    """Finds the modules of earlier releases, and tells why an extension is missing. It stands last among the finders,
+    so only a failed import reaches it."""
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
-        if not name.startswith(("phantomdb.core.", "phantomdb.plugin.")):
+        if not name.startswith("phantomdb."):
             return None
+        from pathlib import Path
+
         from phantomdb import old_names
 
+        root = Path(__file__).parent.parent
+        if root.joinpath(*name.split(".")).with_suffix(".pyx").exists():
+            raise ModuleNotFoundError(
+                f"{name} is not compiled in the source folder {root}, which Python prefers to an installed PhantomDB: "
+                "start your program in another folder, or run `make build` in this one",
+                name=name,
+            )
         return old_names.find_spec(name)
 
 
-sys.meta_path.append(_OldModuleFinder())
+sys.meta_path.append(_LastFinder())

@@ -131,6 +131,12 @@ class StoreFiles:
                     "with `phantomdb import FOLDER FILE`",
                     path=self.directory,
                 ) from None
+            except FileMissing as error:
+                raise FileMissing(
+                    f"the folder {os.path.dirname(self.directory)} does not exist; create it first",
+                    path=self.directory,
+                    errno=error.errno,
+                ) from None
             self.file_system.sync_dir(os.path.dirname(self.directory))  # the folder's own name must be durable, too
         self._lock_file = self.file_system.lock(os.path.join(self.directory, LOCK))
         try:

@@ -40,6 +40,8 @@ def mistaken(text: str) -> str | None:
     """The error message for a target that is probably not meant as a folder, or None."""
     if text.startswith(MEMORY):
         return f"{text} is for one process, by phantomdb.open(); a shared database needs a folder or a server"
+    if text.startswith("~/") and not os.path.exists("~"):
+        return f'"{text}": only a shell expands ~; use os.path.expanduser()'
     if HOST.fullmatch(text):
         return (
             f"{text} is a host, and a folder or phantomdb://{text} is expected; ./{text} would be a folder of this name"

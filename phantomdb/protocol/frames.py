@@ -31,6 +31,8 @@ def is_greeting(data: bytes) -> bool:
 
 def mechanism_of(data: bytes) -> bytes:
     """The mechanism in a greeting. Raises CorruptionError if it is not a greeting, or from an older protocol."""
+    if data.startswith(b"HTTP/"):
+        raise CorruptionError("this is a port of HTTP; clients need the one that `phantomdb serve --node-port` opens")
     if len(data) != GREETING_BYTES or data[0] != 0xFF or data[9] != 0x7F or data[10] < 3:
         raise CorruptionError("the other side does not speak ZeroMQ's protocol, ZMTP 3")
     return data[12:32].rstrip(b"\0")

@@ -17,6 +17,8 @@ import pytest
 from bson.errors import InvalidDocument
 
 import phantomdb
+from tests.support.cluster.servers import Server
+from tests.support.paths import ROOT
 
 
 class Color(enum.Enum):
@@ -125,12 +127,36 @@ def test_an_unfit_target_of_open_or_connect_gets_a_hint(tmp_path: Path, monkeypa
     for target, words in (("", "a folder is expected"), ("~/shop", "only a shell expands")):
         with pytest.raises(phantomdb.errors.InvalidArgument, match=words):
             phantomdb.open(target)
+    with pytest.raises(phantomdb.errors.InvalidArgument, match="only a shell expands"):
+        phantomdb.connect("~/shop")
+    with pytest.raises(phantomdb.errors.FileMissing, match=r"no/such does not exist; create it"):
+        phantomdb.open("no/such/shop")
     with phantomdb.open("own"), pytest.raises(phantomdb.errors.DatabaseLocked, match="^this program .* has opened"):
         phantomdb.connect("own")
     shutil.rmtree("own")
     with pytest.raises(phantomdb.errors.InvalidArgument, match="^http://a:8642 is for browsers .* phantomdb://a:8643"):
         phantomdb.connect("http://secret@a:8642")
     assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.slow
+def test_a_source_folder_without_its_extensions_says_what_to_do(tmp_path: Path) -> None:
+    shutil.copytree(
+        ROOT / "phantomdb", tmp_path / "phantomdb", ignore=shutil.ignore_patterns("*.so", "static", "*.pyc")
+    )
+    program = [sys.executable, "-c", "import phantomdb; phantomdb.open(':memory:')"]
+    done = subprocess.run(program, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert "start your program in another folder, or run `make build`" in done.stderr.splitlines()[-1]
+
+
+@pytest.mark.slow
+def test_a_client_at_the_port_of_http_is_told_of_the_other_port(tmp_path: Path) -> None:
+    server = Server(tmp_path)
+    try:
+        with pytest.raises(phantomdb.PhantomError, match="port of HTTP; .*--node-port"):
+            phantomdb.connect(server.http.replace("http://", "phantomdb://"))
+    finally:
+        server.kill()
 
 
 def test_opening_a_file_says_that_a_database_is_a_folder(tmp_path: Path) -> None:
