@@ -57,7 +57,7 @@ class Options(Declared):
         1,
         limits.MAX_PARTITIONS,
         "",
-        "trees the keys are spread over by hash; fixed at creation. By default 1 in a new database, and what it was"
+        "trees that share the keys by hash; fixed at creation. By default 1 in a new database, and what it was"
         " made with in an old one",
     )
     memtable_bytes: int = _budget(
