@@ -107,7 +107,10 @@ def _maybe_large(value: plan.Expression) -> Iterator[plan.Expression]:
         for item in value.items:
             yield from _maybe_large(item)
     elif isinstance(value, plan.Cast):
-        yield from (value,) if value.argument.type.innermost == BIGINT else ()
+        # A parameter is an integer while its values are small, and keeps its plan afterwards.
+        source = value.argument.type.innermost
+        if source == BIGINT or (source.kind is Kind.INT and isinstance(value.argument, plan.Parameter)):
+            yield value
     elif isinstance(value, plan.Literal) and _is_large(value.value):
         yield value
 

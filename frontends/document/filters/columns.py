@@ -2,6 +2,7 @@
 
 numeric             19.99 becomes Decimal("19.99"), which as a float it only comes near
 double precision    Decimal("19.99") becomes 19.99
+real                0.1 becomes the nearest float of 32 bits
 char(4)             "ab" becomes "ab  "
 """
 
@@ -16,6 +17,7 @@ from typing import TypeVar
 from bson import Decimal128
 
 from phantomdb.core.values import Kind, Type
+from phantomdb.core.values.numbers import to_real
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.filters.conjuncts import has_operators
 
@@ -70,5 +72,7 @@ def _converted(value: object, type_: Type) -> object:
         return Decimal128(repr(float(value)))
     if type_.kind is Kind.FLOAT and isinstance(value, Decimal | Decimal128):
         number = Decimal(values.number_of(value))
-        return float(number) if number.is_finite() and math.isfinite(number) else value
+        value = float(number) if number.is_finite() and math.isfinite(number) else value
+    if type_.kind is Kind.FLOAT and type_.bits == 32 and isinstance(value, float):
+        return real if math.isfinite(real := to_real(value)) and real else value  # beyond its range, nothing is equal
     return value

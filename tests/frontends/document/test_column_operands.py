@@ -14,8 +14,9 @@ import phantomdb
 def shop() -> Iterator[phantomdb.Database]:
     with phantomdb.open(":memory:") as db:
         db.sql("""
-            CREATE TABLE item (code char(4) PRIMARY KEY, id int, n numeric(8, 2) UNIQUE, f float8, ns numeric[]);
-            INSERT INTO item VALUES ('ab', 1, 19.99, 0.1, '{0.1}'), ('cd', 2, 20.10, 0.2, '{0.2}')""")
+            CREATE TABLE item (
+                code char(4) PRIMARY KEY, id int, n numeric(8, 2) UNIQUE, f float8, ns numeric[], r real);
+            INSERT INTO item VALUES ('ab', 1, 19.99, 0.1, '{0.1}', 0.1), ('cd', 2, 20.10, 0.2, '{0.2}', 0)""")
         yield db
 
 
@@ -28,6 +29,9 @@ def shop() -> Iterator[phantomdb.Database]:
         ({"n": {"$not": {"$in": [19.99]}}}, [2]),
         ({"n": {"$type": 19.0}}, [1, 2]),
         ({"$or": [{"f": Decimal("0.1")}, {"ns": {"$elemMatch": {"$eq": 0.2}}}]}, [1, 2]),
+        ({"r": 0.1}, [1]),
+        ({"r": {"$gt": Decimal("0.1")}}, []),
+        ({"r": {"$lt": 1e-60}}, [2]),
         ({"_id": "ab"}, [1]),
         ({"code": {"$gt": "ab"}}, [2]),
         ({"code": "ab  x"}, []),

@@ -248,6 +248,12 @@ def test_an_index_tells_a_large_integer_from_its_float(db: phantomdb.Database) -
     numbers.insert_many([{"_id": key, "v": v} for key, v in enumerate([2**53, 2**53 + 1, 1.5, float(2**61)])])
     numbers.create_index("v")
     assert db.sql("SELECT _id FROM numbers WHERE v = ?", [2**53 + 1]).fetchall() == [(1,)]
+    for test in ("= ? + 0", "IN (0, ?)", ">= ? AND v < 1e17", "= (?)"):
+        text = f"SELECT _id FROM numbers WHERE v {test}"
+        db.sql(text, [7])  # the plan of a small value
+        assert db.sql(text, [2**53 + 1]).fetchall() == [(1,)], test
+    db.sql("SELECT _id FROM numbers WHERE v = ANY (?)", [[7]])
+    assert db.sql("SELECT _id FROM numbers WHERE v = ANY (?)", [[2**53 + 1]]).fetchall() == [(1,)]
     assert db.sql(f"SELECT _id FROM numbers WHERE v IN (0, {2**53 + 1})").fetchall() == [(1,)]
     assert [one["_id"] for one in numbers.find({"v": 2**61})] == [3]
 
