@@ -64,6 +64,12 @@ class BuiltIn(Piece, frozen=True):
     extension: str = ""
 
 
+class ImpliedOperator(Piece, frozen=True):
+    """The place of an extension's operator that the syntax leaves unnamed, as BETWEEN does. It prints nothing."""
+
+    extension: str
+
+
 class Alias(Piece, frozen=True):
     """The place behind a relation for its alias, and for those of its columns."""
 
@@ -71,9 +77,11 @@ class Alias(Piece, frozen=True):
 
 
 class Qualifier(Piece, frozen=True):
-    """The name of a range, in a whole row or before the path of a document's field."""
+    """The name of a range, in a whole row or before the path of a document's field. `is_bare`: nothing follows, so a
+    column of this name would be found first."""
 
     range: int
+    is_bare: bool = False
 
 
 class ColumnName(Piece, frozen=True):

@@ -190,8 +190,15 @@ class _Printer:
                 return self._alias(piece)
             case r.BuiltIn() if not self.is_written:
                 return self._built_in(piece)
+            case r.Qualifier(is_bare=True) if self._may_be_column(piece.range):
+                return f"COALESCE({self._qualifier(piece.range)}.*)"  # a list would expand a plain `*`
             case r.Qualifier():
                 return self._qualifier(piece.range)
+            case r.ImpliedOperator() if self.style is Style.SHOWN and not self._is_reached(self._home(piece.extension)):
+                context.warn(
+                    f"PostgreSQL will read a comparison of {piece.extension} in this definition as one of text, which "
+                    "heeds case; after a restore there, create the definition again, or write it with =, < and the like"
+                )
             case r.ParameterName() if self.qualifies or "." in piece.written:  # after the name of the routine
                 return f"${piece.number}"
             case r.OutputName() if self.outputs != self.resolved.outputs:
@@ -211,6 +218,11 @@ class _Printer:
         is_hidden = self.qualifies and one.kind == "owner" and not one.has_alias and self.names.count(name) > 1
         path = path_of(self.catalog, self.owner) if is_hidden and self.owner is not None else (name,)
         return ".".join(map(quote_ident, path))
+
+    def _may_be_column(self, index: int) -> bool:
+        """Whether a column may have the name of a range by now. A new name may be that of any subquery's output."""
+        name = self.names[index]
+        return name != self.ranges[index].name or any(name in names.values() for names in self.columns)
 
     def _name(self, piece: r.ColumnName) -> str:
         if isinstance(piece.column, str):
@@ -288,14 +300,21 @@ class _Printer:
         may_be_type = not isinstance(piece, r.RelationName)
         return lookup.is_visible(self.catalog, item.schema, item.name) and not (may_be_type and item.name in RESERVED)
 
+    def _home(self, extension: str) -> str:
+        assert self.owner is not None
+        homes = schemas_of_extensions(self.catalog, self.catalog.schema_by_id(self.owner.schema).database)
+        return homes.get(extension, "pg_catalog")
+
+    def _is_reached(self, schema: str) -> bool:
+        return schema == "pg_catalog" or (self.style is Style.SHOWN and schema in context.current().search_path)
+
     def _built_in(self, piece: r.BuiltIn) -> str:
         from phantomdb.core.catalog.system import lookup
 
-        assert self.owner is not None
-        homes = schemas_of_extensions(self.catalog, self.catalog.schema_by_id(self.owner.schema).database)
-        home, is_shown = homes.get(piece.extension, "pg_catalog"), self.style is Style.SHOWN
-        is_reached = home == "pg_catalog" or (is_shown and home in context.current().search_path)
-        if is_reached and not (is_shown and lookup.schemas_with_function(self.catalog, piece.qualified[-1].strip('"'))):
+        home, name = self._home(piece.extension), piece.qualified[-1].strip('"')
+        if self._is_reached(home) and not (
+            self.style is Style.SHOWN and lookup.schemas_with_function(self.catalog, name)
+        ):
             return piece.plain
         return f"{quote_ident(home)}.".join(piece.qualified)
 

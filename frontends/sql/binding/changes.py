@@ -382,7 +382,12 @@ class ChangeBinder:
     # ---------------------------------------------------------------- ON CONFLICT
 
     def _on_conflict(self, body: pg.OnConflictClause, table: Table, alias: str) -> plan.OnConflict:
-        index = self._arbiter(body["infer"], table) if "infer" in body else None
+        try:
+            index = self._arbiter(body["infer"], table) if "infer" in body else None
+        except (InvalidColumnReference, UndefinedObject):
+            if self.queries.meanings is None:
+                raise
+            index = table.id  # a body is only being resolved, and a dump creates the keys after the functions
         if body["action"] == "ONCONFLICT_NOTHING":
             return plan.OnConflict(index)
         if index is None:

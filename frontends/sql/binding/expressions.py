@@ -405,7 +405,10 @@ class ExpressionBinder(BaseExpressionBinder):
         if (
             "A_ArrayExpr" in argument
             and target.element is not None
-            and (_converts_each(argument, target.innermost) or self._has_only_untyped_parameters(argument))
+            and (
+                _converts_each(argument, target.innermost, is_stored=self.queries.meanings is not None)
+                or self._has_only_untyped_parameters(argument)
+            )
         ):
             value = self._converted_items(argument["A_ArrayExpr"], target.innermost, position)
         elif target.composite is not None and "RowExpr" in argument:
@@ -693,11 +696,14 @@ def _as_deep(element: Type, other: Type) -> Type:
     return element if other.element is None else array(_as_deep(element, other.element))
 
 
-def _converts_each(array_node: pg.Node, element: Type) -> bool:
+def _converts_each(array_node: pg.Node, element: Type, *, is_stored: bool) -> bool:
     """Returns whether a cast of ARRAY[...] converts each item, since the items may have no common type: rows, and
-    quoted literals beside other constants, as in ARRAY[1, 'NaN']::float8[]."""
+    quoted literals beside other constants, as in ARRAY[1, 'NaN']::float8[]. In a definition, which
+    `is_stored`, each quoted literal gets its value now, and not under the settings and labels of each later run."""
     constants = [node["A_Const"] for node in _innermost_items(array_node) if "A_Const" in node]
     are_quoted = {"sval" in constant for constant in constants if "isnull" not in constant}
+    if is_stored and True in are_quoted and (element.names_object or not element.is_text):
+        return True
     return element.composite is not None or len(are_quoted) == 2
 
 

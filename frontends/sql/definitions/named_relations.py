@@ -22,7 +22,7 @@ from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.kinds.dependencies import BY_NAME, mentions
 from phantomdb.core.catalog.objects import CatalogObject, Function, SchemaObject, StoredExpression, View
 from phantomdb.core.catalog.relation_names import named_by, with_constants
-from phantomdb.core.catalog.resolved import ObjectConstant, Piece
+from phantomdb.core.catalog.resolved import Expansion, ObjectConstant, Piece
 from phantomdb.core.catalog.resolved.holders import Holder, holders, with_holders
 from phantomdb.core.catalog.resolved.printer import body_text
 from phantomdb.core.errors.statements import QueryError
@@ -109,7 +109,8 @@ def with_relations_qualified(
         if (completed := with_holders(item, partial(_with_new_relations, after, item, search_path))) is not item:
             item, after = completed, after.with_object(completed)
         pieces = [piece for holder in holders(item) for piece in parts(holder.resolved)]
-        meant = {one.object for one in pieces if isinstance(one, ObjectConstant) and one.written in statement.text}
+        own = [one for one in pieces if isinstance(one, ObjectConstant | Expansion) and one.written in statement.text]
+        meant = {one.object for one in parts(tuple(own)) if isinstance(one, ObjectConstant)}
         if meant:
             found = _constants(after, item, search_path)
             names = {key: _whole_name(after, one) + rest for key, one, rest in found if one.id in meant}

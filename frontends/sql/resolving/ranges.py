@@ -125,10 +125,11 @@ class Ranges:
         if relation is None or is_star or (relation.document is not None and len(path) > 1):
             count = 1 if relation is None else len(path) - 1
             relation = relation or (scope.relation(path[0]) if len(path) > 1 else scope.whole_row(path[0]))
-            self.fixed.update(path[:1] if len(path) == 1 or relation is None else ())
-            if relation is not None:
+            if relation is None:
+                self.fixed.add(path[0])
+            else:
                 span = edits.name(first, count)
-                edits.replace(*span, r.Qualifier(edits.written(*span), self.index_of(relation)))
+                edits.replace(*span, r.Qualifier(edits.written(*span), self.index_of(relation), len(path) == 1))
         elif (column := self.column(scope, relation, path[-1])) is not None:
             span = edits.name(first, len(path))
             edits.replace(*span, replace(column, written=edits.written(*span), is_qualified=len(path) > 1))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from phantomdb.core.catalog import resolved as r
 from phantomdb.core.catalog.dependencies import parts
@@ -12,7 +12,7 @@ from phantomdb.core.catalog.objects import Function, SchemaObject, StoredExpress
 from phantomdb.core.catalog.resolved.printer import Style, path_of, printed
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.functions.registry import overloads
-from phantomdb.core.functions.text.quoting import quote_ident
+from phantomdb.core.functions.text.quoting import quote_ident, quote_literal
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Composite, Kind, Type
 from phantomdb.frontends.sql.binding.datatypes import STANDARD_DOMAINS, is_built_in, name_of_type
@@ -318,25 +318,32 @@ class Resolver:
 
     def _constant(self, body: pg.A_Const) -> None:
         literal = self.meanings.typed.get(self.meanings.values.get(body))
-        if literal is not None and literal.type.names_object:
+        if literal is None:
+            return
+        if literal.type.names_object:
             self._object_constant(body, literal.type.name)
-        elif literal is not None and body["location"] > 0 and _depends_on_session(literal.type):
+        elif (element := literal.type.element) is not None and element.names_object:
+            span, texts = self.edits.name(self.edits.at(body["location"])), cast("list[str | None]", literal.value)
+            items = ["NULL" if text is None else self._named(element.name, text, quote_literal(text)) for text in texts]
+            pieces = "(ARRAY[", *separated([item] for item in items), f"]::{element.name}[])"
+            self.edits.replace(*span, r.Expansion(self.edits.written(*span), pieces))
+        elif body["location"] > 0 and _depends_on_session(literal.type):
             span = self.edits.name(self.edits.at(body["location"]))
             self.edits.replace(*span, r.Constant(self.edits.written(*span), literal))
 
     def _object_constant(self, body: pg.A_Const, kind: str) -> None:
-        names, span = self.names, self.edits.name(self.edits.at(body["location"]))
-        if found := object_named(
-            names.catalog, names.database.id, names.search_path, kind, body["sval"].get("sval", "")
-        ):
+        span = self.edits.name(self.edits.at(body["location"]))
+        if isinstance(piece := self._named(kind, body["sval"].get("sval", ""), self.edits.written(*span)), r.Piece):
+            self.edits.replace(*span, piece)
+
+    def _named(self, kind: str, text: str, written: str) -> str | r.Piece:
+        """Resolves a constant of a type such as regclass. One that names no user's object stays as it is written."""
+        names = self.names
+        if found := object_named(names.catalog, names.database.id, names.search_path, kind, text):
             item, suffix = found
-            self.edits.replace(
-                *span, r.ObjectConstant(self.edits.written(*span), item.id, path_of(names.catalog, item), suffix)
-            )
-        elif kind == "regclass":  # the statement may create it: see with_relations_qualified()
-            self.edits.replace(
-                *span, r.ObjectConstant(self.edits.written(*span), 0, ("", body["sval"].get("sval", "")))
-            )
+            return r.ObjectConstant(written, item.id, path_of(names.catalog, item), suffix)
+        # The statement may create the relation: see with_relations_qualified().
+        return r.ObjectConstant(written, 0, ("", text)) if kind == "regclass" else written
 
     # ---------------------------------------------------------------- functions, operators, types
 
@@ -375,6 +382,8 @@ class Resolver:
         compared = "" if item or extension else self._compared_type(node, path)
         extension = extension or EXTENSION_OF_TYPE.get(compared, "")
         if item is None and not extension:
+            if not is_link and self._implies_citext(node["A_Expr"]):
+                edits.before(first, r.ImpliedOperator("", "citext"))
             return
         word = edits.word(first)
         last = edits.closing(first) if word == "OPERATOR" else first + (word == "NOT")
@@ -427,6 +436,16 @@ class Resolver:
             types[-1] = types[-1] and types[-1].element
         found = {"" if type_ is None or type_.element else type_.name for type_ in types}
         return found.pop() if len(found) == 1 else ""
+
+    def _implies_citext(self, use: pg.A_Expr) -> bool:
+        """Whether it compares values of citext by an operator that has no place for a schema."""
+        sides = [use[side] for side in ("lexpr", "rexpr") if side in use]
+        sides = [one for side in sides for one in (side["List"]["items"] if "List" in side else [side])]
+        fields = [field for side in sides for field in side.get("RowExpr", {}).get("args", ())]
+        if use["kind"] in _WITH_OPERATOR and not _has_escape(use["rexpr"]):
+            sides = []
+        values = [self.meanings.values.get(part(one)[1]) for one in (*sides, *fields)]
+        return any(value is not None and value.type.name == "citext" for value in values)
 
     def _typed(self, body: pg.TypeCast | pg.ColumnDef) -> None:
         names, type_name = self.names, body["typeName"]

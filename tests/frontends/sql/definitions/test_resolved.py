@@ -211,3 +211,79 @@ def test_a_dump_has_the_schema_of_a_comparison_of_citext(test: str) -> None:
         assert test in db.sql("SELECT pg_get_viewdef('v')").scalar()
         dumped = db.sql("SET search_path = ''; SELECT pg_get_viewdef('public.v')").scalar()
         assert "OPERATOR(public." in dumped and db.sql(dumped).scalar() is True
+
+
+@pytest.mark.parametrize(
+    "test", ["BETWEEN 'a' AND 'b'", "IS DISTINCT FROM 'a'", "LIKE 'a' ESCAPE '!'", "IS NULL OR (c, 1) = ('a', 1)"]
+)
+def test_a_dump_warns_of_a_comparison_of_citext_that_cannot_have_a_schema(sql: SqlSession, test: str) -> None:
+    run(sql, f"CREATE EXTENSION citext; CREATE TABLE t (c citext); CREATE VIEW v AS SELECT c {test} FROM t")
+    assert run(sql, "SELECT pg_get_viewdef('v')") and not sql.notices
+    run(sql, "SET search_path = ''; SELECT pg_get_viewdef('public.v')")
+    assert "heeds case" in "".join(sql.notices)
+
+
+@pytest.mark.parametrize(
+    ("change", "table", "name"),
+    [
+        ("ADD doc int DEFAULT 7", "doc", "doc"),
+        ("ADD b int DEFAULT 7; ALTER TABLE doc RENAME b TO doc", "doc", "doc"),
+        ("ADD b int DEFAULT 7; ALTER TABLE doc RENAME TO b", "b", "b"),
+    ],
+)
+def test_a_whole_row_does_not_become_a_column_of_its_name(sql: SqlSession, change: str, table: str, name: str) -> None:
+    run(
+        sql,
+        f"""CREATE TABLE doc (n int CHECK (coalesce((to_jsonb(doc) ->> 'n')::int, 0) < 9)); CREATE ROLE r;
+        INSERT INTO doc VALUES (1), (2); GRANT SELECT ON doc TO r; ALTER TABLE doc ENABLE ROW LEVEL SECURITY;
+        CREATE POLICY p ON doc USING (coalesce(to_jsonb(doc) ->> 'n', '1') = '1');
+        CREATE VIEW v AS SELECT doc, (doc).n, to_jsonb(doc) j FROM doc WHERE n = 1;
+        CREATE FUNCTION f() RETURNS jsonb RETURN (SELECT to_jsonb(doc) FROM doc WHERE n = 1);
+        ALTER TABLE doc {change}""",
+    )
+    shown = run(sql, "SELECT pg_get_viewdef('v')")[0]
+    run(sql, f"CREATE VIEW restored AS {shown}")
+    for query in ("f()", "j FROM v", "to_jsonb(doc) FROM v", "j FROM restored", "to_jsonb(doc) FROM restored"):
+        assert run(sql, f"SELECT {query}") == [{"n": 1, name: 7}]
+    check = run(sql, "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conname LIKE 'doc%check'")[0]
+    run(sql, f"CREATE SCHEMA s; CREATE TABLE s.{table} (n int, {name} int, {check})")
+    for target in (table, f"s.{table}"):
+        with pytest.raises(CheckViolation):
+            run(sql, f"INSERT INTO {target} VALUES (50)")
+    assert run(sql, f"SET ROLE r; SELECT n FROM {table}") == [1]
+
+
+@pytest.mark.parametrize(
+    ("constant", "change", "expected"),
+    [
+        ("ARRAY['b']::e[]", "ALTER TYPE e RENAME VALUE 'b' TO 'c'; ALTER TYPE e ADD VALUE 'b'", "{c}"),
+        ("ARRAY[['b', NULL]]::e[]", "ALTER TYPE e RENAME VALUE 'b' TO 'c'", "{{c,NULL}}"),
+        ("ARRAY['2024-01-01']::timestamptz[]", "RESET TimeZone", '{"2023-12-31 15:00:00+00"}'),
+        ("ARRAY['03/04/2024']::date[]", "RESET DateStyle", "{2024-04-03}"),
+        ("ARRAY['bill']::regclass[]", "SET search_path = west", "{east.bill}"),
+        ("'{bill,NULL}'::regclass[]", "SET search_path = west", "{east.bill,NULL}"),
+        ("'{bill}'::regclass[]", "ALTER TABLE bill RENAME TO paid", "{paid}"),
+    ],
+)
+def test_the_constants_of_an_array_keep_their_meaning(
+    sql: SqlSession, constant: str, change: str, expected: str
+) -> None:
+    run(
+        sql,
+        f"""{TENANTS} SET search_path = east; SET TimeZone = 'Asia/Tokyo'; SET DateStyle = 'ISO, DMY';
+        CREATE TYPE e AS ENUM ('a', 'b'); CREATE VIEW v AS SELECT ({constant})::text;
+        CREATE FUNCTION f() RETURNS text RETURN ({constant})::text; CREATE TABLE t (a text DEFAULT {constant});
+        {change}""",
+    )
+    shown = run(sql, "SELECT pg_get_viewdef('east.v')")[0]
+    for statement in ("TABLE east.v", "SELECT east.f()", "INSERT INTO east.t DEFAULT VALUES RETURNING a", shown):
+        assert run(sql, str(statement)) == [expected], statement
+
+
+@pytest.mark.parametrize("key", ["(id)", "ON CONSTRAINT t_pkey"])
+def test_a_body_is_resolved_before_the_key_of_its_upsert_exists_as_in_a_dump(sql: SqlSession, key: str) -> None:
+    script = f"""SET check_function_bodies = off; CREATE TABLE t (id int);
+        CREATE FUNCTION f() RETURNS void BEGIN ATOMIC INSERT INTO t VALUES (1) ON CONFLICT {key} DO NOTHING; END;
+        ALTER TABLE t ADD PRIMARY KEY (id); ALTER TABLE t RENAME TO old; CREATE TABLE t (id int);
+        SELECT f(), f(); TABLE old"""
+    assert run(sql, script) == [1]
