@@ -15,7 +15,7 @@ from phantomdb.core import context
 from phantomdb.core.functions.properties import Source
 from phantomdb.core.plans import plan
 from phantomdb.core.types.index import NARROW, STORED_NAMES
-from phantomdb.core.values import OID, TEXT, Kind, Type, array, record
+from phantomdb.core.values import OID, TEXT, Kind, Type, Value, array, record
 
 
 class RowBuilder(Protocol):
@@ -72,7 +72,7 @@ def by_oid(expression: plan.Expression, target: Type) -> plan.Expression | None:
     return plan.Call(target, target.name, (expression if expression.type == OID else plan.Cast(OID, expression),))
 
 
-def names_in(literal: plan.Literal, target: Type) -> list[str | None] | None:
+def names_in(literal: plan.Literal, target: Type) -> list[Value] | None:
     """The elements of a constant such as '{item}'::regclass[], which a definition resolves one by one. None: it is no
     such array of one dimension."""
     if target.element is None or not target.element.names_object or str(literal.value).count("{") != 1:
