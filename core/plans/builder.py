@@ -252,7 +252,7 @@ class Builder:
             return self.cast(self._numbers_in(expression), target, position=position)
         if isinstance(expression, plan.Literal) and is_untyped(expression):
             if self.on_typed is not None and (names := members.names_in(expression, target)) is not None:
-                self.on_typed(expression, plan.Literal(target, names))
+                self.on_typed(expression, plan.Literal(target, [*names]))
                 items = [self.cast(plan.Literal(TEXT, name), target.innermost) for name in names]
                 return plan.Call(target, "array", tuple(items))
             constant = self._typed(expression, target, is_explicit, position)

@@ -15,7 +15,7 @@ from phantomdb.core import context
 from phantomdb.core.functions.properties import Source
 from phantomdb.core.plans import plan
 from phantomdb.core.types.index import NARROW, STORED_NAMES
-from phantomdb.core.values import OID, TEXT, Kind, Type, Value, array, record
+from phantomdb.core.values import OID, TEXT, Kind, Type, array, record
 
 
 class RowBuilder(Protocol):
@@ -72,7 +72,7 @@ def by_oid(expression: plan.Expression, target: Type) -> plan.Expression | None:
     return plan.Call(target, target.name, (expression if expression.type == OID else plan.Cast(OID, expression),))
 
 
-def names_in(literal: plan.Literal, target: Type) -> list[Value] | None:
+def names_in(literal: plan.Literal, target: Type) -> list[str | None] | None:
     """The elements of a constant such as '{item}'::regclass[], which a definition resolves one by one. None: it is no
     such array of one dimension."""
     if target.element is None or not target.element.names_object or str(literal.value).count("{") != 1:
@@ -80,7 +80,7 @@ def names_in(literal: plan.Literal, target: Type) -> list[Value] | None:
     from phantomdb.core.values.casts import cast  # it loads the code of every type
 
     names = cast(literal.value, TEXT, array(TEXT))
-    return names if isinstance(names, list) and names else None
+    return [None if name is None else str(name) for name in names] if isinstance(names, list) and names else None
 
 
 def column_type(type_: Type) -> Type:
