@@ -13,7 +13,7 @@ from websockets.sync.client import connect
 from websockets.typing import Subprotocol
 
 import phantomdb
-from tests.support.cluster.servers import Server, are_equal, eventually
+from tests.support.cluster.servers import Server, are_equal, eventually, status
 from tests.support.server.tokens import NOTES, ask, bearer, heard, key_file, socket_of, subscribe, token
 from tests.support.server.wallets import WALLETS
 from tests.support.waiting import PATIENCE_S
@@ -97,6 +97,8 @@ def test_what_a_follower_closes_stays_closed_at_a_leader_that_offers_it(tmp_path
         inner, outer = (
             stack.enter_context(httpx.Client(base_url=one.http, timeout=PATIENCE_S)) for one in (leader, follower)
         )
+        # A new node reopens its database once it has the leader's data, and that ends its connections.
+        eventually(lambda: [node["lag_s"] for node in status(leader)["nodes"]] == [0, 0])
         eventually(lambda: ask(outer, None, "{ plans }") == {"plans": 1})
         assert ask(inner, token(), private) == {"privatePlan": [{"id": 1}]}
         assert ask(outer, token(), private) == ask(outer, None, private) == "GRAPHQL_VALIDATION_FAILED"
