@@ -284,7 +284,7 @@ class Builder:
         if not coercion.can_cast(source, target, context):
             raise CannotCoerce(f"cannot cast type {source} to {target}", position=position)
         if source.kind is Kind.DECIMAL and target.kind is Kind.TEXT:
-            return _numeric_as_text(expression, target, is_explicit)
+            return members.numeric_as_text(expression, target, is_explicit)
         if not (is_explicit and is_collatable(source)):
             return plan.Cast(target, expression, is_explicit)
         collation = target.innermost.collation or source.innermost.collation
@@ -787,29 +787,6 @@ def _as_quoted(written: Sequence[plan.Expression], typed: list[plan.Expression])
         else new
         for old, new in zip(written, typed, strict=True)
     ]
-
-
-def _numeric_as_text(expression: plan.Expression, target: Type, is_explicit: bool) -> plan.Expression:
-    """A numeric as text, with each value's own scale where that is known: coalesce(price, 0) is 1.50, or 0."""
-
-    def own(part: plan.Expression) -> plan.Expression:
-        if isinstance(part, plan.Cast) and not part.is_explicit and part.argument.type.kind in (Kind.INT, Kind.DECIMAL):
-            part = part.argument  # it was only widened
-        return _numeric_as_text(part, target, is_explicit)
-
-    match expression:
-        case plan.Call(operation=Operation.COALESCE):
-            return plan.Call(target, "coalesce", tuple(map(own, expression.arguments)))
-        case plan.Case():
-            branches = tuple([(condition, own(value)) for condition, value in expression.branches])
-            return plan.Case(target, branches, own(expression.default))
-        case plan.Call(operation=Operation.ROUND, arguments=(number, plan.Literal(value=int() as digits))) if (
-            number.type.precision is not None
-        ):
-            whole = max(number.type.precision - (number.type.scale or 0), 0) + 1
-            if whole + max(digits, 0) <= MAX_DECIMAL_PRECISION:
-                expression = plan.Cast(decimal(whole + max(digits, 0), max(digits, 0)), expression)
-    return plan.Cast(target, expression, is_explicit)
 
 
 def type_of_all(unified: Sequence[plan.Expression]) -> Type:

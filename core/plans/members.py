@@ -12,10 +12,10 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from phantomdb.core import context
-from phantomdb.core.functions.properties import Source
+from phantomdb.core.functions.properties import Operation, Source
 from phantomdb.core.plans import plan
 from phantomdb.core.types.index import NARROW, STORED_NAMES
-from phantomdb.core.values import OID, TEXT, Kind, Type, array, record
+from phantomdb.core.values import MAX_DECIMAL_PRECISION, OID, TEXT, Kind, Type, array, decimal, record
 
 
 class RowBuilder(Protocol):
@@ -70,6 +70,29 @@ def by_oid(expression: plan.Expression, target: Type) -> plan.Expression | None:
     if source.kind is Kind.TEXT:
         expression = plan.Call(OID, target.name, (expression,))
     return plan.Call(target, target.name, (expression if expression.type == OID else plan.Cast(OID, expression),))
+
+
+def numeric_as_text(expression: plan.Expression, target: Type, is_explicit: bool) -> plan.Expression:
+    """A numeric as text, with each value's own scale where that is known: coalesce(price, 0) is 1.50, or 0."""
+
+    def own(part: plan.Expression) -> plan.Expression:
+        if isinstance(part, plan.Cast) and not part.is_explicit and part.argument.type.kind in (Kind.INT, Kind.DECIMAL):
+            part = part.argument  # it was only widened
+        return numeric_as_text(part, target, is_explicit)
+
+    match expression:
+        case plan.Call(operation=Operation.COALESCE):
+            return plan.Call(target, "coalesce", tuple(map(own, expression.arguments)))
+        case plan.Case():
+            branches = tuple([(condition, own(value)) for condition, value in expression.branches])
+            return plan.Case(target, branches, own(expression.default))
+        case plan.Call(operation=Operation.ROUND, arguments=(number, plan.Literal(value=int() as digits))) if (
+            number.type.precision is not None
+        ):
+            whole = max(number.type.precision - (number.type.scale or 0), 0) + 1
+            if whole + max(digits, 0) <= MAX_DECIMAL_PRECISION:
+                expression = plan.Cast(decimal(whole + max(digits, 0), max(digits, 0)), expression)
+    return plan.Cast(target, expression, is_explicit)
 
 
 def names_in(literal: plan.Literal, target: Type) -> list[str | None] | None:
