@@ -203,11 +203,12 @@ class BuildExtensions(build_ext):
         self._remove_leftovers()
         # Looking for warnings takes time, and pip does not show them.
         self._warnings = ["-Werror"] if STRICT else [] if self.inplace or CHECKED else ["-w"]
+        if not (self.inplace or CHECKED):
+            self.extensions = [each for each in self.extensions if not each.name.startswith(PROBES)]
         target, self.build_lib = self.build_lib, str(COMPILED)
         super().run()
         self.build_lib = target
         if not self.inplace:
-            self.extensions = [each for each in self.extensions if CHECKED or not each.name.startswith(PROBES)]
             self._copy_to(Path(target))
 
     def copy_extensions_to_source(self) -> None:

@@ -6,6 +6,9 @@ GraphiQL, React and uPlot are copied as published, but for the maps and for Grap
 its style. (Joined anew by esbuild, GraphiQL is not smaller: CodeMirror 5, graphql-js and React are most of it.)
 CodeMirror 6 is published as modules that name each other, which no browser finds; esbuild joins them into a few files,
 and changes nothing else.
+
+GraphiQL's published file holds all that it needs. npm cannot leave a dependency out, so `overrides` in package.json
+puts React in place of its three, which would bring 87 more packages.
 """
 
 from __future__ import annotations
