@@ -48,3 +48,10 @@ def test_a_condition_can_wait_on_it() -> None:
     with changed:
         threading.Thread(target=tell).start()
         assert changed.wait_for(lambda: news, PATIENCE_S)
+
+
+def test_it_tells_whether_it_is_held_as_a_condition_expects() -> None:
+    mutex = Mutex()
+    with threading.Condition(mutex):
+        assert mutex.locked()
+    assert not mutex.locked()

@@ -35,6 +35,10 @@ cdef class Mutex:
         PyThread_release_lock(self.lock)
         return 0
 
+    def locked(self):
+        """threading.Condition asks for this method, from Python 3.14 on."""
+        return self.is_held
+
     def __enter__(self):
         self.acquire()
 
