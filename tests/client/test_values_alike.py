@@ -110,7 +110,7 @@ SCALARS = [
     np.bytes_(b"a"),
     np.datetime64("2024-05-01"),
     np.datetime64("2024-05-01T12:00:00.000000001"),
-    np.datetime64("NaT"),
+    np.datetime64("NaT", "s"),
     np.timedelta64(5, "s"),
     np.timedelta64(5000, "ns"),
     np.array(7),

@@ -41,7 +41,7 @@ VALUES = [
     ("t", np.datetime64(MOMENT), MOMENT),
     ("t", np.datetime64("2024-01-02T03:04:05.123456789"), MOMENT),
     ("t", np.datetime64("2024-01-02"), datetime.datetime(2024, 1, 2)),
-    ("t", np.datetime64("NaT"), None),
+    ("t", np.datetime64("NaT", "s"), None),
     ("d", np.timedelta64(1500, "ms"), phantomdb.core.values.Interval(microseconds=1_500_000)),
     ("t", pd.Timestamp(MOMENT), MOMENT),
     ("t", pd.NaT, None),
