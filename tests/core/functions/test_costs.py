@@ -40,6 +40,7 @@ def test_a_row_takes_few_calls(sql: SqlSession, value: str, calls: int) -> None:
     query = f"SELECT count({value}) FROM x WHERE n > $1"
     for skipped in range(1, 4):  # these load modules and make the plan
         sql.execute(query, [skipped]).fetchall()
-    with cProfile.Profile(builtins=False) as profile:
+    with cProfile.Profile() as profile:
         assert sql.execute(query, [0]).fetchall() == [(ROWS,)]
-    assert sum(entry.callcount for entry in profile.getstats() if entry.callcount >= ROWS) // ROWS <= calls
+    counts = [entry.callcount for entry in profile.getstats() if not isinstance(entry.code, str)]  # a built-in's name
+    assert sum(count for count in counts if count >= ROWS) // ROWS <= calls
