@@ -50,7 +50,7 @@ def test_a_part_reads_what_its_inputs_do_not_create(part, columns, created, trai
 
 def test_a_long_chain_has_facts_and_a_deep_tree_is_refused():
     chain, nested = A, A
-    for _ in range(5000):
+    for _ in range(100_000):  # since Python 3.14 only the size of the stack limits C code
         chain, nested = plan.Call(INT, "+", (chain, B)), plan.Call(INT, "+", (B, nested))
     assert facts(chain).columns == {1, 2}
     with pytest.raises(RecursionError):

@@ -349,7 +349,7 @@ def test_facts_that_go_too_deep_leave_the_recursion_limit_as_it_was() -> None:
             return 0
 
     tree, before = col(1, BOOL), room()
-    for _ in range(before + 100):
+    for _ in range(100_000):  # since Python 3.14 only the size of the stack limits C code
         tree = Cast(BOOL, tree)
     with pytest.raises(RecursionError):
         facts(tree)
