@@ -125,7 +125,7 @@ def test_a_table_is_searched_without_indexes_that_are_outdated(
 
 def test_an_index_of_vectors_of_the_first_version_is_built_again(tmp_path: Path, calls: list[str]) -> None:
     with tarfile.open(TESTS / "samples" / "search-format-5-vectors-1.tar.xz") as archive:
-        archive.extractall(tmp_path, filter="data")
+        archive.extractall(tmp_path, **({"filter": "data"} if hasattr(tarfile, "data_filter") else {}))
     nearest = "SELECT id FROM item ORDER BY h <=> (SELECT h FROM item WHERE id = 100) LIMIT 1"
     with phantomdb.open(tmp_path / "db", read_only=True) as db:
         assert db.sql(nearest).scalar() == 100
@@ -138,7 +138,7 @@ def test_an_index_of_vectors_of_the_first_version_is_built_again(tmp_path: Path,
 def test_the_stored_sample(tmp_path: Path, calls: list[str]) -> None:
     """Read-only, nothing can be built again: so its entries are those that this version would write."""
     with tarfile.open(TESTS / "samples" / "search-format-5.tar.xz") as archive:
-        archive.extractall(tmp_path, filter="data")
+        archive.extractall(tmp_path, **({"filter": "data"} if hasattr(tarfile, "data_filter") else {}))
     with phantomdb.open(tmp_path / "db", read_only=not todays_stemmer()) as db:  # another stemmer must build them
         assert db.sql("SELECT v::text, h::text, words::text, query::text, language::text FROM value").fetchall() == [
             ("[1.5,-2,0.1]", "[0.5,65504]", "'cup' 'tea':1A,3", "'te':*B <2> !'cup' | 'pot'", "german")

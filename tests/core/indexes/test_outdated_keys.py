@@ -28,7 +28,7 @@ SEARCHES = {
 
 def unpacked(sample: str, folder: Path) -> Path:
     with tarfile.open(TESTS / "samples" / f"{sample}.tar.xz") as archive:
-        archive.extractall(folder, filter="data")
+        archive.extractall(folder, **({"filter": "data"} if hasattr(tarfile, "data_filter") else {}))
     return folder / "db"
 
 

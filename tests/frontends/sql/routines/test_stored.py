@@ -20,7 +20,7 @@ SAMPLE = TESTS / "samples" / "routines-799e944.tar.xz"
 @pytest.fixture
 def db(tmp_path: Path) -> Iterator[phantomdb.Database]:
     with tarfile.open(SAMPLE) as archive:
-        archive.extractall(tmp_path, filter="data")
+        archive.extractall(tmp_path, **({"filter": "data"} if hasattr(tarfile, "data_filter") else {}))
     with phantomdb.open(tmp_path / "db") as opened:
         yield opened
 
