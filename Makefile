@@ -41,8 +41,8 @@ unexport PYTHONPATH PYTHONHOME PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
 .PHONY: help build extensions build-tested demo serve cluster test test-slow test-rotation soak debug address \
-        environment-lowest environment-newest environment-python engines fuzz lint format bench docs wheel lock \
-        upgrade clean distclean
+        environment-lowest environment-newest environment-python engines fuzz lint lint-types lint-rules format bench \
+        docs wheel lock upgrade clean distclean
 
 help:
 	@sed -n '3,17s/^# *//p' Makefile
@@ -72,9 +72,10 @@ $(VENV)/.installed: pyproject.toml $(LOCK) | extensions
 	@touch $@
 
 EXTRAS := $(addprefix $(VENV)/.,bench cross demo docs fuzz test test-fast wheel)
+# Python compiles the modules that are used, which are few of these.
 $(EXTRAS): $(VENV)/.%: pyproject.toml $(LOCK) | $(VENV)/.installed
 	@echo "== the packages of the extra $*"
-	@$(INSTALL) --no-build-isolation -e '.[$*]'
+	@$(INSTALL) --no-compile --no-build-isolation -e '.[$*]'
 	@touch $@
 
 # Without its libraries the console has a plain field for queries.
@@ -95,10 +96,14 @@ cluster: build $(VENV)/.demo
 format: build-tested
 	@$(BIN)/ruff check -q --select I --fix . && $(BIN)/ruff format -q .
 
-lint: build-tested
-	@echo "== strict build"; PHANTOMDB_STRICT=1 $(BIN)/python setup.py -q build_ext --inplace
+lint: lint-types lint-rules
+
+lint-types: build-tested
+	@echo "== mypy"; $(BIN)/mypy
+
+lint-rules: build-tested
+	@echo "== strict build";  PHANTOMDB_STRICT=1 $(BIN)/python setup.py -q build_ext --inplace
 	@echo "== ruff";          $(BIN)/ruff check -q . && $(BIN)/ruff format -q --check .
-	@echo "== mypy";          $(BIN)/mypy
 	@echo "== import-linter"; $(BIN)/lint-imports
 	@echo "== tidy, stubs";   $(BIN)/pytest -q --tier lint
 
@@ -108,7 +113,7 @@ test: build $(VENV)/.test-fast
 
 test-slow: build-tested
 	@echo "== tests, slow tier"
-	@$(PYTEST) --tier slow
+	@$(PYTEST) --tier slow $(if $(ROTATE),--rotate)
 
 test-rotation: build-tested
 	@echo "== tests, this commit's slice of the soak"

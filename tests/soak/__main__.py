@@ -25,7 +25,6 @@ RECORD, LOGS = Path("tests/soak/passed.tsv"), Path("build/soak")
 PYTEST = "-P -m pytest -q -p no:cacheprovider -m 'long or not long'"  # -P: PYTHONPATH chooses the build
 HANG_S, HANG_IN_CI_S = 3600, 600
 CI_JOBS = 2  # whatever the machine, so that a commit has one slice
-COMMITS_PER_SLICE = 20  # so that the fix of a failure usually meets the same slice
 
 
 def collect() -> dict[str, list[str]]:
@@ -91,7 +90,7 @@ class Soak:
 
     def slice(self, seconds: float) -> list[str]:
         slices = record.slices(self.passes(), seconds, CI_JOBS)
-        number = int(subprocess.check_output(["git", "rev-list", "--count", "HEAD"])) // COMMITS_PER_SLICE % len(slices)
+        number = record.rotation_step() % len(slices)
         print(f"slice {number + 1} of {len(slices)}")
         return slices[number]
 

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import hashlib
+import subprocess
 from math import ceil
 from pathlib import Path
 from typing import NamedTuple
+
+COMMITS_PER_STEP = 20  # so that the fix of a failure usually meets the same tests
 
 
 class Pass(NamedTuple):
@@ -30,6 +33,11 @@ def update(path: Path, unit: str, outcome: Pass | None) -> None:
 
 def digest(data: bytes) -> str:
     return hashlib.sha256(data).hexdigest()[:8]
+
+
+def rotation_step() -> int:
+    """How far CI's rotation has moved at this commit."""
+    return int(subprocess.check_output(["git", "rev-list", "--count", "HEAD"])) // COMMITS_PER_STEP
 
 
 def slices(passes: dict[str, Pass], seconds: float, jobs: int) -> list[list[str]]:

@@ -70,6 +70,18 @@ def test_the_slices_hold_each_unit_that_fits_once() -> None:
     assert all(100 < sum(units) < 130 for units in slices)
 
 
+@pytest.mark.needs("git")
+def test_ci_runs_each_heavy_case_in_one_of_four_steps_and_the_others_in_all() -> None:
+    write("a", "heavy", "parametrize('case', range(20))", arguments="case")
+    write("b")
+    commit = "git -c user.name=a -c user.email=a commit -qm a --allow-empty"
+    passed = []
+    for _ in range(4):
+        subprocess.run(f"git init -q; for n in $(seq {record.COMMITS_PER_STEP}); do {commit}; done", shell=True, check=True)
+        passed += re.findall(r"test_(\w).py::test(\S*) PASSED", run("pytest -v --rotate"))
+    assert sorted(passed) == sorted([*(("a", f"[{case}]") for case in range(20)), *[("b", "")] * 4])
+
+
 def test_a_missing_need_skips_a_test_but_fails_it_in_ci() -> None:
     write("a", "needs('chromium')")
     assert "1 skipped" in run("pytest", PATH="", CI="")

@@ -38,7 +38,7 @@ def selects(expression: str, markers: list[str]) -> bool:
 
 
 def test_each_test_is_in_one_tier_that_ci_runs_or_in_a_unit_of_the_soak(tmp_path: Path) -> None:
-    targets = re.search(r"for target in (.*); do", (ROOT / ".ci/run").read_text())[1].split()
+    targets = " ".join(re.findall(r"^stage ([^#\n]*)", (ROOT / ".ci/run").read_text(), re.MULTILINE)).split()
     in_ci = re.findall(r"--tier (\w+)", subprocess.check_output(["make", "-n", *targets], cwd=ROOT, text=True))
     (tmp_path / "lister.py").write_text(LISTER)
     command = [sys.executable, "-m", "pytest", "-qqq", "--collect-only", "-m", "long or not long", "-p", "lister"]

@@ -1,18 +1,24 @@
-"""The plug-in that divides tests into units. A unit is what one process of the soak runs, named `VARIANT:TESTS`."""
+"""The plug-in that divides tests: into units for the soak, and the heavy ones into shares for CI.
+
+A unit is what one process of the soak runs, named `VARIANT:TESTS`.
+"""
 
 from __future__ import annotations
 
 import json
+import zlib
 from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path, PurePath
 
 import pytest
 
+from tests.soak import record
 from tests.soak.variants import VARIANTS
 from tests.support import needs
 
 BEYOND_CI = "needs what CI lacks:"
+SHARES = 4
 
 
 def units_of(item: pytest.Item) -> Iterator[str]:
@@ -35,12 +41,20 @@ def units_of(item: pytest.Item) -> Iterator[str]:
             yield f"{name}:{file.parent if variant.target else file}"
 
 
+def runs_at(step: int, item: pytest.Item) -> bool:
+    return not item.get_closest_marker("heavy") or zlib.crc32(item.nodeid.encode()) % SHARES == step % SHARES
+
+
 def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--rotate", action="store_true", help="of the heavy cases, run only this commit's share")
     parser.addoption("--unit", help="run only the tests of this unit of the soak")
     parser.addoption("--write-units", metavar="FILE", help="write the tests of each unit there, as JSON")
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if config.getoption("--rotate"):
+        step = record.rotation_step()
+        items[:] = [item for item in items if runs_at(step, item)]
     if unit := config.getoption("--unit"):
         items[:] = [item for item in items if unit in units_of(item)]
     if path := config.getoption("--write-units"):
