@@ -62,6 +62,7 @@ def test_one_compilation_serves_the_tree_and_a_wheel(project: Path) -> None:
     assert value(project / "wheel") == 11
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "name, old, new, expected", [("one.pyx", "+", "-", -9), ("numbers.pxd", "1", "2", 12), ("numbers.h", "1", "2", 21)]
 )
@@ -72,6 +73,7 @@ def test_a_change_is_compiled_whatever_its_time(project: Path, name: str, old: s
     assert value(project) == expected
 
 
+@pytest.mark.heavy
 def test_extensions_of_two_versions_of_cython_are_never_mixed(project: Path) -> None:
     (version,) = project.glob("build/**/cython-*")
     version.rename(version.with_name("cython-3.0.0"))
@@ -80,6 +82,7 @@ def test_extensions_of_two_versions_of_cython_are_never_mixed(project: Path) -> 
     assert "compiling 2 of 2" in build(project)
 
 
+@pytest.mark.heavy
 def test_a_strict_build_fails_for_a_warning_that_an_earlier_build_has_seen(project: Path) -> None:
     (project / SOURCES / "one.pyx").write_text("def value():\n    return 1\n    return 2\n")
     build(project)
@@ -87,6 +90,7 @@ def test_a_strict_build_fails_for_a_warning_that_an_earlier_build_has_seen(proje
         build(project, is_strict=True)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("pattern", ["phantomdb/**/one.*.so", "build/**/one.*.so", "build/**/one.*"])
 def test_what_a_power_loss_has_damaged_is_made_again(project: Path, pattern: str) -> None:
     found = list(project.glob(pattern))

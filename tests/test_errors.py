@@ -46,6 +46,7 @@ def defined_errors() -> list[type[errors.PhantomError]]:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_each_error_is_caught_by_its_name() -> None:
     defined = defined_errors()
     missing = [
@@ -91,6 +92,7 @@ def example_of(kind: type[errors.PhantomError]) -> errors.PhantomError:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("copied", [copy.copy, copy.deepcopy])  # by __reduce__, as between processes
 def test_a_copy_of_each_error_has_its_message_and_attributes(copied) -> None:
     for kind in defined_errors():
@@ -103,6 +105,7 @@ def test_a_copy_of_each_error_has_its_message_and_attributes(copied) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_a_star_imports_each_error_and_the_released_functions() -> None:
     names: dict[str, object] = {}
     exec("from phantomdb.errors import *", names)

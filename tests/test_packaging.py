@@ -194,6 +194,7 @@ def test_sdist_holds_sources_once(sdist: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_wheel_installs_and_works_elsewhere(wheel: Path, tmp_path: Path) -> None:
     home = tmp_path / "environment"
     venv.create(home, with_pip=True)

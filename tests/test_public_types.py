@@ -106,6 +106,7 @@ async def awaited() -> None:
 
 
 @pytest.mark.slow  # without its cache, mypy reads the whole package
+@pytest.mark.heavy
 def test_mypy_finds_the_typos_and_nothing_else(tmp_path: Path) -> None:
     program = tmp_path / "program.py"
     program.write_text(PROGRAM, "utf-8")

@@ -63,6 +63,7 @@ def teardown_module():
 """
 
 
+@pytest.mark.heavy
 def test_each_test_has_its_own_copy_of_a_seed_that_each_worker_fills_once(tmp_path: Path) -> None:
     output = pytest_on(tmp_path, {"conftest.py": SEED, "test_it.py": EVERY_WAY}, "-p", "xdist", "-n", "2")
     assert "4 passed" in output, output
@@ -118,6 +119,7 @@ def test_the_settings_are_as_before():
 }
 
 
+@pytest.mark.heavy
 def test_django_migrates_the_seed_and_uses_each_tests_copy(tmp_path: Path) -> None:
     output = pytest_on(tmp_path, DJANGO)
     assert "3 passed" in output, output

@@ -164,6 +164,7 @@ def test_write_skew_is_refused(clients: tuple[Client, Client]) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_a_sequence_counts_in_order_and_without_gaps(clients: tuple[Client, Client]) -> None:
     a, b = clients
     a("CREATE SEQUENCE s")

@@ -172,6 +172,7 @@ def same(one: Any, other: Any) -> bool:
     return repr(one) == repr(other)  # NaN, -0.0
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("kind", ["csv", "tsv", "text", "jsonl", "parquet", "arrow"])
 def test_every_type_survives_export_and_import(command: Command, tmp_path: Path, kind: str) -> None:
     # Parquet has no intervals
@@ -232,6 +233,7 @@ def test_a_database_of_sqlite_is_imported(command: Command, tmp_path: Path) -> N
     assert command("import", tmp_path / "old.db", "--table", "one", "--sheet", "sale") == 0
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("name", ["x.csv.gz", "x.jsonl.xz", "x.tsv.bz2"])
 def test_compressed_files_survive_export_and_import(command: Command, tmp_path: Path, name: str) -> None:
     command.sql("CREATE TABLE t (a int, b text); INSERT INTO t VALUES (1, 'x')")
@@ -530,6 +532,7 @@ def test_a_foreign_key_violation_in_a_batched_import_names_its_line(command: Com
     assert "Key (a)=(2) is not present" in command.errors and "nothing was imported" in command.errors
 
 
+@pytest.mark.heavy
 def test_errors_in_a_large_import_name_the_line_or_key(command: Command, tmp_path: Path) -> None:
     """One that goes past the transaction."""
     command.sql("CREATE TABLE t (a int PRIMARY KEY, b int NOT NULL, c int CHECK (c >= 0))")

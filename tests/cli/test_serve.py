@@ -56,6 +56,7 @@ def another(item: dataclasses.Field[Any]) -> Any:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_programs_of_this_machine_share_its_folder(tmp_path: Path) -> None:
     """Without a word about it, with keys too; and when it has ended, nothing of it is left."""
     keys.add(tmp_path, "web", Role.READER)
@@ -347,6 +348,7 @@ def test_help_fits_on_a_screen(monkeypatch: pytest.MonkeyPatch, capsys: pytest.C
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("held", ["stream", "statement"])
 def test_shutdown_ends_in_time_despite_stuck_clients(tmp_path: Path, held: str) -> None:
     """A client does not read on, or its statement has no end."""
@@ -369,6 +371,7 @@ def test_shutdown_ends_in_time_despite_stuck_clients(tmp_path: Path, held: str) 
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "before",
     [

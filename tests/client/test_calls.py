@@ -140,6 +140,7 @@ def test_a_large_result_comes_in_pages(db: Any) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_large_results_have_the_same_values(db: Any) -> None:
     """Whatever way they come."""
     text = """

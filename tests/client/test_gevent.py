@@ -48,6 +48,7 @@ print(db.sql("SELECT length(?)", ["x" * 5_000_000]).scalar(), db.sql("SELECT * F
 """
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("start", ["patched", "preloaded"])
 def test_a_waiting_greenlet_does_not_block_the_others(served: Served, start: str) -> None:
     served.database.sql("INSERT INTO item VALUES (1, 0)")

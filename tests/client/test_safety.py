@@ -175,6 +175,7 @@ run.serve(Path(sys.argv[1]), "127.0.0.2", 0, ServerOptions(), node_port=0, start
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_a_server_for_other_machines_tells_its_url(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(link, "CONNECT_TIMEOUT_S", 120.0)  # it tells them before it has loaded all that it needs
     key = keys.add(tmp_path, "shop", Role.WRITER)

@@ -129,6 +129,7 @@ def test_one_client_serves_one_loop_after_the_other(served: Served) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_a_thousand_waiting_tasks_need_no_thread_and_few_sockets(
     served: Served, monkeypatch: pytest.MonkeyPatch
 ) -> None:

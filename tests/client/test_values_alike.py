@@ -258,6 +258,7 @@ def agree(value: Any, own: str, shared: str) -> bool:
     return (own == shared or is_excused) and "wrong" not in own + shared
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("way", WAYS)
 def test_open_and_connect_treat_each_value_alike(both: tuple[Any, Any], way: str) -> None:
     outcomes = [(value, *(outcome(way, db, value) for db in both)) for value in (*SCALARS, *CONTAINERS)]

@@ -432,6 +432,7 @@ def test_concurrent_increments_at_read_committed_all_commit_and_all_count(durabi
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_a_locked_row_is_not_changed_by_writers_without_locks() -> None:
     """FOR UPDATE and a later UPDATE, beside plain ones that may have written the row a moment before."""
 

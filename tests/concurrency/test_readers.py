@@ -149,6 +149,7 @@ def read_write_close(path: Path, seconds: float, *, readers: int = 4, **options:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "options",
     [{}, {"partitions": 4, "block_cache_bytes": 0}, {"durability": "commit"}],

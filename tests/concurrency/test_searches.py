@@ -15,6 +15,7 @@ from tests.support.searches import assert_searches, change, create
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "is_sharded", [False, pytest.param(True, marks=pytest.mark.own_store("LocalGroups needs the files of the root"))]
 )

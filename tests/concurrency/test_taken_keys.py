@@ -58,6 +58,7 @@ WRITES = {
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("commits", [True, False])
 @pytest.mark.parametrize("free", ["DELETE FROM t WHERE id = 1", "UPDATE t SET id = 7, code = 7 WHERE id = 1"])
 @pytest.mark.parametrize("write", WRITES)

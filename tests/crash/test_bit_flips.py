@@ -132,6 +132,7 @@ def check_flips(durability: str, closed: bool, kind: str, count: int | None) -> 
     return outcomes
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("closed", [True, False], ids=["closed", "killed"])
 def test_a_flipped_bit_gives_the_right_answer_or_a_named_error(kind: str, closed: bool) -> None:
@@ -159,6 +160,7 @@ def test_no_flipped_byte_gives_a_wrong_answer(kind: str, closed: bool) -> None:
     check_flips("commit", closed, kind, None)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("kind", ["log", "values"])
 def test_a_flipped_unsynced_bit_leaves_a_whole_earlier_state(kind: str) -> None:
     """Where nothing was synced, what is read is the database as it was after some commit, all of it."""

@@ -27,6 +27,7 @@ def _small_manifests(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyP
         monkeypatch.setattr(limits, "MANIFEST_ROLL_BYTES", 1)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("scenario", ALL)
 def test_sampled_crashes_lose_nothing(scenario: Scenario) -> None:
     stride = max(1, count_operations(scenario) // SAMPLE)
@@ -58,6 +59,7 @@ def recovery_scenarios() -> list[Scenario]:
     ]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("scenario", recovery_scenarios(), ids=lambda scenario: scenario.name)
 def test_a_crash_during_recovery_loses_nothing(scenario: Scenario) -> None:
     stride = count_operations(scenario) // 2

@@ -274,6 +274,7 @@ def _small_batches(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(work, "BATCH_ROWS", 15)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_sampled_crashes_leave_whole_definitions(name: str) -> None:
     sweep = Sweep(name, SAMPLE)

@@ -171,6 +171,7 @@ def nth_sync_fails(name: str, n: int, path: str, *, count: int | None, seed: int
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("number", [errno.EIO, errno.ENOSPC], ids=["EIO", "ENOSPC"])
 @pytest.mark.parametrize("name", NAMES)
 def test_a_failing_operation_loses_nothing_acknowledged(name: str, number: int) -> None:
@@ -230,6 +231,7 @@ def fill(run: Run, value_bytes: int) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("durability", "value_bytes", "options"),
     [

@@ -11,6 +11,7 @@ SUPPORT = Path(__file__).parents[1] / "support" / "fork"
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_a_child_is_refused_or_lets_go_without_its_parents_locks(tmp_path: Path) -> None:
     environment = dict(os.environ)
     if sys.platform == "linux" and "LD_PRELOAD" not in environment:  # a sanitizer replaces the same functions

@@ -46,6 +46,7 @@ def copy(folder):
             rows.write("".join(f"{number}\tnew\n" for number in range(1, ROWS + 1)))
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("setup", "obstacle", "function", "step", "count"),
     [

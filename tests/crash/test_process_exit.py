@@ -127,6 +127,7 @@ def run(
     )
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("left_open", LEFT_OPEN)
 def test_exit_without_closing_is_silent_and_keeps_the_data(tmp_path: Path, left_open: str) -> None:
     done = run(tmp_path / "db", left_open=LEFT_OPEN[left_open])
@@ -137,6 +138,7 @@ def test_exit_without_closing_is_silent_and_keeps_the_data(tmp_path: Path, left_
             assert sum(1 for _ in db.kv.scan()) == 30_001
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("ending", ENDINGS)
 @pytest.mark.parametrize("durability", ["none", "interval", "commit"])
 def test_each_way_to_exit_keeps_the_data(tmp_path: Path, ending: str, durability: str) -> None:

@@ -145,6 +145,7 @@ class Life:
             node.db.store.abandon()
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(10))
 def test_a_power_cut_leaves_one_history(seed: int) -> None:
     life = Life(seed)

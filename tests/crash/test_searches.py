@@ -50,6 +50,7 @@ def assert_whole(db: phantomdb.Database, rng: Random, calls: list[str]) -> None:
         db.verify()
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("durability", ["commit", "none"])
 def test_power_cuts(calls: list[str], durability: str) -> None:
     rng, disk, images = Random(durability), MemoryFileSystem(), []

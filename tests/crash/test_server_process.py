@@ -93,6 +93,7 @@ class Subscriber:
             pass
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("end", [signal.SIGKILL, signal.SIGTERM])
 def test_a_server_killed_under_load_loses_nothing_acknowledged(tmp_path: Path, end: signal.Signals) -> None:
     folder = tmp_path / "db"

@@ -55,6 +55,7 @@ def count(folder: Path, suffix: str) -> int:
     return len(list(folder.glob(f"*.{suffix}")))
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("ending", "durability"),
     [
@@ -72,6 +73,7 @@ def test_many_runs_without_close_leave_few_small_files(tmp_path: Path, ending: s
         assert [key for key, _ in db.kv.scan()] == [b"%03d" % run for run in range(RUNS)]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("ending", NORMAL_ENDS)
 def test_a_normal_end_skips_no_numbers(tmp_path: Path, ending: str) -> None:
     work = "db.sql('CREATE TABLE IF NOT EXISTS t (a serial, b bigserial); INSERT INTO t DEFAULT VALUES')"
@@ -133,6 +135,7 @@ def test_large_values_are_replayed_only_once(tmp_path: Path) -> None:
         assert db.store.replayed_bytes < MIB and db.kv.get(b"key") == bytes(limits.REPLAY_BYTES + 1)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("ending", [pytest.param("db.close()", marks=pytest.mark.long), CRASHES[2]])
 def test_many_runs_that_each_write_a_large_value_leave_few_value_files(tmp_path: Path, ending: str) -> None:
     run_often(tmp_path, "db.kv.put(b'%03d' % run, bytes([run]) * 5000)", ending)
@@ -155,6 +158,7 @@ def test_a_log_that_points_into_merged_value_files_is_replayed(tmp_path: Path) -
         assert dict(db.kv.scan()) == {**values, b"large": bytes(limits.REPLAY_BYTES + 1)}
 
 
+@pytest.mark.heavy
 def test_a_power_cut_at_any_step_of_a_merge_of_value_files_loses_no_version() -> None:
     disk, images, states, state = MemoryFileSystem(), [], {}, {}
     options = {"log_segment_bytes": 64 << 10, "retention_s": 3600, "partitions": 2}
@@ -187,6 +191,7 @@ def test_segments_that_an_earlier_release_has_left_whole_shrink(tmp_path: Path) 
     assert sum(path.stat().st_size for path in (tmp_path / "killed").iterdir()) < 1.25 * MIB
 
 
+@pytest.mark.heavy
 def test_a_power_cut_at_any_step_of_a_tidying_opening_loses_nothing() -> None:
     disk, images, expected = MemoryFileSystem(), [], {}
     options = {"level0_compaction_count": 50, "level0_slowdown_count": 50, "level0_stop_count": 51}

@@ -41,6 +41,7 @@ def test_index_names_what_each_module_defines() -> None:
     assert (ROOT / "core/functions/index.py").read_text("utf-8") == made, f"make it again: python docs/{script.name}"
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("first", ["->", "@>", "sha256", "regexp_match", "now", "md5"])
 def test_the_order_of_overloads_does_not_depend_on_the_first_call(first: str) -> None:
     """Whichever function a process calls first."""

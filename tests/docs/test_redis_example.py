@@ -101,6 +101,7 @@ def database() -> Iterator[Database]:
         yield db
 
 
+@pytest.mark.heavy
 @settings(max_examples=60)
 @given(st.lists(st.tuples(st.booleans(), COMMANDS), max_size=25))
 def test_two_clients_get_what_redis_gives(
@@ -228,6 +229,7 @@ def test_redis_cli_gets_the_expected_replies(port: int) -> None:
     assert cli("MULTI\nSET b 1\nINCR b\nEXEC\nMGET b none")[:5] == ["OK", "QUEUED", "QUEUED", "OK", "2"]
 
 
+@pytest.mark.heavy
 def test_the_package_installs(tmp_path: Path) -> None:
     shutil.copytree(EXAMPLE, tmp_path / "source")
     install = [
@@ -255,6 +257,7 @@ def test_the_package_installs(tmp_path: Path) -> None:
     assert done.stdout == "True\n"
 
 
+@pytest.mark.heavy
 def test_removing_a_key_closes_its_connections(package: Path, tmp_path: Path) -> None:
     from redis import Redis
     from redis.exceptions import ConnectionError as Gone

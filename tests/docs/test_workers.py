@@ -68,6 +68,7 @@ def url(tmp_path: Path) -> Iterator[str]:
             server.communicate()
 
 
+@pytest.mark.heavy
 def test_web_workers_lose_no_transfer_and_rarely_retry(url: str, tmp_path: Path) -> None:
     with httpx.Client(base_url=url, timeout=60) as client:
         for number in range(4):
@@ -85,6 +86,7 @@ def test_web_workers_lose_no_transfer_and_rarely_retry(url: str, tmp_path: Path)
     assert (tmp_path / "tries").stat().st_size <= 1.05 * 401
 
 
+@pytest.mark.heavy
 def test_queue_workers_do_each_job_once_and_rarely_retry(tmp_path: Path) -> None:
     setup = QUEUE.partition('db.sql("INSERT')[0]
     # Each waits after its first job until all have done one, so that a slow start leaves none without work.

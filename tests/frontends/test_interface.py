@@ -46,6 +46,7 @@ def test_frontends_import_only_the_listed_extensions() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "statement",
     [

@@ -44,6 +44,7 @@ def as_user(run: Run, role: str, claims: str, text: str, *settings: str) -> list
     return found
 
 
+@pytest.mark.heavy
 @pytest.mark.seeds(4)
 def test_random_rules_give_postgresqls_rows_and_errors(postgresql: PostgresServer, seed: int) -> None:
     random, seen = Random(seed), Counter[str]()

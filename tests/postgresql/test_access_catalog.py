@@ -76,6 +76,7 @@ def shown_by(db: phantomdb.Database) -> list[object]:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_system_tables_equal_postgresqls_also_after_a_dump(postgresql: PostgresServer, tmp_path: Path) -> None:
     with postgresql.connect() as connection, connection.transaction(force_rollback=True):
         connection.execute(ROLES + RULES)

@@ -95,6 +95,7 @@ def compare(server: PostgresServer, session: SqlSession, seed: int, queries: int
     assert not found, "\n".join([f"{len(found)} of {len(wrong)} with seed {seed}", *found[:10]])
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(4))
 def test_random_statements_give_postgresqls_answers(postgresql: PostgresServer, session: SqlSession, seed: int) -> None:
     compare(postgresql, session, seed, QUERIES, CHANGES)

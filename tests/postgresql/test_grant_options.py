@@ -174,10 +174,12 @@ def test_options_follow_defaults_owners_and_roles_as_in_postgresql(postgresql: P
     compare(postgresql, SCRIPT.splitlines())
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("target", TARGETS)
 def test_random_grants_and_revokes_end_as_in_postgresql(postgresql: PostgresServer, target: str) -> None:
     compare(postgresql, list(random_steps(Random(target), target)))
 
 
+@pytest.mark.heavy
 def test_usage_of_types_and_languages_is_required_as_in_postgresql(postgresql: PostgresServer) -> None:
     compare(postgresql, USAGES.splitlines())

@@ -56,6 +56,7 @@ def compare(server: PostgresServer, seed: int, level: str) -> None:
         assert answered >= 3  # else the errors would hide all other differences
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("level", LEVELS)
 @pytest.mark.parametrize("seed", range(3))
 def test_random_routines_behave_as_in_postgresql(postgresql: PostgresServer, seed: int, level: str) -> None:

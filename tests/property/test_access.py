@@ -270,6 +270,7 @@ def check(count: int) -> Counter[str]:
     return used
 
 
+@pytest.mark.heavy
 def test_every_access_gives_the_same_rows() -> None:
     used = check(15)
     assert used["index"] > used["queries"] / 4 and used["skip scan"]

@@ -166,6 +166,7 @@ def _require_agreement(executors: Executors, chosen: Sequence[Signature], seed: 
     assert executors.counts["values"] > 2 * executors.counts["handed back"], executors.counts
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("part", range(PARTS))
 def test_both_executors_agree_on_a_sample_of_each_function(executors: Executors, part: int) -> None:
     chosen = [random.Random(name).choice(SIGNATURES[name]) for name in sorted(SIGNATURES)[part::PARTS]]
@@ -187,6 +188,7 @@ _COMBINED = """
     | (SELECT max(x) FROM (SELECT a0 UNION ALL SELECT a1 / 7) u(x)) | (a0 / a1)::numeric(30, 20)"""
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "types",
     [

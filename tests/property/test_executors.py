@@ -211,6 +211,7 @@ def require_a_good_part(counts: Counter[str]) -> None:
     assert counts["refused by DuckDB"] < counts["queries"] * 0.05, counts
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("is_portable", [True, False], ids=["beside-duckdb", "own-types"])
 def test_random_queries_give_the_same_rows_in_all_executors(ways: Ways, is_portable: bool) -> None:
     ways.counts.clear()

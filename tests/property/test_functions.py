@@ -406,6 +406,7 @@ LITERALS = [
 ]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("zone", ["UTC", "Europe/Berlin"])
 @pytest.mark.parametrize(
     ("name", "types", "constant", "place"),
@@ -443,6 +444,7 @@ EDGES = st.one_of(
 )
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("zone", ["UTC", "Europe/Berlin", "America/New_York", "Australia/Lord_Howe"])
 @pytest.mark.parametrize(
     ("source", "target"),
@@ -507,6 +509,7 @@ def cast_cases() -> list[Any]:
     return found
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(("source", "target", "is_explicit"), cast_cases())
 def test_casts_agree_in_python_and_duckdb(source: Type, target: Type, is_explicit: bool, vector: Vector) -> None:
     @settings(max_examples=EXAMPLES, deadline=None, database=None)

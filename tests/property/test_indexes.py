@@ -254,6 +254,7 @@ def test_the_searches_use_every_built_in_method() -> None:
     machine.close()
 
 
+@pytest.mark.heavy
 @pytest.mark.usefixtures("prefers_indexes")
 @settings(max_examples=25)
 @given(st.lists(STEPS, min_size=4, max_size=25))

@@ -246,6 +246,7 @@ def resolutions(overload: Overload, known: Sequence[Type]) -> Iterator[Resolved]
                     break
 
 
+@pytest.mark.heavy
 def test_long_and_malformed_input_gets_an_answer_or_a_coded_error_in_time(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(long_calls, "INTERVAL_S", 0.005)
     monkeypatch.setattr(long_calls, "OVERRUN_S", 0.002)

@@ -338,6 +338,7 @@ def test_an_invalid_constant_of_a_repeated_statement_is_treated_as_a_parameter()
         assert answer(db, ("sql", text.format(1, "'x'"), [])) == "refused"
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(2))
 def test_answers_do_not_depend_on_what_was_asked_before(seed: int) -> None:
     compare(seed, 1500, 10)

@@ -52,6 +52,7 @@ def test_histories_that_once_failed_equal_the_model(name: str, options: dict[str
     run_on_disk(REGRESSIONS[name], options)
 
 
+@pytest.mark.heavy
 @settings(max_examples=40)
 @given(OPERATIONS, OPTIONS)
 def test_answers_on_a_real_disk_equal_the_model(operations: list[Operation], options: dict[str, Any]) -> None:
@@ -84,6 +85,7 @@ def require_right_answers(seed: int) -> None:
         raise AssertionError(f"the history of seed {seed} fails now and then")
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("first", range(0, 40, 10))
 def test_random_histories_equal_the_model(first: int) -> None:
     for seed in range(first, first + 10):
@@ -105,6 +107,7 @@ def require_equal_histories(operations: list[Operation]) -> None:
             assert left == right, f"operation {number}, {operation!r:.300}: {one} and {other} differ"
 
 
+@pytest.mark.heavy
 @settings(max_examples=8)
 @given(OPERATIONS)
 def test_a_history_gives_the_same_answers_under_all_options(operations: list[Operation]) -> None:

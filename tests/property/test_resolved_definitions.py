@@ -170,6 +170,7 @@ def results_of_bodies(sql: SqlSession) -> object:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.seeds(4)
 def test_the_printed_text_binds_to_the_stored_plan(seed: int) -> None:
     chance = random.Random(seed)

@@ -83,6 +83,7 @@ def db() -> Iterator[phantomdb.Database]:
         yield database
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("type_name", SAMPLES)  # test_types.py requires samples of every registered type
 def test_a_column_of_each_type_is_asked_with_the_values_that_it_gave(db: phantomdb.Database, type_name: str) -> None:
     texts = [group if isinstance(group, str) else group[0] for group in SAMPLES[type_name]]
@@ -112,6 +113,7 @@ def test_a_column_of_each_type_is_asked_with_the_values_that_it_gave(db: phantom
         db.sql("CREATE INDEX ON typed (v)")
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("category", CATEGORIES)
 def test_a_field_of_several_types_is_compared_within_one_category(db: phantomdb.Database, category: str) -> None:
     choose, own = random.Random(category), CATEGORIES[category]

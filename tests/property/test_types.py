@@ -76,6 +76,7 @@ def test_every_registered_type_has_samples() -> None:
     assert wanted - sampled - STORED_AS_OID == set()
 
 
+@pytest.mark.heavy
 @each_type
 @pytest.mark.parametrize("executor", ["row", "vector"])
 def test_all_comparisons_agree(db: phantomdb.Database, name: str, executor: str) -> None:
@@ -131,6 +132,7 @@ def test_all_comparisons_agree(db: phantomdb.Database, name: str, executor: str)
     assert {query: column(sql, query) for query in expected} == expected
 
 
+@pytest.mark.heavy
 @each_type
 def test_an_index_agrees(db: phantomdb.Database, name: str) -> None:
     sql, samples = SqlSession(db.session()), samples_of(name)
@@ -155,6 +157,7 @@ def port(db: phantomdb.Database) -> Iterator[int]:
         yield number
 
 
+@pytest.mark.heavy
 @each_type
 @pytest.mark.parametrize("is_binary", [False, True])
 def test_a_value_comes_back_through_postgresqls_protocol(port: int, name: str, is_binary: bool) -> None:

@@ -25,6 +25,7 @@ pytestmark = pytest.mark.slow
 ROOTS = "{ __schema { queryType { fields { name } } mutationType { fields { name } } } }"
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(6))
 def test_users_get_exactly_what_the_report_says(tmp_path: Path, seed: int) -> None:
     admin = bearer(keys.add(tmp_path, "root", Role.ADMIN))
@@ -83,6 +84,7 @@ def access(*arguments: object) -> str:
     return subprocess.run(command, capture_output=True, text=True, check=True).stdout
 
 
+@pytest.mark.heavy
 def test_the_command_reads_a_folder_or_asks_its_server(tmp_path: Path) -> None:
     with phantomdb.open(folder := tmp_path / "db") as db:
         db.sql(WALLETS)

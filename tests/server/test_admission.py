@@ -71,6 +71,7 @@ def test_each_protocol_checks_keys_and_roles(serve: Serve, kind: type[Client]) -
     assert count(server) == 2
 
 
+@pytest.mark.heavy
 @each_protocol
 def test_a_removed_key_ends_its_statement(serve: Serve, kind: type[Client], pool: ThreadPoolExecutor) -> None:
     server = serve()
@@ -97,6 +98,7 @@ def test_a_removed_key_ends_the_read_of_a_cursor(serve: Serve, pool: ThreadPoolE
     until(lambda: not server.figure("requests_running"))
 
 
+@pytest.mark.heavy
 @each_protocol
 def test_a_removed_key_ends_a_request_that_waits_for_its_turn(
     serve: Serve, kind: type[Client], pool: ThreadPoolExecutor
@@ -112,6 +114,7 @@ def test_a_removed_key_ends_a_request_that_waits_for_its_turn(
     until(lambda: not server.figure("requests_waiting"))
 
 
+@pytest.mark.heavy
 @with_transactions
 def test_a_removed_key_ends_its_idle_transaction(serve: Serve, kind: type[Client]) -> None:
     server = serve()
@@ -125,6 +128,7 @@ def test_a_removed_key_ends_its_idle_transaction(serve: Serve, kind: type[Client
     assert code_of(client.commit) != "ok" and count(server, "locked") == 0
 
 
+@pytest.mark.heavy
 @each_protocol
 @pytest.mark.parametrize("how", ["removed", "deleted", "unreadable"])
 def test_without_its_keys_a_server_opens_to_nobody(serve: Serve, kind: type[Client], how: str) -> None:
@@ -149,6 +153,7 @@ def test_without_its_keys_a_server_opens_to_nobody(serve: Serve, kind: type[Clie
 # -------------------------------------------------------------------- limits
 
 
+@pytest.mark.heavy
 @each_protocol
 def test_requests_beyond_threads_and_queue_are_refused(
     serve: Serve, kind: type[Client], pool: ThreadPoolExecutor
@@ -165,6 +170,7 @@ def test_requests_beyond_threads_and_queue_are_refused(
     assert waiting.result(PATIENCE_S) == "ok" and count(server) == 2
 
 
+@pytest.mark.heavy
 @each_protocol
 def test_the_time_limit_stops_a_statement(serve: Serve, kind: type[Client]) -> None:
     server = serve(request_timeout_s=0.3)
@@ -185,6 +191,7 @@ def test_each_call_of_flight_is_a_connection(serve: Serve, pool: ThreadPoolExecu
     until(lambda: code_of(other.read) == "ok")
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("kind", [kind for kind in CLIENTS if kind is not Flight], ids=lambda kind: kind.protocol)
 def test_connections_beyond_the_limit_are_refused(serve: Serve, kind: type[Client]) -> None:
     server = serve(connections_max=4)
@@ -198,6 +205,7 @@ def test_connections_beyond_the_limit_are_refused(serve: Serve, kind: type[Clien
     until(lambda: code_of(server.client, Http if kind is WebSocket else kind) == "ok")
 
 
+@pytest.mark.heavy
 @each_protocol
 def test_a_message_beyond_the_limit_is_refused(serve: Serve, kind: type[Client]) -> None:
     server = serve(body_bytes_max=2000)
@@ -210,6 +218,7 @@ def test_a_message_beyond_the_limit_is_refused(serve: Serve, kind: type[Client])
     assert count(server) == 11
 
 
+@pytest.mark.heavy
 @with_transactions
 def test_transactions_beyond_the_limit_are_refused(serve: Serve, kind: type[Client]) -> None:
     server = serve(transactions_max=2)
@@ -244,6 +253,7 @@ def test_the_transaction_limit_is_shared_by_all_protocols(serve: Serve) -> None:
     assert code_of(server.client(Http).begin) == "overloaded"
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("kind", [Node, Mongo, Postgres], ids=lambda kind: kind.protocol)
 def test_by_default_a_program_has_none_of_the_limits_of_http(
     serve: Serve, kind: type[Client], pool: ThreadPoolExecutor
@@ -265,6 +275,7 @@ def test_by_default_a_program_has_none_of_the_limits_of_http(
 # -------------------------------------------------------------------- nobody holds up the others
 
 
+@pytest.mark.heavy
 @each_protocol
 @pytest.mark.parametrize("holding", [Http, Node], ids=lambda kind: kind.protocol)
 def test_waiters_for_a_lock_leave_its_holder_a_turn(
@@ -281,6 +292,7 @@ def test_waiters_for_a_lock_leave_its_holder_a_turn(
     assert [waiter.result(PATIENCE_S) for waiter in waiters] == ["ok"] * 5
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("kind", [Http, Node, Postgres, Lines, Flight], ids=lambda kind: kind.protocol)
 def test_a_full_queue_does_not_refuse_a_transaction(serve: Serve, kind: type[Client], pool: ThreadPoolExecutor) -> None:
     server = serve(threads=1, queue=0)
@@ -294,6 +306,7 @@ def test_a_full_queue_does_not_refuse_a_transaction(serve: Serve, kind: type[Cli
     assert waiting.result(PATIENCE_S) == "ok"
 
 
+@pytest.mark.heavy
 @each_protocol
 @pytest.mark.parametrize("options", [{}, {"threads": 1, "queue": 1}], ids=["default", "given"])
 def test_readers_take_neither_all_turns_nor_the_queue(
@@ -312,6 +325,7 @@ def test_readers_take_neither_all_turns_nor_the_queue(
     assert waiting.result(PATIENCE_S) == "ok"
 
 
+@pytest.mark.heavy
 @with_transactions
 def test_readers_do_not_take_all_transactions(serve: Serve, kind: type[Client]) -> None:
     server = serve(transactions_max=4)
@@ -322,6 +336,7 @@ def test_readers_do_not_take_all_transactions(serve: Serve, kind: type[Client]) 
     writer.commit()
 
 
+@pytest.mark.heavy
 @each_protocol
 def test_readers_do_not_take_all_connections(serve: Serve, kind: type[Client]) -> None:
     server = serve(connections_max=8)
@@ -333,6 +348,7 @@ def test_readers_do_not_take_all_connections(serve: Serve, kind: type[Client]) -
 # -------------------------------------------------------------------- log and counters
 
 
+@pytest.mark.heavy
 @each_protocol
 def test_requests_are_logged_and_counted_without_secrets(
     serve: Serve, kind: type[Client], caplog: pytest.LogCaptureFixture
@@ -374,6 +390,7 @@ def test_names_that_clients_invent_are_not_in_the_metrics(serve: Serve) -> None:
     assert server.figure("requests_total", route="other") == 2
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("kind", [Http, Node, Postgres, Flight], ids=lambda kind: kind.protocol)
 def test_a_budget_of_memory_holds_for_each_protocol(serve: Serve, kind: type[Client]) -> None:
     client = serve(request_memory_bytes=32 << 20).client(kind)

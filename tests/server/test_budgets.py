@@ -191,6 +191,7 @@ def test_decoding_counts_on_each_way_in(tight: Client) -> None:
         assert subscribe(link) == {"data": notes(1)}
 
 
+@pytest.mark.heavy
 def test_a_body_of_very_many_values_is_read_like_any_other(serve: Serve) -> None:
     client, ids = serve(), [0] * 110_000 + [1]
     found = client.post("/collections/note/count_documents", json={"filter": {"id": {"$in": ids}}}, headers=ADA)

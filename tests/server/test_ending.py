@@ -55,6 +55,7 @@ def ends(done: subprocess.CompletedProcess[str]) -> list[dict[str, Any]]:
     return [json.loads(line) for line in done.stderr.splitlines() if '"event":"end"' in line]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("program", "reason", "status"),
     [
@@ -88,6 +89,7 @@ def test_the_log_and_the_exit_status_tell_why_it_ended(tmp_path: Path, program: 
     assert "a secret" not in json.dumps(end)
 
 
+@pytest.mark.heavy
 def test_a_crash_prints_its_signal(tmp_path: Path) -> None:
     done = run(
         tmp_path,

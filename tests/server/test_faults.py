@@ -25,6 +25,7 @@ pytestmark = pytest.mark.slow
 Serve = Callable[..., Server]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("message", "number"),
     [

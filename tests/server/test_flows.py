@@ -235,6 +235,7 @@ def test_a_body_sent_after_an_early_answer_is_skipped(client: Client) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_clients_that_send_or_read_too_slowly_lose_their_connection(
     client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:

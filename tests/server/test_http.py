@@ -31,6 +31,7 @@ pytestmark = pytest.mark.slow
 Serve = Callable[..., Server]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("offer", ["h2c", "TLS/1.2, HTTP/2.0"])
 @pytest.mark.parametrize("is_chunked", [False, True])
 def test_an_offer_of_another_protocol_is_ignored(serve: Serve, offer: str, is_chunked: bool) -> None:
@@ -153,6 +154,7 @@ class Transaction:
 CHANGE = "UPDATE item SET name = 'two'"
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "texts",
     [
@@ -173,6 +175,7 @@ def test_a_repeated_commit_is_answered_as_committed(serve: Serve, texts: tuple[s
     ]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "texts",
     [(CHANGE,), (CHANGE, "ROLLBACK"), (f"ROLLBACK; {CHANGE}",), ("SELECT 1 / 0",), ("SELECT 1 / 0", "COMMIT")],

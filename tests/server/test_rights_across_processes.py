@@ -34,6 +34,7 @@ def addresses(request, tmp_path, monkeypatch):
         yield nodes[0].address, nodes[2].address
 
 
+@pytest.mark.heavy
 def test_the_admins_limits_hold_elsewhere(addresses):
     here, there = addresses
     with psycopg.connect(f"postgresql://admin@{here}/main", autocommit=True) as admin:

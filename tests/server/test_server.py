@@ -186,6 +186,7 @@ def test_metrics_are_served_without_names_of_data(client: Client) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_a_running_server_makes_a_backup(tmp_path: Path) -> None:
     with serving(tmp_path / "db") as (_, url), httpx.Client(base_url=url, timeout=30) as client:
         client.post("/sql", json={"sql": "CREATE TABLE item (id integer PRIMARY KEY)"})

@@ -86,6 +86,7 @@ print(asyncio.run_coroutine_threadsafe(ask(), loop).result())
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_a_program_ends_though_pages_are_unread() -> None:
     """Its event loop never does, as where a server for WSGI has the application."""
     done = subprocess.run([sys.executable, "-c", UNREAD], check=False, capture_output=True, text=True, timeout=100)

@@ -47,12 +47,14 @@ with phantomdb.open(":memory:") as db:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_statements_after_the_warm_up_load_no_package() -> None:
     done = subprocess.run([sys.executable, "-W", "error", "-c", PROGRAM], capture_output=True, text=True, check=True)
     assert (done.stdout.strip(), done.stderr) == ("[]", "")
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_indexes_get_their_types_operator_classes_after_the_warm_up() -> None:
     """It loads the modules of the classes in another order than a program does."""
     done = subprocess.run([sys.executable, "-c", SEARCHES], capture_output=True, text=True, check=False)
@@ -60,6 +62,7 @@ def test_indexes_get_their_types_operator_classes_after_the_warm_up() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(("flag", "is_started"), [("--warm-up", True), ("--no-warm-up", False)])
 def test_a_warm_server_has_started_duckdb_when_it_is_ready(tmp_path: Path, flag: str, is_started: bool) -> None:
     mark = tmp_path / "started"

@@ -46,6 +46,7 @@ def soak(options: str, status: int = 0) -> list[str]:
     return [" ".join(one) for one in re.findall(r"^(ok|FAILED) +\d+ s  long:tests/test_(\w+)", output, re.MULTILINE)]
 
 
+@pytest.mark.heavy
 @pytest.mark.needs("git")
 def test_the_soak_goes_on_and_resumes_and_ci_draws_only_on_what_has_passed() -> None:
     write("a", "long", body="assert False")
@@ -77,17 +78,21 @@ def test_ci_runs_each_heavy_case_in_one_of_four_steps_and_the_others_in_all() ->
     commit = "git -c user.name=a -c user.email=a commit -qm a --allow-empty"
     passed = []
     for _ in range(4):
-        subprocess.run(f"git init -q; for n in $(seq {record.COMMITS_PER_STEP}); do {commit}; done", shell=True, check=True)
+        subprocess.run(
+            f"git init -q; for n in $(seq {record.COMMITS_PER_STEP}); do {commit}; done", shell=True, check=True
+        )
         passed += re.findall(r"test_(\w).py::test(\S*) PASSED", run("pytest -v --rotate"))
     assert sorted(passed) == sorted([*(("a", f"[{case}]") for case in range(20)), *[("b", "")] * 4])
 
 
+@pytest.mark.heavy
 def test_a_missing_need_skips_a_test_but_fails_it_in_ci() -> None:
     write("a", "needs('chromium')")
     assert "1 skipped" in run("pytest", PATH="", CI="")
     assert "apt-get install chromium" in run("pytest", 1, PATH="", CI="true")
 
 
+@pytest.mark.heavy
 def test_seeds_are_fixed_unless_a_budget_is_given() -> None:
     write("a", "seeds(2, first=5, failed=[77])", arguments="seed")
     for options, seeds in {"--tier fast": "5", "--tier slow": "6 77", "--seeds 40:50 --seed-seconds 0": "40"}.items():

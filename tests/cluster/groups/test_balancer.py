@@ -213,6 +213,7 @@ def simulate(seed: int) -> Counter[str]:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_the_balancer_converges_and_keeps_every_majority() -> None:
     reasons = sum(map(simulate, range(8)), Counter())
     assert {*reasons} == {"given_up", "dead", "drain", "split", "zones", "bytes", "leaders"}
@@ -241,6 +242,7 @@ def test_the_simulation_finds_faults(monkeypatch: pytest.MonkeyPatch, name: str,
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(("before", "after"), [(3, 4), (3, 5), (5, 9), (9, 16), (17, 30), (3, 30)])
 def test_nodes_that_join_take_their_share_and_give_it_back(before: int, after: int) -> None:
     world = World(0, before)

@@ -82,6 +82,7 @@ def test_the_next_leader_of_the_root_finishes_the_sharding(three: Cluster) -> No
     eventually(lambda: groups_are_whole(three.any))
 
 
+@pytest.mark.heavy
 def test_a_replica_far_behind_gets_tables_while_its_server_goes_on(three: Cluster) -> None:
     three.sharded_accounts()
     three.stop(3)

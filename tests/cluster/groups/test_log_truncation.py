@@ -44,6 +44,7 @@ def test_a_trickle_of_entries_lets_a_replica_rest_and_more_does_not() -> None:
     assert not rests(120, 100, value_bytes=100_000)
 
 
+@pytest.mark.heavy
 def test_logs_are_trimmed_once_all_replicas_have_caught_up(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def replicas() -> list[LocalReplica]:
         return [replica for number in cluster.nodes for replica in cluster.groups(number).held()]

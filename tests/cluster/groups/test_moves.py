@@ -46,6 +46,7 @@ def held(cluster: Cluster) -> Counter[int]:
     )
 
 
+@pytest.mark.heavy
 def test_a_node_takes_its_share_and_another_is_drained_and_removed(three: Cluster) -> None:
     assert "holds no groups" in command(three, "drain", 2)
     with pytest.raises(InvalidArgument, match="has no groups"):
@@ -74,6 +75,7 @@ def test_a_node_takes_its_share_and_another_is_drained_and_removed(three: Cluste
     eventually(lambda: "Some groups have fewer than 3 replicas" in command(three, "balance"))
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("loses_replica", [False, True])
 def test_a_leader_that_has_to_leave_waits_for_read_committed(
     three: Cluster, monkeypatch: pytest.MonkeyPatch, loses_replica: bool
@@ -156,6 +158,7 @@ def test_status_names_a_zone_whose_loss_stops_something() -> None:
     assert [_stopped_without(zone, cluster("aab", (1, 2, 3))) for zone in "ab"] == ["the whole cluster", ""]
 
 
+@pytest.mark.heavy
 def test_a_move_shows_how_far_it_is_and_ends_if_its_target_is_lost(
     three: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -189,6 +192,7 @@ def test_a_move_shows_how_far_it_is_and_ends_if_its_target_is_lost(
     eventually(three.is_whole)
 
 
+@pytest.mark.heavy
 def test_a_new_replica_gets_a_checkpoint_if_the_log_has_lost_a_large_value(tmp_path: Path) -> None:
     with closing(Cluster(tmp_path, log_kept_bytes=64 << 20, retention_s=0)) as three:
         three.begin(3).sharded_accounts()
@@ -207,6 +211,7 @@ def test_a_new_replica_gets_a_checkpoint_if_the_log_has_lost_a_large_value(tmp_p
         eventually(lambda: held(three)[2] == 3 and three.is_whole())
 
 
+@pytest.mark.heavy
 def test_a_node_that_is_dead_for_long_is_replaced(three: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("phantomdb.cluster.groups.admin_commands.REPLACE_AFTER_S_MIN", 0)
     three.sharded_accounts()

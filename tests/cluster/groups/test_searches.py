@@ -32,6 +32,7 @@ def search_on_each_node(cluster: Cluster, calls: list[str]) -> set[str]:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_no_row_counts_twice_during_a_split_or_after_it(
     three: Cluster, calls: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -59,6 +59,7 @@ def transfers(cluster: Cluster, node: int) -> Iterator[list[int]]:
             thread.join()
 
 
+@pytest.mark.heavy
 def test_a_feed_has_each_transfer_whole_and_in_order_while_leaders_change(three: Cluster) -> None:
     three.sharded_accounts()
     money = dict.fromkeys(range(1, ACCOUNTS + 1), 100)
@@ -88,6 +89,7 @@ def test_a_feed_has_each_transfer_whole_and_in_order_while_leaders_change(three:
         assert [step.row for step in query.next(120).steps if step.row] == [(ACCOUNTS + 1,)]
 
 
+@pytest.mark.heavy
 def test_a_backup_under_transfers_goes_into_a_folder_and_into_a_new_cluster(
     three: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -127,6 +129,7 @@ def test_a_backup_under_transfers_goes_into_a_folder_and_into_a_new_cluster(
             db.verify()
 
 
+@pytest.mark.heavy
 def test_a_replica_that_differs_is_shown_by_verify_and_rebuilt(three: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     three.sharded_accounts()
     with transfers(three, 2) as done:
@@ -205,6 +208,7 @@ def test_one_survivor_of_three_has_all_rows(three: Cluster) -> None:
     assert eventually(three.totals) == TOTALS
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(("name", "groups"), [("spread", [0, 8, 16, 24]), ("split", [0, 4, 8, 12, 16, 24])])
 def test_a_stored_sharded_cluster_starts_with_its_groups_and_rows(tmp_path: Path, name: str, groups: list[int]) -> None:
     with tarfile.open(TESTS / "samples" / f"{name}-nodes.tar.xz") as archive:

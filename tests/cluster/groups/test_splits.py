@@ -64,6 +64,7 @@ def test_a_fifth_node_doubles_the_groups(three: Cluster) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_rows_scans_transactions_feeds_and_the_past_outlive_two_splits(
     three: Cluster, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:

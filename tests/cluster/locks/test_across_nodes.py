@@ -106,6 +106,7 @@ def test_a_query_that_waits_for_a_row_holds_those_before_it_and_no_others(client
     assert three("SELECT id FROM note FOR KEY SHARE SKIP LOCKED") == []
 
 
+@pytest.mark.heavy
 def test_workers_on_all_nodes_take_each_job_of_their_batches_once(client: Clients) -> None:
     def work(worker: NodeClient) -> None:
         while jobs := worker("BEGIN", "SELECT id FROM note WHERE n = 0 ORDER BY id LIMIT 7 FOR UPDATE SKIP LOCKED"):
@@ -129,6 +130,7 @@ def test_a_statement_that_waits_in_one_group_holds_nothing_in_the_others(one: No
     assert one("SELECT DISTINCT n FROM note") == [(8,)]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("level", WAITING_LEVELS)
 def test_a_savepoint_gives_back_the_writes_after_it_and_no_others(one: NodeClient, two: NodeClient, level: str) -> None:
     def change(first: int) -> str:

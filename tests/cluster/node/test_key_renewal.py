@@ -184,6 +184,7 @@ def lets_in(identity: identities.Identity, keys: Keys, attempts: int) -> bool:
         transport.close()
 
 
+@pytest.mark.heavy
 def test_old_keys_are_refused_after_renewal(cluster: Encrypted) -> None:
     old = cluster.identity(1)
     assert lets_in(old, old.key_set.newest, 6000)

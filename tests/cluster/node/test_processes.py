@@ -139,6 +139,7 @@ def cluster(tmp_path: Path) -> Iterator[Cluster]:
             node.kill()
 
 
+@pytest.mark.heavy
 def test_a_killed_leader_is_replaced_and_catches_up_after_its_restart(cluster: Cluster) -> None:
     for number in range(100):
         eventually(lambda key=f"{number:03}": cluster.leader().ask("put", key, "before") is None)
@@ -167,6 +168,7 @@ def test_a_leader_that_hangs_is_replaced_and_follows(cluster: Cluster) -> None:
     assert leader.ask("dump") == {"a": "2"}
 
 
+@pytest.mark.heavy
 def test_a_leader_is_not_deposed_by_a_held_gil_or_a_slow_disk(cluster: Cluster) -> None:
     """By something that has the GIL for longer than an election takes, and by a disk that takes a second. An attempt
     may fail: then the machine itself was held up."""
@@ -192,6 +194,7 @@ def test_a_leader_is_not_deposed_by_a_held_gil_or_a_slow_disk(cluster: Cluster) 
     pytest.fail("another node took over each time")
 
 
+@pytest.mark.heavy
 def test_an_old_database_becomes_the_first_node(tmp_path: Path) -> None:
     """What it had before stands in no log: the others get it as a checkpoint."""
     expected = {f"{number:05}": "x" * 300 for number in range(5000)}

@@ -29,6 +29,7 @@ def complaint(pattern: str, first: int = 0) -> str:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("name", MUTANTS)
 def test_the_checkers_find_each_mutant(name: str) -> None:
     mutant = MUTANTS[name]
@@ -37,6 +38,7 @@ def test_the_checkers_find_each_mutant(name: str) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_replicas_that_apply_different_entries_are_found() -> None:
     hasty = Mutant(Raft, "_append_entries", "self._learn_commit(message.committed)", "self.commit(last)", "")
     with hasty.patch(), mock.patch.object(Invariants, "_check_leader"):

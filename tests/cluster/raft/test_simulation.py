@@ -12,6 +12,7 @@ pytestmark = pytest.mark.slow
 FAILED_ONCE: list[tuple[int, float]] = [(130, 30.0), (102881, 10.0), (204854, 5.0), (10395, 10.0), (12187, 20.0)]
 
 
+@pytest.mark.heavy
 @pytest.mark.seeds(100)
 def test_simulated_faults_break_no_invariant(seed: int) -> None:
     Simulation(seed).run()

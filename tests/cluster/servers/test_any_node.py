@@ -102,6 +102,7 @@ def test_a_follower_sends_clients_to_the_leader_until_tables_are_sharded(cluster
 # -------------------------------------------------------------------- statements
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("isolation", ISOLATIONS)
 def test_no_update_is_lost(at: list[Any], isolation: str) -> None:
     def add(client: Any) -> None:
@@ -237,6 +238,7 @@ def test_transactions_at_followers_end_with_the_leaders_term(cluster: list[Nearb
 ADD = "sql", "UPDATE account SET balance = balance + 1 WHERE id = -1", []
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(("first", "second"), [(1, 2), (0, 1), (1, 0)])
 @pytest.mark.parametrize("isolation", ISOLATIONS)
 def test_a_call_that_is_sent_to_two_nodes_takes_effect_once(

@@ -199,6 +199,7 @@ def test_a_joined_node_enforces_api_keys_and_roles(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_a_new_certificate_is_shown_without_a_restart(tmp_path: Path) -> None:
     """By all nodes, which believe each other's; one that is broken is not taken."""
 

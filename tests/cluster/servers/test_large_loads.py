@@ -35,6 +35,7 @@ def table(ids: list[int]) -> pa.Table:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_a_large_load_arrives_everywhere(db: Any) -> None:
     assert db.load("item", table(list(range(ROWS)))) == ROWS
     assert db.sql("SELECT count(*), max(id) FROM item").fetchall() == [(ROWS, ROWS - 1)]

@@ -84,6 +84,7 @@ def joined(stack: ExitStack, first: First) -> list[Nearby]:
     return others
 
 
+@pytest.mark.heavy
 def test_a_first_node_without_its_disk_ends_and_then_joins(tmp_path: Path, ports: Any, stack: ExitStack) -> None:
     first = First(tmp_path / "a", ports)
     stack.callback(first.kill)
@@ -103,6 +104,7 @@ def test_a_first_node_without_its_disk_ends_and_then_joins(tmp_path: Path, ports
         assert eventually(lambda: connected.kv.get(b"a")) == b"1"
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("was_node", [False, True], ids=["from before the cluster", "of the only voter"])
 def test_an_outdated_first_node_refuses_to_serve(tmp_path: Path, ports: Any, stack: ExitStack, was_node: bool) -> None:
     first = First(tmp_path / "a", ports)

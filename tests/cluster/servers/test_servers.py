@@ -103,6 +103,7 @@ def test_clients_go_on_when_the_leader_is_killed(servers: list[Server]) -> None:
     assert others == [first, first]
 
 
+@pytest.mark.heavy
 def test_nodes_join_hand_over_and_leave_by_commands(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     started = [Server(tmp_path / "1")]
     first = started[0]
@@ -199,6 +200,7 @@ def test_wildcard_addresses_and_mixed_encryption_of_peers_are_refused() -> None:
     assert not database_host.is_near("db.example:1") and not database_host.is_near("127.0.0.1.example:1")
 
 
+@pytest.mark.heavy
 def test_without_lease_reads_the_leader_asks_a_majority_for_each_read(tmp_path: Path) -> None:
     first = Server(tmp_path / "1", "--no-lease-reads")
     others: list[Nearby] = []

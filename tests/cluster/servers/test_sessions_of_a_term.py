@@ -97,6 +97,7 @@ def test_the_next_leader_removes_expired_rows(nodes: list[Nearby], db: Any) -> N
     eventually(lambda: nodes[1].host.database.stats()["expired_rows_removed"] == 1)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("node", "text", "state"),
     [

@@ -85,6 +85,7 @@ def test_anonymous_callers_behind_a_follower_have_limits_of_their_own(servers: l
         assert other.post("/graphql", json=LIST).status_code == 200
 
 
+@pytest.mark.heavy
 def test_what_a_follower_closes_stays_closed_at_a_leader_that_offers_it(tmp_path: Path) -> None:
     options = "--jwt-keys", key_file(tmp_path), "--anonymous-role", "visitor"
     private = "{ privatePlan { id } }"

@@ -715,6 +715,7 @@ def test_each_mutant_names_code_that_exists() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=[pytest.mark.long] * (name not in FIRSTS)) for name in MUTANTS]
 )

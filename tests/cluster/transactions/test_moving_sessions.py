@@ -325,6 +325,7 @@ def test_a_statement_whose_columns_have_changed_fails_at_any_node(link: Connecti
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("make", "use"),
     [

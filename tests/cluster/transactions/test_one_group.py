@@ -146,6 +146,7 @@ def requests_of(monkeypatch: pytest.MonkeyPatch) -> Callable[[Callable[[], objec
     return during
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(("level", "role"), [*((level, "") for level in LEVELS), (LEVELS[0], "clerk")])
 def test_a_transaction_at_its_rows_asks_only_for_the_grants_of_its_commit_and_of_a_lasting_snapshot(
     shop: Shop, requests_of: Callable[..., Counter[str]], level: str, role: str
@@ -186,6 +187,7 @@ def test_each_statement_sees_what_other_nodes_have_acknowledged(shop: Shop) -> N
         assert [link.execute(AMOUNT, [w, 1]).fetchall() for w in (shop.w, shop.far)] == [[(n,)]] * 2
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("node", [HOME, 1, 3])  # from the others the session moves
 @pytest.mark.parametrize("level", LEVELS[1:])
 def test_a_snapshot_that_lasts_has_the_commits_of_all_groups(shop: Shop, level: str, node: int) -> None:
@@ -198,6 +200,7 @@ def test_a_snapshot_that_lasts_has_the_commits_of_all_groups(shop: Shop, level: 
         link.execute("COMMIT")
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(("node", "root"), [(HOME, 1), (3, 1), (3, HOME)])
 @pytest.mark.parametrize("level", LEVELS[1:])
 def test_a_snapshot_that_lasts_gets_its_grant_without_a_thread(
@@ -223,6 +226,7 @@ def test_a_snapshot_that_lasts_gets_its_grant_without_a_thread(
         eventually(needs_no_thread, PATIENCE_S)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("node", [HOME, 3])
 @pytest.mark.parametrize("level", LEVELS)
 def test_a_statement_after_a_new_entry_of_the_root_gets_its_grant_without_a_thread(
@@ -358,6 +362,7 @@ def test_a_grant_serves_only_the_statement_that_has_asked_for_it(shop: Shop, mon
     assert link.execute(AMOUNT, [shop.far, 0]).fetchall() == [(99,)]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("level", LEVELS)
 @pytest.mark.parametrize("end", ["COMMIT", "ROLLBACK"])
 def test_a_transaction_may_go_on_in_another_group_and_in_the_root(shop: Shop, level: str, end: str) -> None:

@@ -75,6 +75,7 @@ def until_routed(trips: list[object], work: Callable[[int], object]) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("kind", KEYS)
 def test_statements_by_key_need_no_other_node(db: Any, trips: list[object], kind: str) -> None:
     db.sql(f"CREATE TABLE item (n integer, id {kind}, PRIMARY KEY (id, n)) PARTITION BY HASH (id)")

@@ -11,6 +11,7 @@ from phantomdb.testing.transactions.simulation import TransactionSimulation
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.heavy
 def test_simulated_faults_break_no_promise() -> None:
     outcomes: Counter[str] = Counter()
     for seed in range(18):  # few have a lasting outage, which leaves outcomes unknown
@@ -18,6 +19,7 @@ def test_simulated_faults_break_no_promise() -> None:
     assert min(outcomes[outcome] for outcome in ("committed", "aborted", "unknown")) > 20
 
 
+@pytest.mark.heavy
 def test_simulated_faults_during_splits_break_no_promise() -> None:
     simulations = [TransactionSimulation(seed, has_splits=True) for seed in range(3)]
     for simulation in simulations:

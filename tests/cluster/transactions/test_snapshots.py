@@ -66,6 +66,7 @@ def unseen(cluster: Cluster, query: str = TOTAL) -> Iterator[None]:
         assert len({*seen}) == 1 and link.execute(query).fetchone()[0] not in seen
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("level", LEVELS)
 @pytest.mark.parametrize("node", NODES)
 def test_a_snapshot_lacks_a_later_commit_by_postgresqls_protocol(cluster: Cluster, node: int, level: str) -> None:

@@ -69,6 +69,7 @@ def fresh(session: Any) -> dict[int, int]:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(len(POLICIES)))
 def test_a_copy_is_what_a_fresh_query_gives(db: Any, seed: int) -> None:
     db.sql(f"ALTER POLICY ours ON task USING ({POLICIES[seed]})")

@@ -101,6 +101,7 @@ def answers(seed: int, hidden: Random) -> list[str]:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.seeds(2)
 def test_hidden_rows_change_no_answer(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     by_rows, runs = QueryExecutor._by_rows, set()

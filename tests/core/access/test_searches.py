@@ -36,6 +36,7 @@ def member(db: phantomdb.Database) -> Any:
     return db.session(role="member")
 
 
+@pytest.mark.heavy
 @through
 @pytest.mark.parametrize(
     "query",

@@ -99,6 +99,7 @@ def test_rules_hold_through_connect(server: Server) -> None:
             assert [step.row for step in live.next(PATIENCE_S).steps] == [(3,)]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("role", "wanted"), [("member", "other"), ("member", "admin"), ("reader", "member"), ("writer", "admin")]
 )

@@ -27,6 +27,7 @@ WAYS: dict[str, Callable[[phantomdb.Database], None]] = {
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("mode", ["kept", "lost", "torn"])
 @pytest.mark.parametrize("way", WAYS)
 def test_a_crash_at_any_step_leaves_the_whole_copy_or_none(way: str, mode: str) -> None:

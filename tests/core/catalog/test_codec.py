@@ -173,6 +173,7 @@ expressions = st.recursive(
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @settings(max_examples=50, deadline=None)
 @given(expressions)
 def test_expressions_are_decoded_as_they_were_encoded(expression: plan.Expression) -> None:

@@ -233,6 +233,7 @@ def opened(disk: MemoryFileSystem) -> tuple[phantomdb.Database, CatalogCache]:
     return db, CatalogCache(db.store, SequenceStore(db.store).new_id)
 
 
+@pytest.mark.heavy
 @settings(max_examples=60, deadline=None)
 @given(steps, ends)
 def test_any_definitions_equal_the_model(given_steps: list[tuple[Any, ...]], given_ends: list[str]) -> None:

@@ -308,6 +308,7 @@ KINDS = {
 }
 
 
+@pytest.mark.heavy
 @given(
     data=st.lists(st.tuples(*[kind | st.none() for kind in KINDS.values()]), max_size=8),
     form=st.sampled_from(["text", "csv", "jsonl", "parquet"]),

@@ -212,6 +212,7 @@ def test_ambiguous_dates_and_decimals_are_refused_with_the_deciding_option(tmp_p
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("word", ["NA", "NULL", "\\N", "n/a", '""', "#N/A"])
 def test_common_words_for_no_value_become_null(tmp_path: Path, word: str) -> None:
     found = read(tmp_path, f"n,day\n5,2024-05-01\n{word},{word}\n7,2024-05-01\n")

@@ -100,6 +100,7 @@ def random_pattern(chance: random.Random, depth: int) -> str:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_a_bounded_pattern_means_the_same_and_is_no_larger_than_counted(monkeypatch: pytest.MonkeyPatch) -> None:
     chance, counted_bytes = random.Random(1), list[int]()
     monkeypatch.setattr(pattern_limits, "require_room", counted_bytes.append)

@@ -72,6 +72,7 @@ def test_the_search_finds_a_test_of_a_name(source: str) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_only_the_connectives_are_known_by_name() -> None:
     names = {overload.name for overload in registry.all_overloads()} - CONNECTIVES
     found = set()

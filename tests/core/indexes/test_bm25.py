@@ -56,6 +56,7 @@ def change(session: Any, rng: Random, texts: Texts) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(("seed", "cache_bytes"), [(0, 8 << 20), (1, 8 << 20), (2, 100_000), (3, 0)])
 def test_random_histories(opened: Opener, seed: int, cache_bytes: int) -> None:
     """With writes, savepoints, rollbacks and the past; the cache has room for all lists, for some, or for none."""

@@ -62,6 +62,7 @@ def plan_of(db: phantomdb.Database, condition: str) -> str:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("is_multi", [False, True], ids=["range", "multirange"])
 @pytest.mark.parametrize("prefix", BOUNDS)
 def test_a_search_finds_the_rows_of_a_scan(db: phantomdb.Database, prefix: str, is_multi: bool) -> None:

@@ -41,6 +41,7 @@ def used(monkeypatch: pytest.MonkeyPatch) -> Callable[[], set[str]]:
     return lambda: {calls.pop().split()[0] for _ in list(calls)}
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "statement",
     [
@@ -137,6 +138,7 @@ def test_a_change_finds_each_row_once(docs: phantomdb.Database, used: Callable) 
     docs.verify()
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "since",
     [
@@ -196,6 +198,7 @@ def test_only_read_committed_sees_later_commits(docs: phantomdb.Database, used: 
     assert used() == set(SEARCHES)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("count", [20, 4000])
 def test_a_transaction_that_has_spilled_finds_its_rows(docs: phantomdb.Database, used: Callable, count: int) -> None:
     rng = Random(count)

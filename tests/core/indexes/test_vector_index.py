@@ -81,6 +81,7 @@ def ids(db: Any, text: str, *parameters: object) -> list[int]:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("kind", OPERATORS)
 @pytest.mark.parametrize(("type_", "dimensions"), [("vector", 3), ("halfvec", 100), ("vector", 384)])
 def test_each_class_finds_the_nearest_and_reads_few_rows(
@@ -103,6 +104,7 @@ def test_the_taxicab_distance_finds_the_nearest_among_elements_of_any_size(db: p
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("dimensions", [1, 33, 480, 1536, pytest.param(16000, marks=pytest.mark.long)])
 def test_an_index_that_grew_from_empty_is_as_good(db: phantomdb.Database, taken: list[bytes], dimensions: int) -> None:
     vectors = clustered(400 if dimensions > 2000 else 1500, dimensions) + 50  # a narrow cone
@@ -119,6 +121,7 @@ def test_an_index_that_grew_from_empty_is_as_good(db: phantomdb.Database, taken:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.usefixtures("many_centres")
 @pytest.mark.parametrize("kind", ["l2", "cosine", "ip"])
 @pytest.mark.parametrize("is_grown", [False, True])
@@ -362,6 +365,7 @@ def sorts(db: Any, query: np.ndarray, source: str = "item") -> list[tuple[int, f
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.usefixtures("many_centres")
 @pytest.mark.parametrize(("seed", "cache_bytes"), [(0, 8 << 20), (1, 8 << 20), (2, 0)])
 def test_random_histories_equal_a_sort(seed: int, cache_bytes: int) -> None:

@@ -98,6 +98,7 @@ def test_a_type_that_is_defined_again_has_its_new_labels(db: phantomdb.Database)
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("is_parameter", [False, True])
 def test_a_constant_interval_beyond_arrows_does_not_wrap(is_parameter: bool) -> None:
     with phantomdb.open(":memory:") as db:

@@ -266,6 +266,7 @@ def test_an_iterator_that_fails_adds_nothing() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @PARTITIONS
 def test_concurrent_readers_see_ingests_and_writes_whole_and_in_order(partitions: int) -> None:
     """Readers see none or all of each ingest, and never an older one again; no write is lost."""
@@ -523,6 +524,7 @@ def crash_points(partitions: int, stride: int, first: int) -> int:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @PARTITIONS
 def test_a_crash_leaves_all_or_nothing(partitions: int) -> None:
     assert crash_points(partitions, 5, partitions) > 10

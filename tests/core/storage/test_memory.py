@@ -90,6 +90,7 @@ print(memory("VmHWM") - base)
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.skipif(
     "libasan" in os.environ.get("LD_PRELOAD", ""),
     reason="AddressSanitizer's shadow memory and quarantine are not ours; every other run measures it",

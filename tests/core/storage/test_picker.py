@@ -569,6 +569,7 @@ def test_the_picks_at_rest_keep_reads_right_and_come_to_an_end(steps: list[Step]
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(6))
 def test_long_random_histories_keep_the_tree_in_shape(seed: int) -> None:
     choose = random.Random(seed)

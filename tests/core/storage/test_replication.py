@@ -121,6 +121,7 @@ def test_a_commit_that_makes_progress_does_not_time_out(monkeypatch: pytest.Monk
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_large_values_count_for_the_limit_of_a_commit() -> None:
     node = Node()
     node.lead(1)

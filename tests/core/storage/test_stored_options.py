@@ -63,6 +63,7 @@ def test_compaction_without_options_keeps_the_history(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_copies_and_commands_keep_stored_options(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path / "data", **NAMED) as db:
         db.kv.put(b"a", b"1")

@@ -98,6 +98,7 @@ ACTIONS = st.lists(
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @settings(max_examples=40, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(ACTIONS, st.sampled_from((1, 3)), st.sampled_from((0, 60)))
 def test_any_history_equals_a_dictionary(actions: list[tuple[str, int]], partitions: int, retention_s: int) -> None:

@@ -80,6 +80,7 @@ def test_a_signal_handler_may_make_a_call_of_its_own(alarm: None) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("delay_s", [0.0, 0.1, 0.4, 0.8])
 def test_a_program_may_end_while_a_thread_queries(tmp_path: Path, delay_s: float) -> None:
     program = f"""

@@ -67,6 +67,7 @@ def cancelled_by(cancel: Callable[[], None]) -> Iterator[None]:
         thread.join()
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("earlier_runs", [0, 4], ids=["general", "fast"])
 @pytest.mark.parametrize("text", STATEMENTS)
 def test_a_cancel_and_a_timeout_end_a_call(session: Any, text: str, earlier_runs: int) -> None:

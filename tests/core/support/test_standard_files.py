@@ -49,6 +49,7 @@ def test_a_folder_that_is_shared_stays_locked(tmp_path: Path) -> None:
         assert dict(db.kv.scan()) == {b"a": b"1", b"b": b"locked"}
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(("closing", "closed"), [("2>&-", [2]), ("<&-", [0]), ("<&- >&- 2>&-", [0, 1, 2])])
 def test_a_server_points_closed_standard_files_at_devnull(tmp_path: Path, closing: str, closed: list[int]) -> None:
     with subprocess.Popen(

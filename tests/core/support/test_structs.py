@@ -86,6 +86,7 @@ def test_copies_of_a_plan_node_are_equal_and_replace_recomputes_facts() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("leaf", "around"),
     [

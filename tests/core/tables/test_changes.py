@@ -235,6 +235,7 @@ TRIGGER_BODIES = {
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("is_inside", [False, True])
 @pytest.mark.parametrize("body", TRIGGER_BODIES)
 def test_fast_and_general_triggers_act_alike(body: str, is_inside: bool, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -246,6 +246,7 @@ def listed(rows: list[Row]) -> list[tuple[Any, ...]]:
     return sorted([tuple(row[name] for name in COLUMNS) for row in rows], key=lambda row: row[0])
 
 
+@pytest.mark.heavy
 @pytest.mark.seeds(12)
 def test_changes_leave_what_the_model_leaves(seed: int) -> None:
     draw = random.Random(seed)

@@ -107,6 +107,7 @@ CLASSES: dict[Kind, tuple[type, ...]] = {
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @given(st.lists(st.dictionaries(st.sampled_from("abcd"), VALUES, max_size=4), max_size=5))
 def test_every_value_has_the_type_that_is_told(documents: list[dict[str, Any]]) -> None:
     sample = list(enumerate(documents))

@@ -70,6 +70,7 @@ def history(folder: Path, key: str, has_triggers: bool) -> list[object]:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("has_triggers", [False, True])
 @pytest.mark.parametrize("key", BOUNDS)
 def test_routed_rows_fare_as_those_that_meet_all_rules(

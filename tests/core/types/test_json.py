@@ -47,6 +47,7 @@ def assert_identical(found: Any, expected: Any) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("expression", "text"),
     [

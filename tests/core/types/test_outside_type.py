@@ -160,6 +160,7 @@ scalar_function("row_of", (Seat.declare(),), INT, lambda value: int(value[:-1]))
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_an_installed_package_brings_its_type_beside_a_broken_one(tmp_path: Path) -> None:
     (about := tmp_path / "seats-1.dist-info").mkdir()
     (about / "METADATA").write_text("Name: seats\nVersion: 1\n")

@@ -50,6 +50,7 @@ def outcome(parse: Callable[[str], str], text: str) -> object:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("type_", [type_ for type_ in BUILT_IN if type_.name != "numrange"], ids=str)
 def test_both_readers_agree(type_: Type) -> None:
     chance, ranges = random.Random(1), span_type(type_)

@@ -133,6 +133,7 @@ def large() -> Iterator[SqlSession]:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "value",
     [

@@ -37,6 +37,7 @@ SHAPES: dict[str, Any] = {
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("shape", SHAPES)
 def test_a_cached_access_serves_lists_of_another_length(db: phantomdb.Database, shape: str) -> None:
     """What was chosen for a filter is kept for the next one like it."""
@@ -175,6 +176,7 @@ PARTS = [
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "filter_",
     [

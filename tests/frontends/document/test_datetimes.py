@@ -77,6 +77,7 @@ def test_columns_without_a_zone_are_written_in_utc_as_they_are_read(db: phantomd
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_a_planned_pipeline_compares_times_as_a_filter_does(db: phantomdb.Database) -> None:
     db.sql(f"""CREATE TABLE post AS SELECT n, timestamptz '{TIMES[1]}' AS at, timestamptz '{CUT}' AS cut
                FROM generate_series(1, 50000) n; ANALYZE""")

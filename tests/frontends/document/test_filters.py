@@ -282,6 +282,7 @@ DOCUMENTS = st.dictionaries(NAMES, SMALL, max_size=4)
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @given(DOCUMENTS, FILTERS)
 @settings(max_examples=600, deadline=None)
 @example({"a": [[1, 2], [3]]}, {"a.0": 1})

@@ -50,6 +50,7 @@ MANY = {"$range": [0, 1_000_000]}
 SHORT = {"$range": [0, 60]}
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "expression",
     [
@@ -128,6 +129,7 @@ def test_an_endless_match_ends_with_its_call(
             call()
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "condition",
     [

@@ -30,6 +30,7 @@ def documents(first: int = 0) -> list[dict[str, Any]]:
     return [{"_id": n, "n": n, "text": "x" * 1000} for n in range(first, first + COUNT)]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("is_table", [False, True])
 def test_large_writes_are_done_in_parts(db: phantomdb.Database, is_table: bool) -> None:
     if is_table:
@@ -63,6 +64,7 @@ def test_a_failed_insert_stops_only_an_ordered_batch(db: phantomdb.Database, ord
     assert caught.value.details["nInserted"] == big.count_documents({}) == expected
 
 
+@pytest.mark.heavy
 def test_out_and_merge_write_in_parts(db: phantomdb.Database) -> None:
     big, copy = db.collection("big"), db.create_collection("copy", validator={"n": {"$gte": 0}})
     big.insert_many(documents())

@@ -58,6 +58,7 @@ def test_expressions_give_mongodbs_values(client: Any, expression: Any, expected
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("expression", "code"),
     [

@@ -166,6 +166,7 @@ def test_a_durable_write_concern_syncs_the_log(concern: WriteConcern) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "grow",
     [

@@ -141,6 +141,7 @@ def db() -> Iterator[phantomdb.Database]:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("executor", ["auto", "vector"])
 @pytest.mark.parametrize("example", EXAMPLES, ids=str)
 def test_examples_give_their_exact_json(shared: phantomdb.Database, example: Example, executor: str) -> None:

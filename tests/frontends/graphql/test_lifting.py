@@ -104,6 +104,7 @@ def _answers(db: phantomdb.Database) -> list[tuple[str, Any]]:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_lifting_literals_changes_no_response(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     lifted = _answers(db)
     monkeypatch.setattr(DocumentLifter, "lift", lambda *_: None)

@@ -151,6 +151,7 @@ def meanings(db: phantomdb.Database) -> dict[str, Any]:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(6))
 def test_random_names_stay_distinct_and_stable(seed: int) -> None:
     choose = random.Random(seed)

@@ -131,6 +131,7 @@ def test_a_mutation_of_too_many_rows_says_what_to_do(db: phantomdb.Database) -> 
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_bad_requests_end_in_time(db: phantomdb.Database) -> None:
     """Whatever a text does to be slow is refused, or done, within a few seconds."""
     deep = "{ flight { airlineByAirlineCode " * 200

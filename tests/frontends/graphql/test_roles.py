@@ -243,6 +243,7 @@ def test_suggestions_and_node_ids_reveal_nothing_hidden(shared: phantomdb.Databa
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_hidden_rows_and_columns_change_no_byte() -> None:
     other = """; UPDATE person SET secret = secret || '!'; UPDATE vote SET voter = 'z'; UPDATE note SET title = '1'
                WHERE id = 2; INSERT INTO note (id, owner_id, title) SELECT n, 'b', 'x' FROM generate_series(10, 99) n;

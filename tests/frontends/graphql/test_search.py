@@ -129,6 +129,7 @@ def test_a_role_searches_only_the_columns_that_it_may_read(db: phantomdb.Databas
     assert len(data_of(member, f"{{ doc({arguments('v')} limit: 9) {{ _score }} }}")["doc"]) == 9
 
 
+@pytest.mark.heavy
 @each_search
 def test_own_writes_subscriptions_and_the_past_see_their_own_rows(db: phantomdb.Database, search: str) -> None:
     graphql, before = db.frontend("graphql"), expected(db, search)[:3]

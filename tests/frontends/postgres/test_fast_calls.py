@@ -128,6 +128,7 @@ def threads_taken(admission: Admission, call: Callable[[], object]) -> int:
     return count() - before
 
 
+@pytest.mark.heavy
 @each_way
 @pytest.mark.parametrize(
     ("text", "is_brief"),

@@ -207,6 +207,7 @@ def test_a_change_takes_a_thread_for_a_call_that_may_take_long(wire: Wire, admis
     assert not any(is_fast(2) for _ in range(5))
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(3))
 def test_requests_in_any_order_get_the_answers_of_postgresql(wire: Wire, judge: Wire, seed: int) -> None:
     dice, history = random.Random(seed), deque[bytes](maxlen=12)

@@ -149,6 +149,7 @@ def test_without_a_certificate_there_is_no_tls(port: int) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_the_protocol_is_served_on_a_port_of_its_own(tmp_path: Path, certificate: tuple[Path, Path]) -> None:
     with subprocess.Popen(
         [

@@ -513,6 +513,7 @@ def transcript(client: Wire, name: str) -> list[list[tuple[Any, ...]]]:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("name", SCRIPTS)
 def test_messages_get_the_answers_of_postgresql(wire: Wire, judge: Wire, name: str) -> None:
     both = zip(SCRIPTS[name], transcript(wire, name), transcript(judge, name), strict=True)

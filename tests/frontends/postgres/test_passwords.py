@@ -44,6 +44,7 @@ connection.creation.destroy_test_db("shop", verbosity=0)
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_django_migrates_as_its_user(db: phantomdb.Database, port: int) -> None:
     db.sql(TUTORIAL)
     subprocess.run([sys.executable, "-c", DJANGO, str(port)], check=True)
@@ -125,6 +126,7 @@ def test_the_settings_of_a_database(db: phantomdb.Database, connect: Connect) ->
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_a_dump_keeps_its_owners(db: phantomdb.Database, port: int, programs: Path, tmp_path: Path) -> None:
     db.sql(TUTORIAL)
     db.session("shop", role="app").sql(EVERYTHING)

@@ -262,6 +262,7 @@ def test_a_window_works_without_from(sql: SqlSession) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "other",
     [

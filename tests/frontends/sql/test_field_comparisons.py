@@ -86,6 +86,7 @@ def db() -> Iterator[phantomdb.Database]:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(("condition", "parameters", "expected"), QUESTIONS)
 @pytest.mark.parametrize("executor", ["auto", pytest.param("vector", marks=pytest.mark.slow)])
 def test_each_form_compares_a_value_in_its_own_type(

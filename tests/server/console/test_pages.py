@@ -374,6 +374,7 @@ def test_html_in_names_and_values_is_shown_as_text(browser: Browser) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(("width", "is_dark"), [(1280, False), (320, True)])
 def test_the_console_is_accessible_and_loads_nothing_foreign(
     client: Client, tmp_path: Path, width: int, is_dark: bool
@@ -421,6 +422,7 @@ def test_the_console_is_accessible_and_loads_nothing_foreign(
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_graphiql_works_under_its_policy(browser: Browser) -> None:
     browser.open("/graphiql")
     browser.wait("editor", lambda: browser.run("return document.querySelector('.graphiql-editor .CodeMirror')"))

@@ -126,6 +126,7 @@ def missed_tokens(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(FlightPort, "do_action", without_token)
 
 
+@pytest.mark.heavy
 @pytest.mark.usefixtures("missed_tokens")
 def test_a_first_ingestion_is_rolled_back_and_autocommit_follows(server: Server) -> None:
     with adbc(server.flight, server.keys["writer"], autocommit=False) as (connection, cursor):
@@ -138,6 +139,7 @@ def test_a_first_ingestion_is_rolled_back_and_autocommit_follows(server: Server)
         assert server.db.sql("SELECT string_agg(name, '' ORDER BY id) FROM item").scalar() == "oneabc"
 
 
+@pytest.mark.heavy
 @pytest.mark.usefixtures("missed_tokens")
 def test_statements_and_ingestions_commit_and_roll_back_together(server: Server) -> None:
     with adbc(server.flight, server.keys["writer"], autocommit=False) as (connection, cursor):
@@ -187,6 +189,7 @@ def test_commit_is_refused_for_another_key_or_a_wrong_row_count(server: Server) 
     assert server.db.sql("SELECT count(*) FROM item").scalar() == 1
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("text", "code"),
     [
@@ -205,6 +208,7 @@ def test_refusals_have_a_code_and_no_traceback(server: Server, text: str, code: 
     assert "Traceback" not in str(error.value)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("command", "code"),
     [
@@ -274,6 +278,7 @@ def test_a_client_gets_the_database_that_it_names(server: Server) -> None:
         cursor.execute("SELECT 1")
 
 
+@pytest.mark.heavy
 def test_serve_speaks_tls_and_ends_although_a_client_does_not_read(tmp_path: Path) -> None:
     certificate, key = tmp_path / "certificate.pem", tmp_path / "key.pem"
     subprocess.run(

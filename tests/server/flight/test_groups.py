@@ -29,6 +29,7 @@ def watched(server: Server) -> Iterator[Twins]:
     groups.close()
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "text",
     [
@@ -52,6 +53,7 @@ def test_each_partition_is_streamed_from_one_group(
     assert sorted(rows) == expected
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(("asked", "count"), [(1, 1), (3, 3), (4, 4), (9, 8)])
 def test_a_number_of_partitions_joins_groups_or_divides_them_by_keys(
     server: Server, watched: Twins, asked: int, count: int

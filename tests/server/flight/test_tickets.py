@@ -39,6 +39,7 @@ def test_all_partitions_of_a_query_read_one_snapshot(server: Server) -> None:
     assert len({row[2] for some in rows for row in some}) == 1
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("executor", ["row", "vector"])
 @pytest.mark.parametrize(
     "key",
@@ -67,6 +68,7 @@ def test_each_row_is_in_one_partition(server: Server, key: str, executor: str, m
     assert len(tickets) > 1 and sorted(client.rows(*tickets)) == [(m,) for m in range(2, 302) if m % 7]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "text",
     [
@@ -166,6 +168,7 @@ def test_grants_and_policies_apply(server: Server) -> None:
     assert sorted(clerk.rows(ticket)) == [(1,), (2,)]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "change",
     [

@@ -77,6 +77,7 @@ def test_routes_work_in_the_named_database(client: Client) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_routes_work_at_any_worker(tmp_path: Path) -> None:
     with with_workers(tmp_path / "db", 2) as server, server.http() as first, server.http() as second:
         fill(first)

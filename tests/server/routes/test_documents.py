@@ -145,6 +145,7 @@ def test_a_lone_surrogate_gets_an_error_that_is_no_server_fault(client: Client, 
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_an_endless_match_stops_nobody_else(monkeypatch: pytest.MonkeyPatch) -> None:
     """Backtracking would take years, with the interpreter to itself."""
     monkeypatch.setattr(expressions, "MATCH_SECONDS", 10.0)  # longer than the request

@@ -11,6 +11,7 @@ from tests.support import kernels
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_all_kernels_give_the_same_bytes(tmp_path: Path) -> None:
     (tmp_path / "kernels.c").write_text(kernels.PROGRAM)
     subprocess.run(["cc", *kernels.OPTIONS, "kernels.c", "-o", "kernels"], cwd=tmp_path, check=True)

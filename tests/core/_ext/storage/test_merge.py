@@ -82,6 +82,7 @@ class Model:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @settings(max_examples=200, deadline=None)
 @given(
     source_lists(),

@@ -266,6 +266,7 @@ def checked_history(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     return ways
 
 
+@pytest.mark.heavy
 @pytest.mark.usefixtures("eager")
 @pytest.mark.seeds(6)
 def test_any_history_gives_the_answers_of_the_row_executor(
@@ -277,6 +278,7 @@ def test_any_history_gives_the_answers_of_the_row_executor(
     assert ways["lookup"] or seed >= 6  # a history in which rows expire from the start has none
 
 
+@pytest.mark.heavy
 @pytest.mark.usefixtures("eager")
 @pytest.mark.seeds(1, first=1)
 def test_any_history_of_a_spread_table_gives_the_answers_of_the_row_executor(
@@ -302,6 +304,7 @@ BY_STATISTICS = (
 )
 
 
+@pytest.mark.heavy
 @pytest.mark.usefixtures("eager")
 @pytest.mark.seeds(1)
 @pytest.mark.own_store("counts the versions of a copy that outlives a close")
@@ -333,6 +336,7 @@ def test_statistics_of_row_groups_give_no_stale_answer(
         db.close()
 
 
+@pytest.mark.heavy
 def test_queries_beside_writers_see_one_moment(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     """Transfers keep the sum, so a query that mixed two moments would show it."""
     monkeypatch.setattr(manager, "FEW_CHANGES", ROWS)

@@ -65,6 +65,7 @@ def test_updating_an_uncopied_column_writes_nothing_to_the_copy(db: phantomdb.Da
     assert by_copy(db, "SELECT sum(a) FROM w") == [(ROWS,)] and not statements
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("type_", "values"),
     [

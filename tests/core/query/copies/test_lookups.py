@@ -51,6 +51,7 @@ def test_lookups_need_no_copy(db: phantomdb.Database) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("column", "seventh"),
     [
@@ -86,6 +87,7 @@ def test_each_type_compares_as_in_the_rows(
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("condition", "ids"),
     [
@@ -116,6 +118,7 @@ def test_conditions_that_a_lookup_answers(db: phantomdb.Database, condition: str
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(3))
 def test_lookups_agree_with_scans_while_the_table_changes(db: phantomdb.Database, seed: int) -> None:
     dice, readers = random.Random(seed), [session_of(db, None) for _ in range(2)]

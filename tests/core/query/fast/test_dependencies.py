@@ -146,6 +146,7 @@ def require_new_answers(sql: SqlSession, role: str, definition: str) -> None:
     sql.execute("RESET ROLE")
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("role", ["NONE", "clerk"])
 def test_a_repeated_query_answers_as_a_new_one_after_each_definition(sql: SqlSession, role: str) -> None:
     require_new_answers(sql, role, START)
@@ -154,6 +155,7 @@ def test_a_repeated_query_answers_as_a_new_one_after_each_definition(sql: SqlSes
         require_new_answers(sql, role, definition)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
 def test_the_same_holds_in_transactions_and_after_their_rollback(sql: SqlSession, level: str) -> None:
     draw = random.Random(level)
@@ -200,6 +202,7 @@ OF_CHILDREN = [
 ]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("role", ["NONE", "clerk"])
 def test_a_repeated_change_does_what_a_new_one_does_after_each_definition(sql: SqlSession, role: str) -> None:
     texts = CHANGES.copy()

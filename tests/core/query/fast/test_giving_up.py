@@ -86,6 +86,7 @@ def on_both_paths(monkeypatch: pytest.MonkeyPatch, work: Callable[[phantomdb.Dat
     assert [(fast, general) for fast, general in zip(*found, strict=True) if fast != general] == []
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(("text", "good"), STATEMENTS)
 def test_a_bad_parameter_ends_as_on_the_general_path(
     monkeypatch: pytest.MonkeyPatch, text: str, good: list[Any]

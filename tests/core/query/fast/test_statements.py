@@ -336,6 +336,7 @@ NINE = datetime.timezone(datetime.timedelta(hours=9))
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @settings(max_examples=60, deadline=None)
 @given(steps=st.lists(STEPS, max_size=25))
 # every value is looked at

@@ -16,6 +16,7 @@ from tests.support.query.fragments import TenantQueries, Twins, twins_of
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("eager")]
 
 
+@pytest.mark.heavy
 @pytest.mark.seeds(1)
 def test_joins_and_subqueries_by_the_tenant_and_beside_it(shop: Twins, seed: int) -> None:
     queries, in_groups = TenantQueries(random.Random(seed)), 0
@@ -29,6 +30,7 @@ def test_joins_and_subqueries_by_the_tenant_and_beside_it(shop: Twins, seed: int
     assert in_groups > 40
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("is_for_vector", [False, True])
 @pytest.mark.seeds(1)
 def test_values_of_all_types_and_errors(seed: int, is_for_vector: bool, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -84,6 +84,7 @@ def test_a_case_with_a_branch_for_each_row_is_not_sent(large: Twins) -> None:
     assert "CASE" not in str(lines).partition("Gather")[2]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "history",
     [
@@ -116,6 +117,7 @@ def test_a_serializable_report_conflicts_with_a_new_child(
         small.sharded.session().sql("INSERT INTO item VALUES (-1, ?, 7)", [tenant])
 
 
+@pytest.mark.heavy
 @pytest.mark.seeds(1)
 def test_random_queries_answer_as_on_tables_that_are_not_sharded(small: Twins, seed: int) -> None:
     queries = TenantQueries(random.Random(seed))

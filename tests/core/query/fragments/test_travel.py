@@ -293,6 +293,7 @@ def test_explain_shows_the_index_that_a_fragment_is_expected_to_read(posts: Twin
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("ending", ["", "GROUP BY ROLLUP (is_new) ORDER BY count(*), min(id)", "WHERE id + 0 = 7"])
 def test_statistics_are_combined_from_the_sums_of_the_groups(shop: Twins, ending: str) -> None:
     for calls in (
@@ -382,6 +383,7 @@ def votes() -> Iterator[Twins]:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("kind", ["INNER", "LEFT", "RIGHT", "FULL"])
 @pytest.mark.parametrize("condition", ["id = 7", "id < 9", "id IN (3, 1999)"])
 def test_a_comparison_of_a_join_key_narrows_what_the_other_side_sends(votes: Twins, kind: str, condition: str) -> None:

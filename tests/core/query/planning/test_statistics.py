@@ -153,6 +153,7 @@ def test_plans_use_an_analyze_inside_a_transaction(database: phantomdb.Database)
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "value", ["i / 3", "i / 20", "i / 20000", "i % 7", "i / 5 % 40", "nullif(i / 3 % 2, 0) * (i / 3)"]
 )

@@ -93,6 +93,7 @@ def test_polars_gets_intervals_as_durations_unless_they_have_months(db: Any) -> 
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("rows", [2, 30_000])
 def test_every_way_in_gives_the_same_frames(rows: int) -> None:
     text = "SELECT big, ARRAY[big] AS list, n / 2.0 AS half, n * interval '1 h' AS took FROM t ORDER BY n"

@@ -409,6 +409,7 @@ def test_a_condition_on_the_row_key_filters_rows() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(4))
 def test_large_offsets_stay_right_after_changes(seed: int) -> None:
     """Rows are left out by places that earlier runs have seen; changes before these are noticed."""

@@ -86,6 +86,7 @@ def test_a_running_sum_of_floats_does_not_begin_again_at_each_row(db, monkeypatc
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("executor", ["row", "vector"])
 @pytest.mark.parametrize("span", ["1 day", "24 hours", "1 month"])
 def test_days_of_a_frame_are_those_of_the_time_zone(db, executor, span):

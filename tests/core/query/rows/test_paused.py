@@ -74,6 +74,7 @@ def change(dice: random.Random, first: int) -> str:
     )
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("level", LEVELS)
 @pytest.mark.parametrize("seed", range(len(QUERIES)))
 def test_changes_after_its_beginning_do_not_reach_a_cursor(
@@ -271,6 +272,7 @@ def test_a_loop_computes_no_rows_far_beyond_its_exit(sql: SqlSession, loop: str)
     assert not sql.loop_rows and not sql.session.cursors
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("loop", LOOPS)
 @pytest.mark.parametrize("level", LEVELS)
 @pytest.mark.parametrize("end", ["", "COMMIT;", "CALL commits();", "COMMIT; DELETE FROM log; ROLLBACK;"])

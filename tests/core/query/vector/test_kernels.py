@@ -164,6 +164,7 @@ def assert_cast_alike(db, type_, values, target):
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("type_", ["numeric(8, 2)", "numeric(4)", "numeric", "float8", "smallint", "bigint", "boolean"])
 def test_texts_and_documents_become_the_same_numbers(db, type_):
     fitting = [text for text in NUMBERS if type_ != "numeric" or len(text.partition(".")[2]) <= 16]
@@ -190,6 +191,7 @@ def test_texts_become_the_same_moments(db, type_):
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "value",
     [
@@ -243,6 +245,7 @@ TEXTS = ["", "a", "ab", "aab/1.b", "A\n", "\nb", "é1", "٣", "K", "\u212a", "a/
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_patterns_that_duckdb_gets_match_and_replace_alike(db):
     chance = random.Random(3)
     db.sql("CREATE TABLE t (id int PRIMARY KEY, s text)")
@@ -269,6 +272,7 @@ def test_an_invalid_pattern_has_our_error(db, pattern):
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("escape", ["\\", "/", ""])
 def test_patterns_with_an_escape_match_alike(db, escape):
     letters = ["a", "é", "%", "_", escape or "\\"]

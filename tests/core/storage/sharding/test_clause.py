@@ -121,6 +121,7 @@ def test_a_table_stays_sharded_if_its_alteration_is_rolled_back(db: phantomdb.Da
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "change",
     [

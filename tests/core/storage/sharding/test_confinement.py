@@ -78,6 +78,7 @@ def count_groups(db: phantomdb.Database, groups: LocalGroups, run: Callable[[], 
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("index", "tasks"),
     [("task", 200), ("task, up", 200), ("", 200), pytest.param("task", 9000, marks=pytest.mark.slow)],
@@ -198,6 +199,7 @@ HISTORIES = {
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("history", HISTORIES)
 def test_the_child_of_another_tenant_is_found_however_it_came(db: phantomdb.Database, history: str) -> None:
     create(db, DEFERRED)
@@ -330,6 +332,7 @@ def answers(db: phantomdb.Database, isolation: str, texts: list[str]) -> Iterato
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.seeds(2)
 def test_random_histories_answer_as_on_tables_that_are_not_sharded(db: phantomdb.Database, seed: int) -> None:
     rng = random.Random(seed)

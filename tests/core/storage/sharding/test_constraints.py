@@ -75,6 +75,7 @@ def interleave(
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("action", ACTIONS)
 @pytest.mark.parametrize("places", [("", SPREAD), (SPREAD, ""), (SPREAD, SPREAD)], ids=["child", "parent", "both"])
 @pytest.mark.parametrize(

@@ -171,6 +171,7 @@ def test_a_call_that_a_split_overtakes_is_refused(group: Group, monkeypatch: pyt
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("step", [7, pytest.param(1, marks=pytest.mark.long)])
 def test_after_a_crash_at_any_moment_the_upper_half_is_whole_or_known_to_be_gone(group: Group, step: int) -> None:
     lower, upper = rows_of(group.store, LOWER), rows_of(group.store, UPPER)

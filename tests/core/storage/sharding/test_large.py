@@ -39,6 +39,7 @@ def by_vector(db: phantomdb.Database, text: str) -> list[tuple[object, ...]]:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @CLAUSES
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot", "read committed"])
 def test_a_large_transaction_has_one_timestamp(

@@ -64,6 +64,7 @@ def test_parents_in_the_root_are_locked_in_all_groups(groups: LocalGroups, one: 
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "text",
     [

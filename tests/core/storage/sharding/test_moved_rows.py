@@ -65,6 +65,7 @@ def cases() -> Iterator[Any]:
         yield pytest.param(history, way, marks=() if is_quick else pytest.mark.long)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(("history", "way"), [*cases()])
 def test_the_feed_is_that_of_a_database_without_groups(
     db: phantomdb.Database, groups: LocalGroups, history: str, way: str, monkeypatch: pytest.MonkeyPatch

@@ -32,6 +32,7 @@ def calls(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return watch_methods(monkeypatch)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("isolation", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
 def test_random_histories(db: phantomdb.Database, calls: list[str], isolation: str) -> None:
     rng, moment = Random(isolation), db.store.now()
@@ -120,6 +121,7 @@ def test_a_search_waits_for_a_prepared_writer(
     assert column(db, text) == list(range(20)) and not unfinished
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "statement",
     ["TRUNCATE doc", "ALTER TABLE doc REMOVE PARTITIONING", "REINDEX TABLE doc", "UPDATE doc SET id = id + 1000"],

@@ -255,6 +255,7 @@ ACTIONS = [
 EVERYTHING = ["TABLE task", "TABLE remark", "TABLE log"]
 
 
+@pytest.mark.heavy
 @pytest.mark.seeds(3)
 def test_random_statements_answer_as_on_tables_that_are_not_sharded(
     db: phantomdb.Database, reference: phantomdb.Database, seed: int
@@ -403,6 +404,7 @@ def test_triggers_policies_and_partitions_work_on_such_a_table(db: phantomdb.Dat
     verify(db)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "change",
     [
@@ -437,6 +439,7 @@ def test_changes_of_the_definition_keep_all_rows(db: phantomdb.Database, groups:
     assert not any(keys_by_place(groups, number) for number in ids)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("key", ["PRIMARY KEY", ""])
 def test_loads_aggregates_and_copies_have_all_rows(plain: phantomdb.Database, key: str) -> None:
     plain.sql(f"CREATE TABLE t (id int {key}, tenant int)" + BY_TENANT)
@@ -626,6 +629,7 @@ def test_a_collection_is_sharded_by_a_field(db: phantomdb.Database, groups: Loca
     verify(db)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("definition", ["COLLECTION t", "TABLE t (_id int PRIMARY KEY, tenant int, n int, kind int)"])
 def test_an_update_changes_a_row_once_although_it_moves_ahead(plain: phantomdb.Database, definition: str) -> None:
     plain.sql(f"CREATE {definition}{BY_TENANT}")

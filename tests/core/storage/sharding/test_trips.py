@@ -58,6 +58,7 @@ def run_undone(database: phantomdb.Database, text: str, isolation: str = "serial
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("text", "most"),
     [

@@ -590,6 +590,7 @@ def test_variables_are_read_when_run() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "expression",
     [

@@ -34,6 +34,7 @@ def shop(both: Both) -> str:
     return both.database(script("shop"))
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("name", COMMANDS)
 def test_psql_prints_what_it_prints_for_postgresql(both: Both, name: str) -> None:
     database = both.database(script(name))
@@ -52,6 +53,7 @@ def java(source: Path, *arguments: str) -> list[str]:
     ).stdout.splitlines()
 
 
+@pytest.mark.heavy
 def test_the_example_for_jdbc_runs(both: Both, tmp_path: Path) -> None:
     name, page = both.database("CREATE TABLE item (id serial PRIMARY KEY)"), ROOT / "docs" / "guides" / "postgresql.md"
     text = page.read_text("utf-8").partition("```java\n")[2].partition("```")[0]
@@ -59,6 +61,7 @@ def test_the_example_for_jdbc_runs(both: Both, tmp_path: Path) -> None:
     assert java(tmp_path / "Keys.java") == ["id"]
 
 
+@pytest.mark.heavy
 def test_jdbc_reads_the_metadata_of_postgresql(both: Both, shop: str) -> None:
     theirs, ours = (
         java(SCRIPTS / "Metadata.java", f"jdbc:postgresql://127.0.0.1:{server.port}/{shop}?user=phantomdb")

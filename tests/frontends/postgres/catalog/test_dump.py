@@ -43,6 +43,7 @@ def loaded(both: Both, dump: str) -> tuple[list[str], object]:
     return statements(both.theirs.run("pg_dump", name)), views(both.theirs, name)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "name",
     ["shop", "partitions", "changed", "rights", "composites", "extensions", "collations", "routines", "text_search"],

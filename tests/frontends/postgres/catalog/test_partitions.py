@@ -154,6 +154,7 @@ ROLLBACK""",
 }
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("case", CASES)
 def test_statements_on_partitioned_tables_give_postgresqls_answers(both: Both, case: str) -> None:
     both.compare(both.database(script("partitions")), CASES[case] + WHERE)

@@ -32,6 +32,7 @@ def session(request: pytest.FixtureRequest, count: int) -> Iterator[ProgramSessi
         yield made
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "change", ["id = id + 1", "id = id + 100000", "n = n + 1 WHERE n >= 0", "n = n + 7 WHERE n < 100000 OR id = 3"]
 )

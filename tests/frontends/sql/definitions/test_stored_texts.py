@@ -93,6 +93,7 @@ def text_of(sql: SqlSession, query: str) -> str:
     return str(sql.execute(query).fetchall()[0][0])
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("path", ["''", "public"])
 @pytest.mark.parametrize("migration", MIGRATIONS)
 def test_the_shown_query_of_a_view_gives_its_rows(sql: SqlSession, migration: str, path: str) -> None:
@@ -105,6 +106,7 @@ def test_the_shown_query_of_a_view_gives_its_rows(sql: SqlSession, migration: st
         assert answer(sql, shown) == rows, shown
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("kind", ["VIEW", "MATERIALIZED VIEW"])
 @pytest.mark.parametrize("migration", MIGRATIONS)
 def test_a_view_keeps_its_meaning_when_one_below_is_replaced(sql: SqlSession, migration: str, kind: str) -> None:

@@ -37,6 +37,7 @@ def sql() -> Iterator[SqlSession]:
         yield session
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("type_", VALUES)
 def test_any_and_all_look_up_a_long_array(sql: SqlSession, type_: str) -> None:
     value = VALUES[type_]
@@ -105,6 +106,7 @@ def test_error_positions_are_right_after_a_long_list(sql: SqlSession) -> None:
     assert sql.execute("SELECT * FROM few").fetchall() == []
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("count", [1, 2, 49, 50, 1500])
 def test_a_list_of_rows_is_looked_up_by_the_key(sql: SqlSession, count: int) -> None:
     """(a, b) IN ((1, 'x1'), ...): by the key, and looked up when there are many."""

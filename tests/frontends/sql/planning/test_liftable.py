@@ -50,6 +50,7 @@ def own_answers(sql: SqlSession, some: list[str]) -> list[object]:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "pattern",
     [

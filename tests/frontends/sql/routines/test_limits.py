@@ -37,6 +37,7 @@ def sql() -> Iterator[SqlSession]:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("call", CALLS)
 def test_routines_nest_a_thousand_deep_and_then_fail_cleanly(sql: SqlSession, call: str) -> None:
     with pytest.raises(StatementTooComplex, match="stack depth limit exceeded"):

@@ -141,6 +141,7 @@ CHAINS = {
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("name", CHAINS)
 def test_long_chains_are_right_or_refused(shared: Target, name: str) -> None:
     text, expected = CHAINS[name]
@@ -171,6 +172,7 @@ LARGE = {
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("name", LARGE)
 def test_what_is_too_large_is_refused(shared: Target, name: str) -> None:
     text, kind = LARGE[name]

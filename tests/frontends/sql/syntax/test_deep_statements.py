@@ -45,11 +45,13 @@ def output_of(program: str) -> str:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 def test_long_chains_get_an_answer_or_an_error() -> None:
     assert output_of(PROGRAM) == "alive\n"
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "statement",
     ["thread = threading.Thread(target=ask, args=(n, '')); thread.start(); thread.join()", "ask(n, 'x' * (5000 + n))"],

@@ -362,6 +362,7 @@ def outcome(setup: str, text: str) -> tuple[object, ...]:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize("setup", ["", TRIGGER, POLICY], ids=["plain", "trigger", "policy"])
 @pytest.mark.parametrize(
     "text",

@@ -24,6 +24,7 @@ def sql() -> Iterator[SqlSession]:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("term", "value"),
     [

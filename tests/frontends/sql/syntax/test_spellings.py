@@ -85,6 +85,7 @@ def test_insert_fills_parts_of_columns(db: phantomdb.Database) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "value",
     [
