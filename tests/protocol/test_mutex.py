@@ -52,6 +52,7 @@ def test_a_condition_can_wait_on_it() -> None:
 
 def test_it_tells_whether_it_is_held_as_a_condition_expects() -> None:
     mutex = Mutex()
-    with threading.Condition(mutex):
+    changed = threading.Condition(mutex)
+    with changed:
         assert mutex.locked()
     assert not mutex.locked()
