@@ -289,7 +289,7 @@ class _Preparer:
     """Prepares one query: the Preparer of parts.py."""
 
     def __init__(self, catalog: Catalog, engine: QueryEngine, query: plan.Query, *, is_forced: bool) -> None:
-        self.catalog, self.engine, self.query, self.is_forced = catalog, engine, query, is_forced
+        self.catalog, self.engine, self.query = catalog, engine, query
         self.may_give_up = not is_forced and not facts(query.plan).traits & VOLATILE
         self.may_look_up, self.cost_without_lookup = self.may_give_up, math.inf
         self.table_statistics: dict[int, PlannerStatistics] = {}

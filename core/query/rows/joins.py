@@ -3,7 +3,8 @@
 Inner joins are split into their tables and conditions. The first table is the one with the fewest remaining rows; then
 the cheapest is added, until all are joined. Its rows are found for each earlier row by key or index (NestedLoop), or in
 a hash table of all its rows (HashJoin). If that is dear, as after a tenant's one row that all others refer to, another
-table with few rows is tried as the first. Outer joins keep their order.
+table with few rows is tried as the first. Outer joins keep their order. So n tables take at most n² / 2
+trial joins for each first table, and no width needs a limit.
 
 Both ways keep the order of the earlier rows. So if only the first rows in some order are wanted, the table that has
 that order is tried as the first one, too.
@@ -33,27 +34,24 @@ from phantomdb.core.query.rows.parts import ROW_COST, Assembly, Detail, NotForRo
 from phantomdb.core.query.rows.sorts import sorted_by
 from phantomdb.core.values.ordering import equated_by
 
-MOST_TABLES = 8  # in a chain of inner joins
 OTHER_STARTS = 2  # tables that are tried as the first one, if the whole join costs START_FACTOR times as much as they
 START_FACTOR = 20.0
 LEAST_COST = 4.0  # a nested loop that costs no more is not compared with a hash join
 FEW_LOOPS = 4.0  # up to which a loop that no index serves is compared with a hash join
 RISK_FACTOR = 10.0  # a loop that is chosen for its first rows may cost this many times a hash join if all are read
 IMPLIED_COST = 4000.0  # of the side of a hash join, from which it is planned again with implied conditions
+MOST_ROWS = 1e100  # of an estimate, as in PostgreSQL: the product of a hundred tables would overflow
 _KINDS = {INNER: "inner", LEFT: "left", SEMI: "semi", ANTI: "anti"}
 _CARRIED = RANGE_COMPARISONS | {Operation.IN, Operation.EQUAL_ANY}
 Conditions = list[plan.Expression]
 
 
 def join(preparer: Preparer, node: plan.Join, wanted: Preference | None = None) -> PhysicalNode:
-    """Plans a join. Raises NotForRows if it has too many tables."""
+    """Plans a join. Raises NotForRows if this executor cannot run one of its sides."""
     if node.kind is plan.JoinKind.FULL:
         return _full(preparer, node)
     if node.kind in (plan.JoinKind.INNER, plan.JoinKind.CROSS) and not node.is_lateral:
-        relations, conditions = _flat(node)
-        if len(relations) > MOST_TABLES and not preparer.is_forced:
-            raise NotForRows
-        return _inner(preparer, node, relations, conditions, wanted)
+        return _inner(preparer, node, wanted)
     sides = (node.right, node.left) if node.kind is plan.JoinKind.RIGHT else (node.left, node.right)
     mode = INNER if node.kind in (plan.JoinKind.INNER, plan.JoinKind.CROSS) else LEFT
     left = preparer.node(sides[0], wanted)
@@ -103,14 +101,8 @@ def _flat(node: plan.Node) -> tuple[list[plan.Node], Conditions]:
     return [node], []
 
 
-def _inner(
-    preparer: Preparer,
-    node: plan.Join,
-    relations: Sequence[plan.Node],
-    conditions: Conditions,
-    wanted: Preference | None,
-) -> PhysicalNode:
-    chain = _Chain(preparer, relations, conditions, wanted)
+def _inner(preparer: Preparer, node: plan.Join, wanted: Preference | None) -> PhysicalNode:
+    chain = _Chain(preparer, *_flat(node), wanted)
     first, *others = sorted(chain.starts, key=lambda number: chain.starts[number].rows * 3 + chain.starts[number].cost)
     physical = chain.after(first, chain.starts[first])
     for number in others[:OTHER_STARTS]:
@@ -390,7 +382,7 @@ def _physical(
     if mode in (SEMI, ANTI):
         rows = max(1.0, left.rows * 0.5)
     else:
-        rows = max(rows, left.rows) if mode == LEFT else rows
+        rows = min(max(rows, left.rows) if mode == LEFT else rows, MOST_ROWS)
         columns, cost = (*columns, *inner.columns), cost + rows * ROW_COST
     physical = PhysicalNode(
         name, make, columns, rows, cost, [left, inner], details, left.order, left.fixed, start_cost=start_cost

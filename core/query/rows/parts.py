@@ -217,8 +217,8 @@ def cost_of_all(nodes: Sequence[PhysicalNode]) -> float:
 
 
 class Preparer(Protocol):
-    """Finds physical nodes. `is_repeated`: the node being prepared runs for each outer row; `is_forced`: the vector
-    executor must not take over; `may_give_up`: it may do so even during a run; `has_changes`: it scans between writes.
+    """Finds physical nodes. `is_repeated`: the node being prepared runs for each outer row; `may_give_up`: the vector
+    executor may take over during a run; `has_changes`: it scans between writes.
     `has_guessed`: only a run knows the size of a range, or if a part is reached; `is_optimistic`: both count as small.
     `counts_trips`: the rows of a sharded table have to be fetched from its groups (planning/trips.py).
     `may_look_up`: a scan may keep its column (lookups.py); `cost_without_lookup`: the least that a scan which has
@@ -232,7 +232,6 @@ class Preparer(Protocol):
     catalog: Catalog
     engine: QueryEngine
     query: plan.Query
-    is_forced: bool
     may_give_up: bool
     is_repeated: bool
     has_changes: bool

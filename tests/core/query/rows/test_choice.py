@@ -7,6 +7,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors.statements import InvalidTextRepresentation
+from phantomdb.core.query.rows import joins
 
 TABLES = """
 CREATE TABLE job (id bigint PRIMARY KEY, parents bigint[], n int, kind varchar(20), day int);
@@ -66,6 +67,34 @@ def test_members_of_jsonb_keep_a_query_in_the_row_executor_for_more_rows():
 def test_a_join_with_an_equality_is_left_to_duckdb(db):
     query = "SELECT count(*) FROM job j JOIN job c ON c.parents @> ARRAY[j.id] AND c.n = j.n"
     assert "Executor: vector" in explained(db, query)
+
+
+def wide_join(width, link):
+    """Joins `job` to itself. In `link`, {0} is the number of a table and {1} that of the one before it."""
+    return "job j0 " + " ".join(f"JOIN job j{n} ON {link.format(n, n - 1)}" for n in range(1, width))
+
+
+def test_a_wide_join_goes_by_its_cost(db):
+    query = f"SELECT j11.id FROM {wide_join(12, 'j{0}.id = j{1}.n + 1')}"
+    assert "Executor: vector" in explained(db, query)
+    assert "Executor: rows" in explained(db, f"{query} WHERE j0.id = 5")
+    assert db.sql(f"{query} WHERE j0.id = 5").fetchall() == [(16,)]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("width", "link"), [(100, "j{0}.id = j{1}.n"), (50, "j{0}.id = j0.n"), (20, "j{0}.n = j0.n")])
+def test_the_trial_joins_grow_at_most_with_the_square_of_the_width(db, width, link, monkeypatch):
+    trials, joined = [], joins.joined
+    monkeypatch.setattr(joins, "joined", lambda *arguments: trials.append(1) or joined(*arguments))
+    assert db.sql(f"SELECT j{width - 1}.id FROM {wide_join(width, link)} WHERE j0.id = 5").fetchall() == [(5,)]
+    assert width - 1 <= len(trials) <= 2 * width**2
+
+
+@pytest.mark.slow
+def test_the_estimate_of_a_wide_product_stays_finite(db):
+    with db.session() as session:
+        session.sql("SET phantomdb.executor = row")
+        assert "Executor: rows" in explained(session, f"SELECT j0.id FROM {wide_join(80, 'true')}")
 
 
 def test_a_separate_page_sees_its_transaction_and_its_policies(db):
