@@ -287,7 +287,8 @@ class Backend(BackendFields):
             general = self._sql.generalized(text)
             if general is None or len(declared) > general.parameter_count:
                 return None
-            oids = [*declared, *[0] * (general.parameter_count - len(declared)), *map(oid_of_constant, general.values)]
+            oids = [*declared, *[0] * (general.parameter_count - len(declared))]
+            oids += [oid_of_constant(general.constants[at], is_text=at in general.texts) for at in general.free]
             key = b"%r%b" % (oids, general.text.encode())  # no body of Parse is without a zero
             shared = self.fast.parsed.pop(key, None)
             if shared is None or not shared.is_as_new(self._sql):

@@ -162,7 +162,7 @@ class FastCalls(FastQueries):
             prepared.known[key] = known
         elif len(general.text) <= TEXT_CHARACTERS_MAX and prepared.definition is not None:
             self._make_room()
-            known.constants, known.free = list(general.constants), general.free
+            known.constants, known.free, known.serves = list(general.constants), general.free, general.serves
             known.unnamed_of = partial(_unprepared, self._sql, prepared.definition)
             declared = UINT16.pack(len(prepared.declared)) + b"".join(map(UINT32.pack, prepared.declared))
             self.shapes[general.shape, declared, key] = known
@@ -176,8 +176,9 @@ class FastCalls(FastQueries):
             shortcut = self._sql.savepoint_shortcut(None, tag)
         else:
             shortcut = self._control(statement, tag) or self._setting(statement, None, lifted[1] if lifted else ())
+        general = None
         if shortcut is None and self._scope == self._sql.scope:
-            shortcut = self._sql.text_shortcut(text)
+            shortcut, general = self._sql.text_shortcut(text)
         if shortcut is None:
             return
         self._make_room()
@@ -185,7 +186,7 @@ class FastCalls(FastQueries):
         if not shortcut.places:
             self.texts[text] = known
         elif lifted is not None:
-            known.constants, known.free = lifted[1], shortcut.places
+            known.constants, known.free, known.serves = lifted[1], shortcut.places, general.serves if general else None
             self.shapes[lifted[0]] = known
             self.texts.pop(text, None)  # it has given up, and would hide its shape
 

@@ -156,10 +156,10 @@ def _output(type_: Type, oid: int, is_binary: bool, encoding: str, styles: Style
     return _DATETIMES.get(oid, FORMATTED) if styles is None or styles.date == "ISO" else FORMATTED, 0, text
 
 
-def oid_of_constant(value: object) -> int:
+def oid_of_constant(value: object, *, is_text: bool) -> int:
     """Returns the id of the type that a number has in a text; 0 for a quoted constant, whose type the statement
-    tells."""
-    return 0 if isinstance(value, str) else shown_oid(type_of_value(value))
+    tells, unless it `is_text`."""
+    return 0 if isinstance(value, str) and not is_text else shown_oid(type_of_value(value))
 
 
 def value_reader(

@@ -105,16 +105,16 @@ class SqlSession(KnownTexts, BaseSqlSession):
             self._fast, self._scope = self._plans.fast(self.session), self.session.scope
         return self._fast.get(text) or self._fast.get((text, *map(type, parameters)))
 
-    def cached_by_shape(self, text: str) -> tuple[FastStatement, tuple[int, ...]] | None:
-        """Returns cached() for a text without parameters, and which of its constants are the values of the fast
-        statement."""
+    def cached_by_shape(self, text: str) -> tuple[FastStatement, GeneralText | None] | None:
+        """Returns cached() for a text without parameters, and the general text of the fast statement if that takes
+        constants as its values."""
         shape, constants, rows = _lifted(text) or ("", [], None)
         template = self._plans.templates.get(shape) if constants and rows is None else None
-        if template is not None and template.free and not template.arrays:  # takes() must see each of those
-            fast = self.cached(template.text(text, constants), [constants[index] for index in template.free])
-            if fast is not None:
-                return fast, template.free
-        return None if (fast := self.cached(text, ())) is None else (fast, ())
+        if template is not None and template.takes(constants, self.session.scope):
+            general = template.general(text, shape, constants, self.session.scope)
+            if (fast := self.cached(general.text, general.values)) is not None:
+                return fast, general
+        return None if (fast := self.cached(text, ())) is None else (fast, None)
 
     def _execute_lifted(self, text: str) -> Result | None:
         """Runs a statement with constants in its text by the plan of the statements that differ only in their
@@ -209,7 +209,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         """Calls `run` with the text in which parameters replace the constants. Returns None if no plan is shared in
         that way."""
         template = self._template(text, shape, constants)
-        if not template.takes(constants) or template.parameter_count:
+        if not template.takes(constants, self.session.scope) or template.parameter_count:
             return None
         parameters = [constants[index] for index in template.free]
         general = template.text(text, constants)
@@ -218,8 +218,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         try:
             return run(general, parameters)
         except QueryError as error:
-            if error.position is not None:
-                error.position = template.original_position(text, general, error.position)
+            error.position = template.position_of(error, text, constants, self.session.scope)
             raise
         finally:
             self.sent = before
@@ -254,10 +253,8 @@ class SqlSession(KnownTexts, BaseSqlSession):
         shape, constants, rows = _lifted(text) or ("", [], None)
         if not constants or rows is not None or not self.session.engine.shortcuts.are_on:
             return None
-        template = self._template(text, shape, constants)
-        if not template.takes(constants):
-            return None
-        return GeneralText(template.text(text, constants), template.parameter_count, shape, constants, template.free)
+        template, scope = self._template(text, shape, constants), self.session.scope
+        return template.general(text, shape, constants, scope) if template.takes(constants, scope) else None
 
     def _template(self, text: str, shape: str, constants: Sequence[Constant]) -> Template:
         """Returns the template of the shape, once that has seen this text."""
@@ -276,7 +273,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         from phantomdb.frontends.sql.liftable import liftable
 
         names = self.names()
-        found = liftable(statements[0], names.catalog, names.path())
+        found = liftable(statements[0], names)
         loose = {number for number in found.constants if type(constants[number]) in _LOOSE}
         if loose and _may_change_collection(statements[0], names.catalog):
             return found._replace(constants=found.constants - loose)

@@ -3,8 +3,8 @@
     plain    WHERE id = 5                    compared, inserted or assigned as it stands, or in the rows of a source
     nested   WHERE id = ANY (ARRAY[5, 6])    part of such a value, or of a SELECT list
 
-Beside a column, as in `doc ->> 'name'`, a constant stays unless it is added or assigned: an index may have that
-expression. It also stays where its value decides the type of a result, or two clauses must have the same expression.
+Beside a column, as in `doc ->> 'name'`, a constant stays unless it is assigned or part of arithmetic: an index may have
+that expression. It also stays where its value chooses an index, or two clauses must have the same expression.
 """
 
 from __future__ import annotations
@@ -16,15 +16,17 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.catalog.objects import Function, Index, Schema, Table
+from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.values import Kind
-from phantomdb.frontends.sql.binding.datatypes import type_named
+from phantomdb.frontends.sql.binding.datatypes import type_named, type_of
 from phantomdb.frontends.sql.syntax.lifting import Liftable
 from phantomdb.frontends.sql.syntax.parse import Statement, change_in, names_of, nodes_in
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.frontends.sql.binding.names import Names
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _COMPARISONS = {"=", "<>", "<", "<=", ">", ">="}
@@ -33,32 +35,22 @@ _QUANTIFIED = {"AEXPR_OP_ANY", "AEXPR_OP_ALL"}
 _SEARCHING = {*_QUANTIFIED, "AEXPR_DISTINCT", "AEXPR_NOT_DISTINCT"}
 _SEARCHES = {"@@", "&&", "?", "?|", "?&", "<->", "<=>", "<#>", "<+>", "<@>"}
 _CONTAINMENTS = {"@>", "<@"}
+_MATCHES = {"~", "~*", "!~", "!~*"}  # SIMILAR TO has these names, too
+_ARITHMETIC = {"+", "-", "*", "/"}
 _CONSTANTS = ("ival", "fval", "sval")
-# Types whose casts give the same type for a parameter as for a constant, and need neither the catalog nor the value.
-_CAST_TYPES = frozenset(
-    "bool bytea cidr citext date daterange float4 float8 halfvec hstore inet int2 int4 int4range int8 int8range "
-    "interval json jsonb ltree numeric numrange text time timestamp timestamptz tsquery tsrange tstzrange tsvector "
-    "uuid varchar vector".split()
-)
-_SIZED_TYPES = frozenset({"numeric", "varchar", "vector", "halfvec"})  # those that may have modifiers
 # The type, the value or the estimated rows of these depend on how an argument is written.
 _OF_CONSTANTS = frozenset(
     "array_fill generate_series json_object jsonb_object pg_collation_for pg_typeof round trunc".split()
 )
 _OF_WORD = re.compile(rb"[\w$\x80-\xff]")  # in LIKE'a%', a parameter would become part of the word
-_BIGINT = re.compile(r"-?\d{1,18}")
 
 
-def liftable(statement: Statement, catalog: Catalog, path: Sequence[int]) -> Liftable:
-    """Finds the constants that may become parameters. `path`: the ids of the schemas in the search path."""
+def liftable(statement: Statement, names: Names) -> Liftable:
+    """Finds the constants that may become parameters."""
     if not statement.is_plain or set(statement.parameters) != set(range(len(statement.parameters))):
         return Liftable()
     change = change_in(statement.node)
-    finder = _Finder(catalog, path, shows_types=change is None or "returningList" in change)
-    try:
-        finder.statement(statement.node)
-    except RecursionError:
-        return Liftable()
+    finder = _Finder(names, _tables(statement.node, names), shows_types=change is None or "returningList" in change)
     data = statement.text.encode()
     numbers = {
         start: number
@@ -69,15 +61,27 @@ def liftable(statement: Statement, catalog: Catalog, path: Sequence[int]) -> Lif
     def numbered(constants: Iterable[pg.A_Const]) -> frozenset[int]:
         return frozenset([numbers[at] for constant in constants if (at := constant.get("location", 0)) in numbers])
 
+    try:
+        finder.statement(statement.node)
+        types = {
+            number: type_of(cast["typeName"], names, tests_elements=True)
+            for node in nodes_in(statement.node)
+            if (cast := node.get("TypeCast")) is not None and _is_quoted(cast["arg"])
+            for number in numbered(_constants([node]))
+        }
+    except (QueryError, RecursionError):  # binding raises it again
+        return Liftable()
     plain = numbered(finder.plain)
     nested = frozenset[int]() if statement.is_select_into else numbered(finder.nested) - plain
-    return Liftable(plain | nested, len(statement.parameters), numbered(_constants(_arrays(statement.node))), nested)
+    arrays, shown = numbered(_constants(_arrays(statement.node))), numbered(finder.shown)
+    return Liftable(plain | nested, len(statement.parameters), arrays, nested, shown, types, numbered(finder.inserted))
 
 
 def changes_liftable(before: Catalog, after: Catalog) -> bool:
     """Whether a definition may have changed which constants can become parameters."""
-    numbers = after.objects.differences(before.objects)
-    return any(_decides_constants(catalog.get(number)) for number in numbers for catalog in (before, after))
+    numbers = list(after.objects.differences(before.objects))
+    old, new = ([catalog.get(number) for number in numbers] for catalog in (before, after))
+    return any(map(_decides_constants, old + new)) or _indexed(old) != _indexed(new)
 
 
 def _decides_constants(item: object) -> bool:
@@ -86,15 +90,40 @@ def _decides_constants(item: object) -> bool:
     return isinstance(item, Function | Schema)
 
 
-class _Finder:
-    """Gathers the liftable constants of a statement. `shows_types`: the statement has a result. A fraction is of a type
-    with just its digits, so it stays where it may become a column of that."""
+def _tables(tree: pg.Node, names: Names) -> list[Table]:
+    """Returns the tables of the search path, and of the schemas that the statement names."""
+    relations = [change["relation"] if (change := change_in(node)) else node.get("RangeVar") for node in nodes_in(tree)]
+    named = {relation["schemaname"] for relation in relations if relation and "schemaname" in relation}
+    schemas = [names.catalog.schema(names.database.id, name) for name in named]
+    numbers = {*names.path(), *[schema.id for schema in schemas if schema is not None]}
+    return [table for number in numbers for table in names.catalog.tables(number)]
 
-    def __init__(self, catalog: Catalog, path: Sequence[int], shows_types: bool) -> None:
+
+def _indexed(items: Iterable[object]) -> set[str]:
+    """Returns the columns, of the tables among the items, beside which an index may need a constant: those in its
+    expressions or its predicate, and the texts in keys, whose range a regular expression such as '^abc' gives."""
+    found = set[str]()
+    for table in [item for item in items if isinstance(item, Table)]:
+        parts = [part for index in table.indexes for part in index.columns]
+        keys = {*table.key_columns, *[part.column for part in parts]}
+        found.update([column.name for column in table.columns if column.id in keys and column.type.kind is Kind.TEXT])
+        stored = [*[part.expression for part in parts], *[index.predicate for index in table.indexes]]
+        bound = tuple([expression.bound for expression in stored if expression is not None])
+        found.update([part.name for part in walk(bound) if isinstance(part, plan.Column)])
+    return found
+
+
+class _Finder:
+    """Gathers the liftable constants of a statement that may read `tables`. `shows_types`: the statement has a result.
+    `shown`: the constants whose types may decide those of that result, or the digits of a computation."""
+
+    def __init__(self, names: Names, tables: Sequence[Table], shows_types: bool) -> None:
         self.plain: list[pg.A_Const] = []
         self.nested: list[pg.A_Const] = []
-        self._catalog, self._path, self._shows_types = catalog, path, shows_types
-        indexes = [index for schema in path for table in catalog.tables(schema) for index in table.indexes]
+        self.shown: list[pg.A_Const] = []
+        self.inserted: list[pg.A_Const] = []
+        self._catalog, self._path, self._tables, self._shows_types = names.catalog, names.path(), tables, shows_types
+        indexes = [index for table in tables for index in table.indexes]
         predicates = tuple([index.predicate.bound for index in indexes if index.predicate is not None])
         # what these columns are compared with decides whether a partial index serves
         self._fixed = {part.name for part in walk(predicates) if isinstance(part, plan.Column)}
@@ -112,8 +141,10 @@ class _Finder:
         elif (body := change_in(node)) is not None:
             if (source := body.get("selectStmt")) is not None:
                 for row in source["SelectStmt"].get("valuesLists", ()):
-                    self.plain += _constants(row["List"]["items"])
+                    self.inserted += _constants(row["List"]["items"])
+                before, self._shows_types = self._shows_types, False  # RETURNING shows the types of the table
                 self._inner(source)
+                self._shows_types = before
             if (merged := body.get("sourceRelation")) is not None:
                 self._source(merged)
             self._assignments(body.get("targetList", ()))
@@ -137,10 +168,13 @@ class _Finder:
         """Of a statement that gives its rows to another one."""
         self.statement(node)
         if "SelectStmt" in node:
-            self.plain += self._shown(_cells(node["SelectStmt"]))
+            self.plain += self._taken(_cells(node["SelectStmt"]), is_shown=self._shows_types)
 
-    def _shown(self, nodes: Iterable[pg.Node]) -> Iterator[pg.A_Const]:
-        return (item for item in _constants(nodes) if not (self._shows_types and _is_fraction(item)))
+    def _taken(self, nodes: Iterable[pg.Node], *, is_shown: bool) -> list[pg.A_Const]:
+        constants = list(_constants(nodes))
+        if is_shown:
+            self.shown += constants
+        return constants
 
     def _query(self, body: pg.SelectStmt) -> None:
         if "larg" in body:
@@ -171,7 +205,7 @@ class _Finder:
         elif "RangeFunction" in node:
             for function in node["RangeFunction"]["functions"]:
                 call = function["List"]["items"][0]
-                self.plain += self._shown(_unnested(call))
+                self.plain += self._taken(_unnested(call), is_shown=self._shows_types)
                 # the arguments of some others, such as read_csv(), decide their columns
                 if _name_called(call).startswith("json") or self._is_routine(call):
                     self._value(call, is_shown=self._shows_types)
@@ -197,22 +231,26 @@ class _Finder:
             self._value(node, is_shown=is_shown)
 
     def _tests(self, node: pg.Node | None, *, is_condition: bool = False) -> None:
-        """Takes what the comparisons and searches in an expression look for. `is_condition`: it selects rows."""
+        """Takes what the comparisons and searches in an expression look for, and the operands of its arithmetic.
+        `is_condition`: it selects rows."""
         if node is None:
             return
         if "SubLink" in node:
             self._inner(node["SubLink"]["subselect"])
         elif (body := node.get("A_Expr")) is not None and (_is_comparison(body) or self._is_search(body)):
             sides = _operands(node)
-            if not self._fixed.isdisjoint(map(_column_name, sides)):
+            is_typed = any("TypeCast" in side and not _names_column(side) for side in sides)
+            if not self._fixed.isdisjoint(map(_column_name, nodes_in(sides) if is_typed else sides)):
                 return
             plain = [[*_constants([side]), *_arguments(side)] for side in sides]
             if is_condition and _is_comparison(body) and not all(plain):
                 self.plain += [constant for constants in plain for constant in constants]
             for side in sides:
-                terms = _operands(side) if _operator(side) in ("+", "-") else [side]
-                for term in side["RowExpr"].get("args", ()) if "RowExpr" in side else terms:
+                for term in side["RowExpr"].get("args", ()) if "RowExpr" in side else [side]:
                     self._operand(term, is_shown=False)
+        elif _operator(node) in _ARITHMETIC and self._indexed.isdisjoint(_column_names(node)):
+            for operand in _operands(node):
+                self._operand(operand, is_shown=True)
         elif "NullTest" in node:
             self._operand(node["NullTest"]["arg"], is_shown=False)
         else:
@@ -224,7 +262,7 @@ class _Finder:
         if "SubLink" in node:
             self._inner(node["SubLink"]["subselect"])
         elif "A_Const" in node:
-            self.nested += self._shown([node]) if is_shown else _constants([node])
+            self.nested += self._taken([node], is_shown=is_shown)
         elif not _needs_constants(node):
             is_shown = is_shown and not self._is_routine(node)
             for operand in _operands(node):
@@ -232,9 +270,20 @@ class _Finder:
 
     def _is_search(self, body: pg.A_Expr) -> bool:
         operator = names_of(body["name"])[-1]
+        if operator in _MATCHES and "lexpr" in body:
+            return _column_names(body["lexpr"]) <= self._unindexed
         return (
             body["kind"] in _SEARCHING or operator in _SEARCHES or (operator in _CONTAINMENTS and not self._has_parts)
         )
+
+    @cached_property
+    def _indexed(self) -> set[str]:
+        return _indexed(self._tables)
+
+    @cached_property
+    def _unindexed(self) -> set[str]:
+        """The other columns of the tables. Any further name, such as an alias, may stand for an indexed one."""
+        return {column.name for table in self._tables for column in table.columns} - self._indexed
 
     @cached_property
     def _has_parts(self) -> bool:
@@ -337,6 +386,10 @@ def _column_name(node: pg.Node) -> str:
     return names_of(node["ColumnRef"]["fields"])[-1] if "ColumnRef" in node else ""
 
 
+def _column_names(node: pg.Node) -> set[str]:
+    return set(map(_column_name, nodes_in(node))) - {""}
+
+
 def _name_called(node: pg.Node) -> str:
     return names_of(node["FuncCall"]["funcname"])[-1] if "FuncCall" in node else ""
 
@@ -392,12 +445,11 @@ def _unnested(node: pg.Node) -> list[pg.Node]:
 
 
 def _arguments(node: pg.Node) -> list[pg.A_Const]:
-    """Returns those of a call that has only constants, as in lower(name) = lower('Ann'). A fraction's digits may decide
-    about those of the result."""
+    """Returns those of a call that has only constants, as in lower(name) = lower('Ann')."""
     if "FuncCall" not in node or _needs_constants(node):
         return []
     constants = list(_constants(arguments := _operands(node)))
-    return constants if len(constants) == len(arguments) and not any(map(_is_fraction, constants)) else []
+    return constants if len(constants) == len(arguments) else []
 
 
 def _assigned(node: pg.Node) -> Iterator[pg.A_Const]:
@@ -418,18 +470,11 @@ def _constants(nodes: Iterable[pg.Node]) -> Iterator[pg.A_Const]:
 
 
 def _without_casts(node: pg.Node) -> pg.Node:
-    """Returns the operand in '2024-03-01'::date or ('{1}'::int2[])::integer[], as drivers write values. In
-    DATE '2024-03-01' no parameter could stand."""
+    """Returns the operand in DATE '2024-03-01' or ('{1}'::int2[])::integer[]. A cast to a user's type, to oid, or
+    to regclass and its like keeps its operand, since the catalog tells what that means."""
     while (cast := node.get("TypeCast")) is not None:
-        type_name = cast["typeName"]
-        name = names_of(type_name["names"])[-1]
-        is_before = type_name.get("location", 0) < cast["arg"].get("A_Const", {}).get("location", 0)
-        if is_before or name not in (_SIZED_TYPES if "typmods" in type_name else _CAST_TYPES):
+        name = names_of(cast["typeName"]["names"])[-1]
+        if name.startswith(("reg", "oid")) or type_named(name) is None:
             break
         node = cast["arg"]
     return node
-
-
-def _is_fraction(constant: pg.A_Const) -> bool:
-    """Whole numbers of more than 32 bits are `fval`, too."""
-    return "fval" in constant and _BIGINT.fullmatch(constant["fval"]["fval"]) is None

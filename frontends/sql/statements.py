@@ -461,11 +461,11 @@ class Statements:
         # It gives up with another catalog, and the caller then asks for the shortcut of the new plan.
         return shortcut._replace(run=partial(_again, bound.fast, bound.in_session))
 
-    def text_shortcut(self, text: str) -> Shortcut | None:
-        """Returns the shortcut of a text that has just run. It also serves all texts that have its shape (lift()) and
-        differ from it only in the values of the constants at `places`, not in their classes."""
-        found = self._sql.cached_by_shape(text)
-        return None if found is None or isinstance(found[0], Control) else self._shortcut(*found)
+    def text_shortcut(self, text: str) -> tuple[Shortcut | None, GeneralText | None]:
+        """Returns the shortcut of a text that has just run. With a general text, it also runs the texts of the same
+        shape (lift()) which that serves, if they differ only in the values of the constants at `places`."""
+        fast, general = self._sql.cached_by_shape(text) or (None, None)
+        return None if isinstance(fast, Control) else self._shortcut(fast, general.free if general else ()), general
 
     def beginning(self, statement: Statement) -> Callable[[], None] | None:
         """Returns a function that begins a transaction with the modes of this BEGIN, or None if it has no modes."""

@@ -5,18 +5,21 @@ from __future__ import annotations
 import random
 import re
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
-from itertools import groupby, product
+from itertools import cycle, groupby, islice, product
 from typing import Any, NamedTuple
 
 import pytest
 
 import phantomdb
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.query.result import Result
 from phantomdb.core.types import registry
 from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.frontends.sql.syntax.parse import Statement
 from tests.support.postgresql.server import needed_programs
-from tests.support.postgresql.wire import SYNC, Wire, bind, execute, parse, served
+from tests.support.postgresql.wire import SYNC, Wire, bind, describe, execute, parse, query, served
 from tests.support.server.served import shared_database
 from tests.support.type_samples import SAMPLES, SETUP, STORED_AS_OID
 
@@ -151,6 +154,32 @@ def test_an_index_agrees(db: phantomdb.Database, name: str) -> None:
         sql.execute("ROLLBACK")
 
 
+@each_type
+def test_the_first_and_the_hundredth_run_agree(db: phantomdb.Database, name: str) -> None:
+    """Texts that differ in their literals come to share a plan. Each must answer, or fail, as by its own."""
+
+    def outcome(run: Callable[[str], Result], text: str) -> object:
+        try:
+            result = run(text)
+        except QueryError as error:
+            return error.sqlstate, error.position
+        return result.names, [type_.full_name for type_ in result.types], repr(result.fetchall())
+
+    sql, t = SqlSession(db.session()), table_of(name)
+    values = [literal(sample, name) for sample in (*samples_of(name), Sample(0, 0, "?(invalid"))]
+    if re.fullmatch(r"\w+(\(\d\))?", name):
+        values += [f"{name} {value.removesuffix('::' + name)}" for value in values]
+    patterns = (
+        f"SELECT id, s.* FROM {t}, (SELECT §) s WHERE v = § ORDER BY id",
+        f"SELECT 1 FROM {t} WHERE id < 0 AND v = §",
+    )
+    for pattern in patterns:
+        texts = [pattern.replace("§", value) for value in values]
+        first = {text: outcome(lambda own: sql.run(Statement(own)), text) for text in texts}  # run() lifts nothing
+        for text in islice(cycle(texts), 100):
+            assert outcome(sql.execute_stored, text) == first[text], text
+
+
 @pytest.fixture(scope="module")
 def port(db: phantomdb.Database) -> Iterator[int]:
     with served(db) as number:
@@ -173,6 +202,29 @@ def test_a_value_comes_back_through_postgresqls_protocol(port: int, name: str, i
         for sample in samples_of(name):
             sent = first_field(f"SELECT v FROM {table_of(name)} WHERE id = {sample.id}", wants_binary=is_binary)
             assert int(first_field(f"SELECT rank FROM {table_of(name)} WHERE v = $1::{name}", sent)) == sample.rank
+
+
+@pytest.mark.parametrize("is_extended", [False, True])
+@pytest.mark.parametrize(
+    ("pattern", "values"),
+    [
+        ("SELECT * FROM (SELECT INTERVAL '§' DAY) s", "1 2 3 4 x 5"),
+        ("SELECT 1 FROM of_date WHERE id = 99 AND v = DATE '§'", "2024-1-1 2024-1-2 2024-1-3 2024-1-4 2024-1-32"),
+        ("SELECT * FROM (SELECT §) s", "1.5 2.5 3.5 4.5 10.25 11.25 0.125 5.5"),
+        ("SELECT * FROM (SELECT '§'::int[]) s", "{1} {2} {3} {4} {{5}} {6}"),
+    ],
+)
+def test_lifted_literals_keep_their_types_and_errors_in_postgresqls_protocol(
+    port: int, pattern: str, values: str, is_extended: bool
+) -> None:
+    def answers(text: str) -> object:
+        extended = parse(text), bind(), describe("P"), execute(), SYNC
+        return client.ask(*extended) if is_extended else client.ask(query(text))
+
+    with closing(Wire(port)) as client:
+        client.start()
+        for number, text in enumerate([pattern.replace("§", value) for value in values.split()]):
+            assert answers(text) == answers(f"{text} FOR READ ONLY{' ;' * number}"), text  # a shape of its own
 
 
 def test_a_client_gets_the_values_of_an_embedded_program_and_can_send_them(db: phantomdb.Database) -> None:

@@ -15,7 +15,7 @@ cdef class Known:
     cdef bint are_in_order           # the places are 0, 1, 2 and so on
     cdef RowWriter writer
     cdef bytes head, tag
-    cdef public object source, finished, unnamed_of
+    cdef public object source, finished, unnamed_of, serves
     cdef public list constants
     cdef public tuple free
     cdef public str text

@@ -25,6 +25,8 @@ class Known:
     """If it is found by its shape: those of the text that it was learned from."""
     free: tuple[int, ...]
     """Which of them may have other values."""
+    serves: Callable[[list[Any]], bool] | None
+    """A further test of the constants of such a text."""
     unnamed_of: Callable[[str], object]
     """The unnamed statement for another text of that shape."""
     text: str

@@ -118,7 +118,8 @@ cdef inline const char *end_for(const char *at, const char *end, char letter, Sp
 
 
 cdef bint has_shape_of(list constants, Known known) except -1:
-    """Whether the constants are those that the statement was learned with; free ones need only have their classes."""
+    """Whether the constants are those that the statement was learned with; free ones need only have their classes,
+    and pass its test."""
     cdef list learned = known.constants
     cdef Py_ssize_t i, free = 0
     if len(constants) != len(learned):
@@ -130,7 +131,7 @@ cdef bint has_shape_of(list constants, Known known) except -1:
             free += 1
         elif constants[i] != learned[i] or (type(learned[i]) is not int and str(constants[i]) != str(learned[i])):
             return False
-    return True
+    return known.serves is None or known.serves(constants)
 
 
 cdef class FastQueries:

@@ -24,7 +24,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import COMPARISONS, is_untyped
 from phantomdb.core.plans.facts import VOLATILE, facts
 from phantomdb.core.plans.rewrite import transform
-from phantomdb.core.values import ANY, BIT, BOOL, INT, JSON, REAL, RECORD, TEXT, Kind, Type, array
+from phantomdb.core.values import ANY, BIT, BOOL, INT, JSON, NUMERIC, REAL, RECORD, TEXT, Kind, Type, array
 from phantomdb.core.values.coercion import category, common_type, undeclared, without_parameters
 from phantomdb.core.values.numbers import read_numeric
 from phantomdb.frontends.sql.binding import catalog_types
@@ -179,7 +179,12 @@ class ExpressionBinder(BaseExpressionBinder):
             value = self.bind(right)
             if (own := self._of_user(body, [value])) is not None:
                 return own
-            return value if operator == "+" else self.builder.call(_PREFIXES.get(operator, operator), [value], position)
+            if operator != "+":
+                return self.builder.call(_PREFIXES.get(operator, operator), [value], position)
+            # The result of an operator declares no modifiers, which lifted fractions rely on (syntax/lifting.py).
+            if isinstance(value, plan.Cast) and isinstance(value.argument, plan.Parameter):
+                return plan.Cast(value.type, value.argument, value.is_explicit and value.argument.type != NUMERIC)
+            return value
         if left is None and _is_escaped_match(operator, right):
             return self._match(body | {"kind": _ESCAPED[operator][0]})
         if left is None:

@@ -337,7 +337,12 @@ class ExpressionPrinter(Struct):
         """The texts of a call's arguments. Numerics that it compares or mixes, in arrays too, get one scale."""
         if call.overload.unites_arguments or call.operation is Operation.IN:
             return self.united(call.arguments)
-        texts = [*map(self.print, call.arguments)]
+        texts = [
+            self.literal(self.environment.parameters[part.index], part.type)
+            if call.overload.searches_text and isinstance(part, Parameter)  # only a known pattern can go to RE2
+            else self.print(part)
+            for part in call.arguments
+        ]
         numerics = {at: part for at, part in enumerate(call.arguments) if part.type.innermost.kind is Kind.DECIMAL}
         if call.overload.duckdb and any(part.type.element for part in numerics.values()) and not shows_digits(call):
             for at, text in zip(

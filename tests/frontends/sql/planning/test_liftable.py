@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from phantomdb.core.errors.statements import InsufficientPrivilege
+from phantomdb.core.errors.statements import InsufficientPrivilege, QueryError
 from phantomdb.core.query.result import Result
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.syntax.lifting import DIFFERENT_TEXTS
@@ -74,6 +74,10 @@ def own_answers(sql: SqlSession, some: list[str]) -> list[object]:
         "SELECT id FROM item WHERE 'w§' IS NULL OR name LIKE '%' || 'w§' || '%' ORDER BY id",
         "UPDATE item SET name = name || '§' WHERE id = 1 RETURNING name",
         "EXECUTE scaled(§, 1.§)",
+        "SELECT id FROM item WHERE day < DATE '2024-01-01' + INTERVAL '§' DAY ORDER BY id",
+        "SELECT day + INTERVAL '§ hours', TIMESTAMP(0) '2024-01-01 10:00:00.§', char '§', varchar(1) '§' FROM item",
+        "SELECT sum(id * §), max(day + §) FROM item",
+        "SELECT id FROM item WHERE doc::text ~ 'k§\"' OR doc::text SIMILAR TO '%k1§%' ORDER BY id",
         (
             "MERGE INTO item USING (SELECT) one ON id = §0 WHEN MATCHED AND price > § THEN UPDATE SET price = § "
             "WHEN NOT MATCHED THEN INSERT (id) VALUES (§0)"
@@ -99,7 +103,8 @@ def test_texts_that_keep_changing_a_nested_constant_share_a_plan(sql: SqlSession
 @pytest.mark.parametrize(
     "pattern",
     [
-        "SELECT 1.§, abs(1.§), round(1.5, §), pg_typeof('§'), date('2024-01-§')",
+        "SELECT round(1.5, §), pg_typeof('§'), date('2024-01-§')",
+        "SELECT day + INTERVAL '§' DAY, price * 1.§ FROM item GROUP BY day + INTERVAL '§' DAY, price * 1.§ ORDER BY 1",
         "SELECT '{}'::json || 'x§'",
         "SELECT json_object('{{a,§}}')",
         "SELECT § = ANY ('{{§},{2}}')",
@@ -127,11 +132,65 @@ def test_a_constant_that_no_parameter_can_replace_stays(sql: SqlSession, pattern
         ("", "SELECT id FROM item WHERE 'w§ ' IN (code, name)"),
         ("CREATE INDEX ON item ((doc -> 'a'))", """SELECT id FROM item WHERE doc @> '{"a": §}'"""),
         ("CREATE INDEX ON item (day) WHERE price < 9", "SELECT id FROM item WHERE price = ANY (ARRAY[§])"),
+        ("CREATE INDEX ON item ((day + INTERVAL '9' DAY))", "SELECT id FROM item ORDER BY day + INTERVAL '§' DAY"),
+        (
+            "CREATE INDEX ON item (id) WHERE day + 1 > '2024-01-01'",
+            "SELECT 1 FROM item WHERE day + 1 > DATE '2024-1-§'",
+        ),
+        ("CREATE SCHEMA s CREATE TABLE word (word text PRIMARY KEY)", "SELECT 1 FROM s.word WHERE word ~ '^w§'"),
+        ("", "SELECT 1 FROM (SELECT name AS alias FROM item) i WHERE alias ~ '^w§'"),
+        ("", "SELECT 1 FROM pg_class WHERE relname ~ '^(w§)$'"),
+        ("", "SELECT '§'::regclass"),
+        ("CREATE DOMAIN few AS int CHECK (VALUE < 5)", "SELECT 1 FROM item WHERE id = few '§'"),
     ],
 )
 def test_a_constant_that_may_choose_an_index_or_a_type_stays(sql: SqlSession, setup: str, pattern: str) -> None:
     sql.execute(setup)
     assert not any(map(sql.generalized, texts(pattern)))
+
+
+def test_a_new_index_gets_the_regular_expressions_of_its_column_back(sql: SqlSession) -> None:
+    some = texts("SELECT id FROM item WHERE code ~ '^w§'")
+    assert any(list(map(sql.generalized, some)))
+    sql.execute("CREATE INDEX ON item (code)")
+    assert not any(map(sql.generalized, some))
+
+
+def test_shown_fractions_share_a_plan_with_those_of_the_same_digits(sql: SqlSession) -> None:
+    fractions = [*texts("§.5", 9), "0.25", "1.50", "10.5", "2.", "1." + "1" * 40, "7.5"]
+    some = [f"SELECT {one}, price * {one} FROM item WHERE id = 3" for one in fractions]
+    assert answers(sql, sql.execute_stored, some) == own_answers(sql, some)
+    general = [sql.generalized(text).text for text in (some[0], some[-1], some[-4])]
+    assert general[0] == general[1] != general[2]
+
+
+@pytest.mark.parametrize(
+    "pattern",
+    [
+        "SELECT 1.5, 'ä' FROM item WHERE id = 99 AND day > DATE '2024-01-§'",
+        "UPDATE item SET day = '2024-01-§'::date WHERE false",
+        "INSERT INTO item (id, name, day) VALUES (10§, 'ä', DATE '2024-01-§')",
+        "SELECT * FROM (VALUES (0.§, DATE '2024-01-01')) v WHERE nosuch",
+    ],
+)
+def test_an_error_has_its_code_and_position_whether_or_not_its_text_is_lifted(sql: SqlSession, pattern: str) -> None:
+    def error_of(run: Callable[[str], Result]) -> object:
+        with pytest.raises(QueryError) as caught:
+            run(pattern.replace("§", "77"))
+        return caught.value.sqlstate, caught.value.position, str(caught.value)
+
+    assert any(list(map(sql.generalized, texts(pattern))))
+    assert error_of(sql.execute) == error_of(lambda text: sql.run(Statement(text)))
+
+
+def test_a_typed_literal_is_read_with_the_settings_and_the_clock_of_its_run(sql: SqlSession) -> None:
+    pattern = "SELECT * FROM (VALUES (TIMESTAMPTZ '§')) v"
+    some = [pattern.replace("§", one) for one in ("2024-01-01", "01/02/2024", "13/02/2024", "now", "today")]
+    for setting in ("SET DateStyle = DMY", "SET TimeZone = 'Asia/Tokyo'"):
+        sql.execute(f"{setting}; BEGIN")
+        assert [sql.execute(text).scalar() for text in some] == [sql.run(Statement(text)).scalar() for text in some]
+        assert all(map(sql.generalized, some))
+        sql.execute("COMMIT")
 
 
 def test_a_nested_constant_with_few_values_has_a_plan_for_each(sql: SqlSession) -> None:

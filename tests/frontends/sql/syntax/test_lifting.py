@@ -109,6 +109,7 @@ def test_texts_that_differ_in_literals_share_a_plan(sql: SqlSession) -> None:
     [
         "SELECT id FROM item WHERE at = '2024-01-01T09:{0:02}:00+00:00'::timestamptz ORDER BY 1",
         "SELECT id FROM item WHERE day = CAST('2024-01-{0:02}' AS date) ORDER BY 1",
+        "SELECT id FROM item WHERE day = DATE '2024-01-{0:02}' ORDER BY 1",
         "SELECT a.id FROM item a JOIN item b ON b.id = a.n + 1 AND a.id = {0}",
         "SELECT max(id) FROM (SELECT id FROM item WHERE id < {0}) few",
         "WITH few AS (SELECT id FROM item WHERE id < {0}) SELECT count(*) FROM few",
@@ -182,7 +183,7 @@ def test_a_constant_whose_value_decides_its_type_keeps_that(sql: SqlSession, tex
         ("SELECT id::text FROM item WHERE day = DATE '2024-01-0{0}' AND id = {1}", "234", ["1", "2", "3"]),
     ],
 )
-def test_a_constant_that_stays_in_the_text_keeps_its_form(sql: SqlSession, text: str, values, shown) -> None:
+def test_a_constant_keeps_its_form(sql: SqlSession, text: str, values, shown) -> None:
     assert [sql.execute(text.format(value, key)).scalar() for key, value in enumerate(values, 1)] == shown
 
 
