@@ -190,11 +190,8 @@ class PreparedFragment:
         """For how many values of the hashed columns it asks, where an array counts as two. None: for all."""
         if self._choices is None:
             return None
-        return max(
-            sum(2 if value.type.element else 1 for value in values)
-            for choices in self._choices
-            for _, values in choices
-        )
+        lists = [values for choices in self._choices for _, values in choices]  # none for tables that lie in one group
+        return max([sum(2 if value.type.element else 1 for value in values) for values in lists], default=1)
 
     def row_plan(self, catalog: Catalog) -> RowPlan | None:
         """Returns the plan that a group with all rows would choose, or None if it would use the vector executor."""

@@ -87,7 +87,7 @@ def test_the_trial_joins_grow_at_most_with_the_square_of_the_width(db, width, li
     trials, joined = [], joins.joined
     monkeypatch.setattr(joins, "joined", lambda *arguments: trials.append(1) or joined(*arguments))
     assert db.sql(f"SELECT j{width - 1}.id FROM {wide_join(width, link)} WHERE j0.id = 5").fetchall() == [(5,)]
-    assert width - 1 <= len(trials) <= 2 * width**2
+    assert width - 1 <= len(trials) <= 5 * width**2  # sharded tables are planned several times
 
 
 @pytest.mark.slow
