@@ -19,7 +19,8 @@ from phantomdb.core.catalog.objects import Function, Index, Schema, Table
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.values import Kind
+from phantomdb.core.values import TEXT, Kind
+from phantomdb.core.values.casts import caster
 from phantomdb.frontends.sql.binding.datatypes import type_named, type_of
 from phantomdb.frontends.sql.syntax.lifting import Liftable
 from phantomdb.frontends.sql.syntax.parse import Statement, change_in, names_of, nodes_in
@@ -73,8 +74,16 @@ def liftable(statement: Statement, names: Names) -> Liftable:
         return Liftable()
     plain = numbered(finder.plain)
     nested = frozenset[int]() if statement.is_select_into else numbered(finder.nested) - plain
-    arrays, shown = numbered(_constants(_arrays(statement.node))), numbered(finder.shown)
-    return Liftable(plain | nested, len(statement.parameters), arrays, nested, shown, types, numbered(finder.inserted))
+    return Liftable(
+        plain | nested,
+        len(statement.parameters),
+        arrays=numbered(_constants(_arrays(statement.node))),
+        nested=nested,
+        shown=numbered(finder.shown),
+        readers={number: caster(TEXT, type_, True) for number, type_ in types.items() if type_ != TEXT},
+        intervals=frozenset([number for number, type_ in types.items() if type_.innermost.kind is Kind.INTERVAL]),
+        inserted=numbered(finder.inserted),
+    )
 
 
 def changes_liftable(before: Catalog, after: Catalog) -> bool:

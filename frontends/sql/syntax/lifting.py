@@ -27,14 +27,13 @@ from phantomdb.core._ext.text import sql_text
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans.builder import decimal_type
 from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.values import TEXT, Kind, Type
-from phantomdb.core.values.casts import caster
 from phantomdb.frontends.sql._ext.passed_values import parameter_values, passed_types
 from phantomdb.frontends.sql.parameters import PLAIN, Parameters, are_among, parameter_types
 from phantomdb.frontends.sql.syntax.parse import Statement
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.settings import Scope
+    from phantomdb.core.values.casts import Caster
 
 Constant = int | Decimal | str | bool | None  # as sql_text reads it from a text
 TEXTS_MAX = 100  # of one template, by its fixed values
@@ -53,7 +52,8 @@ class Liftable(NamedTuple):
     arrays: frozenset[int] = frozenset()  # those that are read as arrays
     nested: frozenset[int] = frozenset()
     shown: frozenset[int] = frozenset()  # those that must keep their types, even as fractions
-    types: Mapping[int, Type] = {}  # of the typed literals
+    readers: Mapping[int, Caster] = {}  # of the typed literals that can be invalid
+    intervals: frozenset[int] = frozenset()  # among those
     inserted: frozenset[int] = frozenset()  # the values of INSERT ... VALUES
 
 
@@ -90,10 +90,9 @@ class Template:
         found = liftable or _NOTHING
         self.parameter_count = found.parameter_count
         self._arrays, self._shown = found.arrays.intersection(free), sorted(found.shown.intersection(free))
-        types = {index: found.types[index] for index in self.free if found.types.get(index, TEXT) != TEXT}
-        self._readers = {index: caster(TEXT, type_, True) for index, type_ in types.items()}
-        self._intervals = {index for index, type_ in types.items() if type_.innermost.kind is Kind.INTERVAL}
-        self._tested = types.keys() - (found.inserted - self._intervals)  # a run reads inserted values in any case
+        self._readers = {index: found.readers[index] for index in self.free if index in found.readers}
+        self._intervals = found.intervals.intersection(free)
+        self._tested = self._readers.keys() - (found.inserted - self._intervals)  # a run reads those in any case
         self._fixed: Sequence[int] = range(len(first))
         self._watched: Sequence[int] = self._fixed
         if liftable is not None:

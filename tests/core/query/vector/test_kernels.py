@@ -264,6 +264,13 @@ def test_patterns_that_duckdb_gets_match_and_replace_alike(db):
 
 
 @pytest.mark.slow
+def test_duckdb_matches_a_pattern_that_is_a_parameter_by_itself(db, monkeypatch):
+    db.sql("CREATE TABLE t AS SELECT 'a' || n AS s FROM generate_series(1, 20) n; SET phantomdb.executor = 'vector'")
+    monkeypatch.setattr("phantomdb.core.functions.text.patterns.regular_expression", None)
+    assert db.sql("SELECT count(*) FROM t WHERE s ~ ?", ["a1[0-9]"]).scalar() == 10
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("pattern", ["(a", "a**", "[b-a]", "a{2,1}"])
 def test_an_invalid_pattern_has_our_error(db, pattern):
     db.sql("CREATE TABLE t AS SELECT 'a' AS s; SET phantomdb.executor = 'vector'")
