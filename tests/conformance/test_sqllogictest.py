@@ -29,10 +29,7 @@ SCRIPTS = sorted(suite_folder("sqllogictest").glob("*.test.xz"))
 DIALECT = "postgresql"
 SAMPLE = 0.02  # of the queries, in the slow tier
 # What PostgreSQL refuses as well: (part of a script's name, beginning of a statement, SQLSTATE).
-REFUSED = [
-    ("index_view", "DROP VIEW", "2BP01"),  # of a view that another one uses
-    ("aggfunc", "SELECT total(", "42883"),
-]  # SQLite's own
+REFUSED = [("index_view", "DROP VIEW", "2BP01")]  # of a view that another one uses
 # Answers that PostgreSQL's types make others: (part of a script's name, part of the query).
 DIFFERENT = [("random_expr", "COALESCE ( - 81, + + 9, - AVG ( - 51 ) * + 47 ) / + + 14")]  # of numeric, as avg() is
 LONG_SCRIPTS = ("index_delete",)  # thousands of statements
@@ -62,6 +59,8 @@ def records(text: str) -> Iterator[Record]:
         if not lines or not is_ours:
             continue
         head = lines[0].split()
+        if head[0] == "halt":  # the rest is for other dialects
+            return
         if head[0] == "statement":
             yield Record(first, head[1], "\n".join(lines[1:]))
         elif head[0] == "query":
