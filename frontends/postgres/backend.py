@@ -355,8 +355,12 @@ class Backend(BackendFields):
         self._portals[portal_name] = portal
 
     def _portal(self, name: str) -> Portal | None:
-        """Returns the portal of that name, or None if there is none or SQL has closed its cursor."""
+        """Returns the portal of that name, or None if there is none or SQL has closed its cursor. One that has failed
+        lasts until ROLLBACK TO, which frees its name."""
         portal = self._portals.get(name)
+        if portal is not None and portal.has_failed and not self._session.transaction_state.is_failed:
+            del self._portals[name]
+            return None
         return portal if portal is None or portal.cursor is None or portal.cursor is self._sql.cursor(name) else None
 
     def _declared(self, name: str) -> RowFormat:
@@ -405,7 +409,7 @@ class Backend(BackendFields):
             self._execute_portal(name, portal, limit)
         except PhantomError:
             if portal is not None and portal.result is None and portal.cursor is None:
-                self._portals.pop(name, None)  # its name is free after ROLLBACK TO
+                portal.has_failed = True
             raise
 
     def _execute_portal(self, name: str, portal: Portal | None, limit: int) -> None:

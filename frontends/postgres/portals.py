@@ -297,7 +297,7 @@ class Portal:
         self.result: Result | None = None
         self.awaits_cursor = False  # it is a named query that has not run yet
         self.cursor: Cursor | None = None
-        self.is_finished = False
+        self.is_finished = self.has_failed = False
 
     def with_rows(self, result: Result | None) -> Portal:
         """Returns the portal of another run, which has these rows left."""

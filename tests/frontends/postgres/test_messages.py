@@ -56,6 +56,16 @@ SCRIPTS: dict[str, list[bytes | tuple[bytes, str]]] = {
         query("ROLLBACK TO s"),
         parse(ALL) + bind(portal="p") + execute(portal="p") + SYNC,
     ],
+    "a portal that has failed is executed again": [
+        query("BEGIN; SAVEPOINT s"),
+        parse("SELECT 1 / n FROM generate_series(0, 0) n") + bind(portal="p") + execute(portal="p") + SYNC,
+        execute(portal="p") + SYNC,
+        query("ROLLBACK TO s"),
+        execute(portal="p") + SYNC,
+        query("ROLLBACK TO s"),
+        parse(ADD) + bind(b"1", portal="q") + execute(portal="q") + SYNC,
+        execute(portal="q") + SYNC,
+    ],
     "empty": [query(""), query(" ; -- nothing"), run("") + SYNC, parse("", "e") + describe("S", "e") + SYNC],
     "tags": [
         query(text)
