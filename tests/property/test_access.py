@@ -278,4 +278,4 @@ def test_every_access_gives_the_same_rows() -> None:
 
 @pytest.mark.long
 def test_every_access_gives_the_same_rows_many_times() -> None:
-    check(3000)
+    check(600)

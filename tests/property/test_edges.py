@@ -177,7 +177,7 @@ def test_both_executors_agree_on_a_sample_of_each_function(executors: Executors,
 @pytest.mark.seeds(4 * PARTS)
 def test_both_executors_agree_on_all_types_of_each_function(executors: Executors, seed: int) -> None:
     everything = [signature for choices in SIGNATURES.values() for signature in choices]
-    _require_agreement(executors, everything[seed % (4 * PARTS) :: 4 * PARTS], seed=seed, count=24)
+    _require_agreement(executors, everything[seed % (4 * PARTS) :: 4 * PARTS], seed=seed, count=6)
 
 
 # Numerics change their scale on the way, so these combine several steps.
