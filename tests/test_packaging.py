@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import re
 import shutil
 import subprocess
@@ -105,7 +106,9 @@ def test_no_dependency_is_held_at_its_present_release() -> None:
 def sdist(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("sdist")
     program = "import sys; from setuptools.build_meta import build_sdist; print(build_sdist(sys.argv[1]))"
-    run(sys.executable, "-c", program, folder, cwd=ROOT)
+    with (ROOT / "setup.py").open() as lock:  # setuptools gathers the files in one folder, for all processes of pytest
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        run(sys.executable, "-c", program, folder, cwd=ROOT)
     (archive,) = folder.glob("*.tar.gz")
     return archive
 
