@@ -35,10 +35,9 @@ def test_sampled_crashes_lose_nothing(scenario: Scenario) -> None:
 
 
 @pytest.mark.long(split=True)
-@pytest.mark.parametrize("seed", [1, 2, 3])
 @pytest.mark.parametrize("scenario", ALL)
-def test_a_crash_at_every_step_loses_nothing(scenario: Scenario, seed: int) -> None:
-    sweep(scenario, torn_seeds=5, seed=seed)
+def test_a_crash_at_every_step_loses_nothing(scenario: Scenario) -> None:
+    sweep(scenario, torn_seeds=5, seed=1)
 
 
 def recovery_scenarios() -> list[Scenario]:

@@ -35,7 +35,7 @@ def units_of(item: pytest.Item) -> Iterator[str]:
         raise pytest.UsageError(f"{file} names {unknown}, but the variants are {', '.join(VARIANTS)}")
     for name, variant in VARIANTS.items():
         folders = tuple(f"tests/{folder}/".replace("./", "") for folder in variant.folders.split())
-        is_chosen = name in named or (item.nodeid.startswith(folders) and (variant.has_slow or not marker("slow")))
+        is_chosen = name in named or (item.nodeid.startswith(folders) and not marker(variant.leaves_out))
         if is_chosen and not ("--attached" in variant.options and marker("own_store")):
             # CI's rotation needs small units. It runs no variant with a build, where a folder saves many starts.
             yield f"{name}:{file.parent if variant.target else file}"

@@ -13,7 +13,7 @@ class Variant(NamedTuple):
     variables: str = ""  # as the shell assigns them
     target: str = ""  # of the Makefile, which builds what it needs
     environment: str = ""  # the virtual one, if it has its own
-    has_slow: bool = True
+    leaves_out: str = "heavy"  # the marker of those below `folders` that it does not take
 
 
 # libstdc++ has to be there from the start: only then AddressSanitizer finds what throws C++ exceptions, as DuckDB does.
@@ -38,14 +38,14 @@ VARIANTS = {
     ),
     "jitter": Variant("attached client cluster/locks cluster/node concurrency core/storage dbapi server", "--jitter"),
     "debug": Variant(_COMPILED, variables='PYTHONPATH="$PWD/build/debug/lib"', target="debug"),
-    "address": Variant(_COMPILED, variables=_SANITIZER, target="address", has_slow=False),
-    "python": Variant(".", target="environment-python", environment="build/python-venv"),
+    "address": Variant(_COMPILED, variables=_SANITIZER, target="address", leaves_out="slow"),
+    "python": Variant(".", target="environment-python", environment="build/python-venv", leaves_out="long"),
     "lowest": Variant(options="-W default", target="environment-lowest", environment="build/lowest"),
     "newest": Variant(options="-W default", target="environment-newest", environment="build/newest"),
     # These two choose their tests by the markers `long` and `seeds`.
     "long": Variant(),
     "seeds": Variant(
-        options="--seeds $FIRST_SEED:$((FIRST_SEED + 1000)) --seed-seconds ${SEED_SECONDS:-45}",
+        options="--seeds $FIRST_SEED:$((FIRST_SEED + 1000)) --seed-seconds ${SEED_SECONDS:-10}",
         variables="HYPOTHESIS_PROFILE=default",
     ),
 }

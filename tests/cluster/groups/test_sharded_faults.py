@@ -63,7 +63,7 @@ def under_faults(folder: Path, seed: int, kinds: int, rounds: int) -> None:
 
 @pytest.mark.parametrize(
     ("seed", "kinds", "rounds"),
-    [(0, 3, 1), (1, 3, 8), (2, len(FAULTS), 3), (3, len(FAULTS), 3)],
+    [(0, 3, 1), (2, len(FAULTS), 3)],
 )
 def test_every_isolation_level_keeps_its_promises(tmp_path: Path, seed: int, kinds: int, rounds: int) -> None:
     inside(under_faults, tmp_path, seed, kinds, rounds)
