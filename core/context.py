@@ -10,7 +10,7 @@ import datetime
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, NoReturn, Protocol
 
 from msgspec import Struct, field
 
@@ -126,6 +126,16 @@ class Configuration(Protocol):
         """Resolves a query or an expression of a catalog object that an earlier release has stored as a text."""
 
 
+class _WithoutTransaction:
+    """The sequences, locks and routines of a direct run, which gives up at their first use."""
+
+    def __getattr__(self, name: str) -> NoReturn:
+        raise GiveUp(name)
+
+
+WITHOUT_TRANSACTION: Any = _WithoutTransaction()
+
+
 class StatementContext(Struct, frozen=True):
     """One statement's view of its session. Timestamps are in UTC."""
 
@@ -150,6 +160,11 @@ class StatementContext(Struct, frozen=True):
     has_older_nodes: bool = False  # an upgrade of the cluster is not finalized, so plans must avoid the new types
     thread: int = field(default_factory=get_ident)  # that runs the statement, and alone may use `caller`
     styles: Styles | None = None  # by which texts are read; None: the defaults
+
+    def require_transaction(self) -> None:
+        """Raises GiveUp in a direct run (query/fast/statements.py), so that the session repeats it."""
+        if self.locks is WITHOUT_TRANSACTION:
+            raise GiveUp
 
     def check(self) -> None:
         """Long-running code calls this every so many rows. May raise StatementCancelled or StatementTimeout."""
@@ -179,23 +194,16 @@ def current() -> StatementContext:
 
 
 def caller() -> tuple[Any, Any] | None:
-    """The session and the rows of the running statement. A fast statement has neither, and gives up."""
+    """The session and the rows of the running statement. A direct run has neither, and gives up."""
     context = current()
-    if not isinstance(context, StatementContext):
-        raise GiveUp
+    context.require_transaction()
     return context.caller
 
 
 def warn(text: str) -> None:
-    """Adds a warning to the notices of the running statement, once. A fast statement has none, and gives up."""
+    """Adds a warning to the notices of the running statement, once. A direct run has none, and gives up."""
     if (running := caller()) is not None:
         running[0].warn(text)
-
-
-def whole() -> StatementContext:
-    """Returns current() as a struct, which can be copied with changes. A fast statement has none, and gives up."""
-    caller()
-    return current()
 
 
 def styles() -> Styles | None:

@@ -71,10 +71,10 @@ def fast_calls(db: Any) -> list[Callable[[], object]]:
         ("UPDATE ware SET name = ? WHERE id = ?", ["mug", 1], "change"),
         ("SELECT name FROM ware WHERE id = :id", {"id": 1}, "read"),
         ("SELECT max(name) FROM ware WHERE id > $2 AND id < $1", [9, 0], "query"),
-        (BY_KEY + " FOR UPDATE", [1], "none (sql_row_locks)"),
+        (BY_KEY + " FOR UPDATE", [1], "none (sql_context)"),
         ("SELECT random(), name FROM ware", [], "none (sql_context)"),
-        ("WITH gone AS (DELETE FROM ware WHERE id = 9 RETURNING id) SELECT * FROM gone", [], "none (sql_steps)"),
-        ("SELECT * FROM note", [], "none (sql_collection_fields)"),
+        ("WITH gone AS (DELETE FROM ware WHERE id = 9 RETURNING id) SELECT * FROM gone", [], "none (sql_context)"),
+        ("SELECT * FROM note", [], "none (sql_indirect)"),
     ],
 )
 def test_explain_and_counters_agree_on_the_path(db: phantomdb.Database, text: str, parameters: Any, shown: str) -> None:
@@ -112,8 +112,8 @@ def test_a_change_of_many_rows_is_shown_and_counted(db: phantomdb.Database) -> N
 
 def test_a_change_that_needs_the_session_is_shown_and_counted(db: phantomdb.Database) -> None:
     text = "UPDATE ware SET name = pg_try_advisory_xact_lock(1)::text WHERE id = 1"
-    assert ("Fast Path: change in the session",) in db.sql(f"EXPLAIN {text}").fetchall()
-    assert missed(db, lambda: db.sql(text)) == {"sql_change_in_session": 1}
+    assert ("Fast Path: none (sql_context)",) in db.sql(f"EXPLAIN {text}").fetchall()
+    assert missed(db, lambda: db.sql(text)) == {"sql_context": 1}
 
 
 def test_a_first_run_and_a_fast_statement_that_gives_up_are_counted(db: phantomdb.Database) -> None:
@@ -177,7 +177,8 @@ def test_metrics_have_the_counters(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path) as db:
         filled(db).sql(BY_KEY + " FOR UPDATE", [1])
         text = asyncio.run(metrics_of(application(db)))
-    assert 'phantomdb_slow_paths_total{reason="sql_row_locks"} 1.0' in text
+    assert 'phantomdb_slow_paths_total{reason="sql_context"} 1.0' in text
+    assert 'phantomdb_slow_paths_total{reason="sql_row_locks"} 0.0' in text, "a released label stays"
 
 
 async def metrics_of(app: Any) -> str:

@@ -16,7 +16,9 @@ import pytest
 OPENING = {
     "": "_cython core",
     "core": "_ext catalog database errors instance options roles storage support transactions",
-    "core._ext": "storage",
+    "core._ext": "rows storage values",
+    "core._ext.rows": "work_limit",
+    "core._ext.values": "giving_up",
     "core._ext.storage": """
         budget census constants control cursors disk engine guard hashing keys keyspace log memtable replicas routed
         sstable status transactions tree value_log""",
@@ -60,7 +62,7 @@ STATEMENT = {
     "core.functions.json": "twins",
     "core.plans": "builder collations conditions evaluate facts locks members plan recursion rewrite set_calls",
     "core.query": "engine execution fast functions live planning query_executor repetition result rows sessions",
-    "core.query.fast": "attempts control dependencies parameters plans prepared queries statements",
+    "core.query.fast": "control dependencies needs parameters plans prepared statements",
     "core.query.live": "queries",
     "core.query.planning": "known_fields optimizer",
     "core.query.planning.optimizer": (

@@ -9,24 +9,18 @@ from typing import TYPE_CHECKING, TypeVar, cast
 
 from msgspec.structs import replace
 
-from phantomdb.core._ext.rows.runs.statements import GuardedRun
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import CONTEXT, changes_rows, facts
-from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.execution import Executor
-from phantomdb.core.query.fast.parameters import fitting
 from phantomdb.core.query.fast.prepared import PreparedQueries, PreparedQuery
-from phantomdb.core.query.fast.statements import FastStatement, Parameters
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.rows.row_expressions import ParameterTypes
     from phantomdb.core._ext.rows.row_writer import Unfinished
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.access.guard import Guarded
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.changes.programs import ChangeProgram, ReadSubquery
-    from phantomdb.core.query.fast.attempts import Attempt
     from phantomdb.core.query.fast.brevity import BriefQuery
     from phantomdb.core.query.planning.slices import Part
     from phantomdb.core.query.query_executor import Profile
@@ -43,7 +37,11 @@ class GuardedQueries(PreparedQueries):
     """The cache of prepared queries as one session may use it."""
 
     def __init__(self, session: SessionState, shared: PreparedQueries) -> None:
-        self.engine, self._cache, self._session, self.shared = shared.engine, shared._cache, session, shared
+        self.engine, self._cache, self._session, self._shared = shared.engine, shared._cache, session, shared
+
+    @property
+    def shared(self) -> PreparedQueries:
+        return self._shared
 
     def guarded(self, statement: S, catalog: Catalog) -> Guarded[S] | None:
         """Returns the statement with the role's checks and policies, or None if no rule can concern the session. Raises
@@ -79,39 +77,6 @@ class GuardedQueries(PreparedQueries):
             statement if guarded is None else guarded.statement, catalog, is_for_vector=is_for_vector
         )
 
-    def fast(
-        self,
-        statement: plan.Statement,
-        catalog: Catalog,
-        make: Callable[[plan.Statement, PreparedQueries], FastStatement | None],
-    ) -> FastStatement | None:
-        guarded = self.guarded(statement, catalog)
-        fast = make(statement if guarded is None else guarded.statement, self.shared)
-        if fast is None or guarded is None:
-            return fast
-        fast.add_relations(guarded.used)
-        if guarded.session_values is None and guarded.run_values is None:
-            return fast
-        fits = (
-            None
-            if guarded.run_values is None
-            else fitting((tuple(part for part in walk(statement) if isinstance(part, plan.Parameter)),))
-        )
-        if guarded.run_values is not None and fits is None:
-            return None
-        return GuardedStatement(fast, guarded, _parameter_count(statement), fits)
-
-    def keep_first(self, statement: plan.Statement, fast: FastStatement) -> None:
-        self._store(statement, ("first", *self._session.scope.guard_key()), fast)
-
-    def first(self, statement: plan.Statement) -> FastStatement | None:
-        entry = self._cache.pop((id(statement), ("first", *self._session.scope.guard_key())), None)
-        return entry[1] if entry is not None and entry[0] is statement else None
-
-
-def _parameter_count(statement: plan.Statement) -> int:
-    return 1 + max((part.index for part in walk(statement) if isinstance(part, plan.Parameter)), default=-1)
-
 
 class _GuardedQuery:
     """The part of a PreparedQuery that frontends use."""
@@ -134,38 +99,6 @@ class _GuardedQuery:
         return self._prepared.rows(
             core, self._guarded.parameters(self._session, parameters), rows and rows.unguarded, version, check
         )
-
-
-class GuardedStatement(GuardedRun, FastStatement):
-    """A fast statement whose first parameters are computed (values.py). `count` is the number of the other parameters,
-    which the caller gives and `fits` tests."""
-
-    __slots__ = ("_guarded",)
-
-    def __init__(
-        self, inner: FastStatement, guarded: Guarded[plan.Statement], count: int, fits: ParameterTypes | None
-    ) -> None:
-        FastStatement.__init__(self, inner.catalog, inner.tag, inner.is_exact)
-        self.inner, self._guarded, self.fits = inner, guarded, fits
-        self.session_values, self.run_values = guarded.session_values, guarded.run_values
-        self.count, self.width = count, _parameter_count(guarded.statement)
-
-    def add_relations(self, relations: Iterable[int]) -> None:
-        self.inner.add_relations(relations)
-
-    def brief(self) -> FastStatement | None:
-        if not self._guarded.has_brief_values() or (inner := self.inner.brief()) is None:
-            return None
-        brief = GuardedStatement(inner, self._guarded, self.count, self.fits)
-        brief.language, brief.text = self.language, self.text
-        return brief
-
-    def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
-        if self.run_values is not None or not attempt.is_like_caller:  # whose user and settings give the values
-            return None
-        values = self._guarded.parameters(attempt.caller, parameters)
-        result: Result | None = self.inner.run_in(attempt, values[: self.width])
-        return result
 
 
 class GuardedExecutor(Executor):

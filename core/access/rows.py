@@ -179,8 +179,8 @@ class GuardedRows(RowTransaction):
         _forwarded,
         ("transaction", "catalog", "layouts", "sequences", "fenced", "constraint_modes", "make_routines", "_pending"),
     )
-    awaits_snapshot, keeps_snapshot, trusts_locks, stays_here = map(
-        _forwarded, ("awaits_snapshot", "keeps_snapshot", "trusts_locks", "stays_here")
+    awaits_snapshot, keeps_snapshot, trusts_locks, stays_here, has_read = map(
+        _forwarded, ("awaits_snapshot", "keeps_snapshot", "trusts_locks", "stays_here", "has_read")
     )
     catalog_space, routines, now, fence_at, skips_last_statement = map(
         _forwarded, ("catalog_space", "routines", "now", "fence_at", "skips_last_statement")

@@ -59,6 +59,8 @@ class Backend(BackendRuns):
     """One session as other threads see it. It belongs to the thread of its session; other threads may only read its
     fields and call signal()."""
 
+    unlifted = ""  # the client's text, while a statement runs that has parameters in place of its constants
+
     # A server sets these. Any thread may call `end`, which ends the connection and with it the transaction, and `wake`,
     # which says that `listener` may have more; only a protocol that can tell its client things unasked has `wake`.
     protocol, address = "embedded", ""

@@ -44,7 +44,10 @@ class Signature(NamedTuple):
 
 def needs_instance(function: Function, types: Sequence[Type]) -> bool:
     """Whether the body depends on the types of a call: see instance_of()."""
-    return function.is_generic or any(type_.name == FROM_ZERO for type_ in types)
+    for type_ in types:  # each call of a function asks, and a generator would take four times as long
+        if type_.name == FROM_ZERO:
+            return True
+    return function.is_generic
 
 
 def current_type(type_: Type, catalog: Catalog) -> Type:

@@ -28,23 +28,13 @@ if TYPE_CHECKING:
 GROUP = "phantomdb.services"
 
 
-class AttemptedCalls(Protocol):
-    """The further calls of one function in one statement, without the session. An Interpreter may offer them by a
-    method `attempted_calls(function)`, which returns None if all calls of that function need the session."""
-
-    def call(self, arguments: Sequence[object], may_write: bool, columns: Sequence[Type] | None) -> object:
-        """As Interpreter.call(); but it returns this object if the session has to make the call."""
-
-
 class Interpreter(Protocol):
-    """Runs the bodies of users' functions in one session. `attempt`: the fast statement that calls, if it is one."""
+    """Runs the bodies of users' functions in one session."""
 
-    def call(
-        self, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None, attempt: Any = None
-    ) -> Any:
+    def call(self, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None) -> Any:
         """The function's value; with `columns`, the list of its rows."""
 
-    def fire(self, table: Table, trigger: Trigger, operation: str, new: Any, old: Any, attempt: Any = None) -> Any:
+    def fire(self, table: Table, trigger: Trigger, operation: str, new: Any, old: Any) -> Any:
         """The row that the trigger's function returns."""
 
 

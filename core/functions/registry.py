@@ -117,6 +117,7 @@ class Overload(PublicStruct, frozen=True):
     depends_on: Source | None = None
     digits: Digits = Digits.UNKNOWN
     is_leakproof: bool = False  # no argument makes it fail, so it may see the rows that a policy hides
+    is_undoable: bool = False  # an inline run may have its effect, which is taken back if that gives up: nextval()
     is_traceless: bool = False  # although it is volatile, a call may be left out or made twice: random()
     # Although it is volatile, a role may store a call for others to evaluate: nextval(), but not set_config().
     is_harmless: bool = False

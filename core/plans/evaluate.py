@@ -42,6 +42,7 @@ from phantomdb.core._ext.rows.row_expressions import (
     number_comparison,
 )
 from phantomdb.core._ext.rows.undecoded import DecodedMembers, DecodedValue, UndecodedPart
+from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core.context import running
 from phantomdb.core.errors.statements import CardinalityViolation, FeatureNotSupported, QueryError, StatementTooComplex
 from phantomdb.core.functions import registry
@@ -124,6 +125,17 @@ def _set_of(*items: object) -> frozenset[object]:
 
 def _is_constant(expression: RowExpression) -> bool:
     return isinstance(expression, Constant)
+
+
+def _has_lasting_effect(overload: registry.Overload) -> bool:
+    """Whether an inline run must not make such a call. That of a routine asks for itself, step by step."""
+    is_undone = overload.is_traceless or overload.is_undoable or overload.operation is Operation.ROUTINE
+    return overload.volatility is Volatility.VOLATILE and not is_undone
+
+
+def _in_thread(function: Callable[..., object], *arguments: object) -> object:
+    require_thread()
+    return function(*arguments)
 
 
 def _is_fixed(expression: RowExpression) -> bool:
@@ -241,7 +253,8 @@ class _Compiler:
             if overload.operation in _PARTS and not overload.is_variadic and isinstance(arguments[0], DecodedValue):
                 return _part(call, arguments[0].source, arguments[1])
             arguments = [self.members(overload.members, *arguments), *arguments[1:]]
-        compiled: RowExpression = FunctionValue(overload.python, arguments, overload.is_strict)
+        python = partial(_in_thread, overload.python) if _has_lasting_effect(overload) else overload.python
+        compiled: RowExpression = FunctionValue(python, arguments, overload.is_strict)
         is_plain_number = result.kind is Kind.INT or (result.kind is Kind.FLOAT and result.bits == 64)
         if (
             overload.operation in ARITHMETIC

@@ -28,10 +28,9 @@ class RowBuilder(Protocol):
 
 def _has_older_nodes() -> bool:
     """Whether a node of the cluster may be unable to read these conversions in a definition."""
-    running: object = context.current()  # that of a fast statement has no caller
-    if isinstance(running, context.StatementContext) and running.caller is not None:
+    if (running := context.current()).caller is not None:
         return not running.caller[0].engine.allows_newest_definitions
-    return context.current().has_older_nodes
+    return running.has_older_nodes
 
 
 def narrowed(value: plan.Expression, target: Type) -> plan.Expression | None:

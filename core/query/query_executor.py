@@ -23,6 +23,7 @@ from msgspec.structs import replace
 
 from phantomdb.core import context
 from phantomdb.core._ext.rows.row_operators import TooManyRows
+from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import (
     DatetimeOutOfRange,
@@ -244,6 +245,7 @@ class QueryExecutor:
         self, row_plan: RowPlan, rows: RowTransaction, parameters: Sequence[object], *, is_profiled: bool = False
     ) -> list[Row]:
         """Runs a plan of the row executor, however many rows it reads."""
+        require_thread()
         check = None if self.session.cancellation is None else self.session.cancellation.check
         result: list[Row] = row_plan.run(
             rows.transaction.core, parameters, rows=rows, check=check, is_profiled=is_profiled, may_give_up=False
@@ -262,6 +264,8 @@ class QueryExecutor:
         check = None if cancellation is None else cancellation.check
         core, is_own = rows.transaction.core, self.profiles is not None
         result: list[Row] | None = None
+        if only is not None or is_own:
+            require_thread()
         if only is None and not is_own:
             result = prepared.rows(core, parameters, rows, None, check)
         elif only == "vector" and not _needs_session(prepared.query):
@@ -333,6 +337,7 @@ class QueryExecutor:
     ) -> VectorResult:
         """Starts the query in the vector executor. A request's budget of memory becomes bounds, since DuckDB and the
         copies of tables are shared by all requests."""
+        require_thread()
         bounds = None
         if (budget := current_budget()) is not None:
             from phantomdb.core.query.vector.bounds import bounds_of

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable
 from typing import TYPE_CHECKING, Protocol
 
+from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core._ext.sessions.statement_fields import RepetitionFields
 
 if TYPE_CHECKING:
@@ -36,7 +37,8 @@ class Repetition(RepetitionFields):
     __slots__ = ()
 
     def drop(self) -> None:
-        """Drops an attempt: the cursors return to where they were, and its locks are kept until the statement ends."""
+        """Drops an attempt: the cursors return to where they were, and its locks are kept until the statement ends.
+        An inline run then raises WouldBlock, since the next attempt may have to wait."""
         self.count += 1
         self._session.cursors = {name: cursor for name, cursor, _ in self._cursors}
         for _, cursor, position in self._cursors:
@@ -46,6 +48,7 @@ class Repetition(RepetitionFields):
         self._dropped += self._taken
         self._released_before += self._released
         self._locks, self._taken, self._released = [], [], []
+        require_thread()
 
     def note_lock(self, lock: HeldLock, *, is_new: bool) -> None:
         """The attempt has taken a lock for its transaction. `is_new`: the transaction did not hold it."""

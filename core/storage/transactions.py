@@ -20,6 +20,7 @@ from contextlib import contextmanager
 from types import TracebackType
 from typing import TYPE_CHECKING, Literal, Self, TypeVar, get_args
 
+from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core._ext.storage.transactions.key_transaction import KeyTransactionFields, set_classes
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace, set_closed_error
 from phantomdb.core.errors import InvalidArgument, RetryableConflict, TransactionClosed
@@ -158,6 +159,7 @@ class KeyTransaction(Resource, KeyTransactionFields):
             holder.wait_for_writer(number, timeout_s)
             self._renew()
         while number < 0 and not self._renew():  # the others' commit may not be durable yet
+            require_thread()
             time.sleep(FIRST_PAUSE_S)
         return number == 0
 

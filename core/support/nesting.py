@@ -15,6 +15,7 @@ import sys
 from collections.abc import Callable
 from typing import TypeVar
 
+from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core.errors.statements import StatementTooComplex
 from phantomdb.core.support import interruptible
 from phantomdb.core.support.budgets import charged_to, current_budget
@@ -39,6 +40,7 @@ def with_free_stack(function: Callable[[], T], stop: Callable[[], None]) -> T:
 
 def _in_helper(function: Callable[[], T], stop: Callable[[], None]) -> T:
     """The helper takes over what belongs to the caller's thread: context variables, budget, cancellation, sessions."""
+    require_thread()
     variables, budget = contextvars.copy_context(), current_budget()
     inherited = [(local, dict(vars(local))) for local in (thread, *inherited_locals())]
     has_begun = False

@@ -17,16 +17,8 @@ Reason = Literal[
     "sql_first_run",
     "sql_gave_up",
     "sql_many_rows",
-    "sql_parameter_types",
     "sql_indirect",
-    "sql_streamed",
-    "sql_setting",
-    "sql_steps",
-    "sql_row_locks",
     "sql_context",
-    "sql_collection_fields",
-    "sql_change_in_session",
-    "function_gave_up",
     "row_executor_gave_up",
     "fragment_declined",
     "document_first_call",
@@ -41,6 +33,17 @@ Reason = Literal[
     "server_statement",
     "server_call",
 ]
+# Earlier releases counted these apart. Programs may still look them up, and find 0.
+RETIRED = (
+    "sql_parameter_types",
+    "sql_streamed",
+    "sql_setting",
+    "sql_steps",
+    "sql_row_locks",
+    "sql_collection_fields",
+    "sql_change_in_session",
+    "function_gave_up",
+)
 
 
 class Shortcuts:
@@ -53,7 +56,7 @@ class Shortcuts:
         if value.lower() not in ("on", "off"):
             raise InvalidArgument(f"{SWITCH} must be on or off, not {value!r}")
         self.are_on = value.lower() == "on"
-        self.counts: dict[Reason, int] = dict.fromkeys(get_args(Reason), 0)
+        self.counts: dict[str, int] = dict.fromkeys((*get_args(Reason), *RETIRED), 0)
 
     def missed(self, reason: Reason) -> None:
         """Counts a call that takes a slower way."""

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 from msgspec import Struct
 
 from phantomdb.core import context
+from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core._ext.sessions.session_fields import RowsFields, TablesFields
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
@@ -106,6 +107,7 @@ def await_visible(core: TransactionCore, start: bytes, stop: bytes) -> None:
     committed = KeySpace(core.engine, ROWS_PREFIX)
     while core.routed is None and committed.changed_since(core.engine.visible_timestamp, start, stop):
         core.check_open()
+        require_thread()
         check()
         time.sleep(FIRST_PAUSE_S)
 

@@ -71,9 +71,9 @@ def in_one_spelling(values: Sequence[Value]) -> tuple[Value, ...]:
 def await_deleter(core: TransactionCore, table: int, key: bytes, *, is_error: bool = True) -> None:
     """Returns if a key that the running statement has found stays taken. Raises RetryableConflict otherwise.
 
-    A fast statement cannot wait. It goes to the general path by its error, or by GiveUp if the duplicate is none."""
+    A direct run cannot wait. It goes to the session by its error, or by GiveUp if the duplicate is none."""
     running = context.running()
-    caller = running.caller if isinstance(running, context.StatementContext) else None
+    caller = None if running is None else running.caller
     if caller is None or caller[1].transaction.core is not core:
         if not is_error:
             raise GiveUp("another transaction holds the key")

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 from msgspec.structs import replace
 
 from phantomdb.core import context
+from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.activity.history import TEXT_MAX
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Table
@@ -28,14 +29,14 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
 from phantomdb.core.plans.facts import EFFECTS, LOCKS, MODIFIES, facts
 from phantomdb.core.query.fast.dependencies import Dependencies
-from phantomdb.core.query.fast.plans import prepare as prepare_fast
+from phantomdb.core.query.fast.plans import prepare
 from phantomdb.core.query.result import Result, RowStream
 from phantomdb.core.query.sessions.session import StalePlan
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.long_calls import enforcing
 from phantomdb.core.values import Type
-from phantomdb.frontends.sql import fast_paths
+from phantomdb.core.values.parameters import is_wide
 from phantomdb.frontends.sql._ext.passed_values import TypedValues, are_in_order, parameter_values, passed_types
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, Running
 from phantomdb.frontends.sql.binding.collections import CollectionFields
@@ -43,15 +44,16 @@ from phantomdb.frontends.sql.binding.names import Names, require_populated
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.binding.scope import Variables
 from phantomdb.frontends.sql.parameters import (
+    PLAIN,
     FastKey,
     Parameters,
     PassedTypes,
+    are_among,
     equal_parameters,
     given_values,
     parameter_types,
 )
 from phantomdb.frontends.sql.plan_cache import BoundStatement, FastStatements, PlanCache
-from phantomdb.frontends.sql.session_statements import SessionStatement
 from phantomdb.frontends.sql.settings import PreparedStatement, SessionConfiguration
 from phantomdb.frontends.sql.syntax import parse
 from phantomdb.frontends.sql.syntax.parse import CHANGES
@@ -59,11 +61,10 @@ from phantomdb.frontends.sql.syntax.parse import CHANGES
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Function
-    from phantomdb.core.query.fast.statements import FastStatement
+    from phantomdb.core.query.fast.statements import Prepared
     from phantomdb.core.query.planning.slices import Part
     from phantomdb.core.query.rows.paused import LazyRows
     from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.support.shortcuts import Reason
 
 T = TypeVar("T")
 
@@ -84,7 +85,6 @@ class BaseSqlSession(ABC):
         self.prepared: dict[str, PreparedStatement] = self.configuration.prepared
         self.notices: list[str] = session.notices  # of the last execute()
         self._plans = session.engine.shared(PlanCache, session.engine.shortcuts.are_on)
-        self.sent = ""  # the text whose constants have just been lifted
         self.frames: list[RunningRoutine] = []  # of the routines that are running, the innermost last
         self.loop_rows: list[LazyRows] = []  # of their running FOR loops, which may go on after a COMMIT
         self._scope: object = None  # of the session when _fast was chosen
@@ -143,7 +143,7 @@ class BaseSqlSession(ABC):
                 return outcome
 
             def work(bound: BoundStatement) -> T:
-                self.session.engine.shortcuts.missed("sql_streamed")
+                self.session.engine.shortcuts.missed("sql_indirect")
                 values = parameter_values(bound.keys, parameters)
                 # Such a query may have to run again, and `use` must get only the rows of its last attempt.
                 repeated = LOCKS | MODIFIES | (EFFECTS if rewrite is None and part is None else 0)
@@ -156,23 +156,35 @@ class BaseSqlSession(ABC):
                 return counted(_with_rows(result))
 
             return self.session.backend.run(
-                self.session, "sql", self.sent or statement.text, self.bound, statement, parameters, work
+                self.session,
+                "sql",
+                self.session.backend.unlifted or statement.text,
+                self.bound,
+                statement,
+                parameters,
+                work,
             )
         return use(_with_rows(self.run(statement, parameters)))
 
     def _learn(self, key: FastKey | None, bound: BoundStatement, parameters: Parameters) -> None:
-        """Called on the general path: counts why it is taken, and keeps the fast statement for the next run."""
-        fast, missed = bound.fast, self.session.engine.shortcuts.missed
-        if (obstacle := fast_paths.obstacle_to_run(self.session, bound, key, parameters)) is not None:
-            missed(obstacle)
-            if fast is None and key is not None and bound.in_session is not None:
-                self._keep(bound.in_session, key, bound, parameters)
+        """Called when a text had to be bound or looked up: counts that, and keeps its statement for the next run."""
+        prepared, missed = bound.prepared, self.session.engine.shortcuts.missed
+        if prepared is None or key is None or not self.is_repeatable(bound, parameters):
+            missed("sql_indirect")
             return
-        assert fast is not None and key is not None
-        is_new = self._keep(fast, key, bound, parameters)
-        missed("sql_first_run" if is_new else fast_paths.why_given_up(self.session, fast))
+        is_new = self._keep(prepared, key, bound, parameters)
+        missed("sql_first_run" if is_new and prepared.direct is not None else prepared.why_in_session())
 
-    def _keep(self, fast: FastStatement, key: FastKey, bound: BoundStatement, parameters: Parameters) -> bool:
+    def is_repeatable(self, bound: BoundStatement, parameters: Parameters) -> bool:
+        """Whether the next call with such parameters can go straight to the prepared statement."""
+        if bound.prepared is None or self.session.settings.only_executor is not None:
+            return False
+        if bound.prepared.is_exact:
+            return bound.prepared.direct is not None or bound.prepared.source is not None
+        values = given_values(bound.keys, parameters)
+        return are_among(PLAIN, set(map(type, values))) and not any(map(is_wide, values))
+
+    def _keep(self, fast: Prepared, key: FastKey, bound: BoundStatement, parameters: Parameters) -> bool:
         """Lets the next call with that fast_key find the statement. Returns False if the statement was cached
         already."""
         full: tuple[Hashable, ...] = key
@@ -261,9 +273,8 @@ class BaseSqlSession(ABC):
         declared = parameter_types(statement.parameters, types, names)
         if not (same or past or mismatches) and (latest := self._plans.latest.get(usage)) and latest.serves(catalog):
             entry = self.for_catalog(latest, catalog, is_typed=is_typed)
-            if entry.fast is not None:
-                entry.fast.text = statement.text[:TEXT_MAX]
-            self._plans.bound.put(key, entry := _repeatable(statement, entry, catalog, None if is_typed else declared))
+            _give_source(entry, statement, None if is_typed else declared, is_repeated=True)
+            self._plans.bound.put(key, entry)
             return entry
         queries = self.binder(statement, declared, mismatches, catalog)
         queries.builder.are_types_declared = is_typed
@@ -291,11 +302,9 @@ class BaseSqlSession(ABC):
                 self.session.warn(text)
         if statement.kind in CHANGES:
             self._warn_of_stored_values(statement, list(map(catalog.get, entry.used)))
-        if entry.fast is not None:
-            entry.fast.text = statement.text[:TEXT_MAX]
+        _give_source(entry, statement, None if is_typed else declared, is_repeated=not (entry.fields or past))
         if self.session.engine.shortcuts.are_on and not (entry.frames or entry.fields or same or past):
             entry = replace(entry, dependencies=self._dependencies(queries, entry))
-            entry = _repeatable(statement, entry, catalog, None if is_typed else declared)
             if entry.dependencies is not None:
                 self._plans.latest.put(usage, entry)
         if not entry.frames:
@@ -331,13 +340,12 @@ class BaseSqlSession(ABC):
         return Dependencies(statement, names.catalog, tuple(names.used), names.looked_up)
 
     def for_catalog(self, bound: BoundStatement, catalog: Catalog, *, is_typed: bool) -> BoundStatement:
-        """Returns the same statement with the fast statement for another catalog, which its plan serves."""
+        """Returns the same statement, prepared for another catalog, which its plan serves."""
         tree = bound.statement
         if isinstance(tree, plan.Query):
             self._plans.queries.put(id(tree.names), tree)
-        fast = prepare_fast(tree, self.session.executor.prepared, catalog, bound.tag, bound.used, is_typed=is_typed)
-        obstacle = fast_paths.obstacle_in(tree) if fast is None else None
-        return replace(bound, fast=fast, obstacle=obstacle, version=catalog.version, in_session=None)
+        prepared = prepare(tree, self.session.executor.prepared, catalog, bound.tag, bound.used, is_typed=is_typed)
+        return replace(bound, prepared=prepared, version=catalog.version)
 
     def note_definition(self, before: Catalog, after: Catalog) -> None:
         """Drops the templates, if the definition that has made `after` may have outdated one."""
@@ -363,6 +371,7 @@ class BaseSqlSession(ABC):
         catalog: Catalog | None = None,
     ) -> QueryBinder:
         """Returns the binder of a statement whose plan will be kept. `types`: of its parameters."""
+        require_thread()
         session, builder = self.session, Builder(types)
         builder.mismatches, builder.is_kept = dict(mismatches or {}), True
         builder.styles = session.scope.styles
@@ -423,36 +432,22 @@ class BaseSqlSession(ABC):
         if (routine := queries.names.routine) is not None and routine.resolved is not None:
             tree = replace(tree, resolved=tuple(one.relation for one in routine.resolved.ranges))
         if queries.calls_routines:
-            from phantomdb.frontends.sql.routines.inlining import prepared
+            from phantomdb.frontends.sql.routines.inlining import prepared as with_bodies
 
-            tree = prepared(queries, tree)
+            tree = with_bodies(queries, tree)
         catalog, fields, used = queries.names.catalog, queries.names.fields, tuple(sorted(queries.names.used))
         require_populated(catalog, used)
-        fast = None
-        obstacle: Reason | None
-        if not self.session.engine.shortcuts.are_on:
-            obstacle = "switched_off"
-        elif queries.opened_frames:
-            obstacle = "sql_context"
-        elif fields.versions and fields.are_decisive:  # a fast statement would not notice new fields
-            obstacle = "sql_collection_fields"
-        elif queries.builder.same_parameters:  # or that other parameters are equal
-            obstacle = "sql_parameter_types"
-        else:
-            fast = prepare_fast(
-                tree,
-                self.session.executor.prepared,
-                catalog,
-                tag,
-                used,
-                is_typed=is_typed or queries.variables is not None,
-            )
-            obstacle = fast_paths.obstacle_in(tree) if fast is None else None
+        prepared = None
+        # A prepared statement would not notice other frames, new fields, or that parameters are no longer equal.
+        is_fleeting = (
+            queries.opened_frames or (fields.versions and fields.are_decisive) or queries.builder.same_parameters
+        )
+        if self.session.engine.shortcuts.are_on and not is_fleeting:
+            is_typed = is_typed or queries.variables is not None
+            prepared = prepare(tree, self.session.executor.prepared, catalog, tag, used, is_typed=is_typed)
         if isinstance(tree, plan.Query):
             self._plans.queries.put(id(tree.names), tree)
-        return BoundStatement(
-            tree, keys, tag, used, fast, obstacle, catalog.version, fields.versions, queries.opened_frames
-        )
+        return BoundStatement(tree, keys, tag, used, prepared, catalog.version, fields.versions, queries.opened_frames)
 
     def query_with(self, names: tuple[str, ...]) -> plan.Query | None:
         """Returns the query whose result has this very tuple of names, if it was bound lately."""
@@ -484,7 +479,11 @@ def _with_rows(result: Result) -> Result:
     return result
 
 
-def _repeatable(
-    statement: parse.Statement, bound: BoundStatement, catalog: Catalog, types: Sequence[Type] | None
-) -> BoundStatement:
-    return replace(bound, in_session=SessionStatement(statement, bound, catalog, types))
+def _give_source(
+    bound: BoundStatement, statement: parse.Statement, types: Sequence[Type] | None, *, is_repeated: bool
+) -> None:
+    """Tells a prepared statement its text. `is_repeated`: the session may run it without a new binding, too."""
+    if (prepared := bound.prepared) is not None and prepared.direct is not None:
+        prepared.direct.text = statement.text[:TEXT_MAX]
+    if prepared is not None and is_repeated:
+        prepared.source, prepared.types = statement, types

@@ -13,12 +13,11 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from decimal import Decimal
-from functools import cache
 from itertools import chain
-from types import ModuleType
 from typing import TYPE_CHECKING, TypeVar
 
 from phantomdb.core._ext.rows.runs.statements import KnownTexts
+from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors.statements import (
@@ -32,8 +31,8 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import only_reads
 from phantomdb.core.query.fast.control import TAGS as CONTROL_TAGS
 from phantomdb.core.query.fast.control import Control
-from phantomdb.core.query.fast.statements import FastChange, FastStatement
-from phantomdb.core.query.result import Result, Row, RowStream
+from phantomdb.core.query.fast.statements import Prepared
+from phantomdb.core.query.result import Result, RowStream
 from phantomdb.core.values.parameters import own_values
 from phantomdb.frontends.sql._ext.passed_values import TypedValues, are_simple, fast_key, parameter_values, passed_types
 from phantomdb.frontends.sql.base_session import BaseSqlSession
@@ -55,11 +54,9 @@ from phantomdb.frontends.sql.syntax.parse import CHANGES, DEFINITIONS, row_text
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.objects import Function, Trigger
+    from phantomdb.core.catalog.objects import Function
     from phantomdb.core.context import Configuration
-    from phantomdb.core.frontends.services import AttemptedCalls
     from phantomdb.core.plans.builder import Builder
-    from phantomdb.core.query.fast.attempts import Attempt
     from phantomdb.core.query.live.queries import LiveQuery
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.values import Type
@@ -79,15 +76,9 @@ class SqlFrontend:
         return SqlSession(session)
 
 
-def interpreter_of(session: Session) -> SqlSession:
-    """Returns the service "interpreter"."""
-    sql: SqlSession = session.frontend("sql")
-    return sql
-
-
 def settings_of(session: Session) -> Configuration:
     """Returns the service "settings"."""
-    configuration: Configuration = interpreter_of(session).configuration
+    configuration: Configuration = session.frontend("sql").configuration
     return configuration
 
 
@@ -98,15 +89,15 @@ class SqlSession(KnownTexts, BaseSqlSession):
         """Runs execute_stored(), but gives json as documents, which released plug-ins expect."""
         return self.execute_stored(text, parameters).with_documents()
 
-    def cached(self, text: str, parameters: Sequence[object]) -> FastStatement | None:
-        """Returns the fast statement of a text that has just run in this session, or in one like it, if there is
+    def cached(self, text: str, parameters: Sequence[object]) -> Prepared | None:
+        """Returns the prepared statement of a text that has just run in this session, or in one like it, if there is
         one."""
         if self.session.scope is not self._scope:
             self._fast, self._scope = self._plans.fast(self.session), self.session.scope
         return self._fast.get(text) or self._fast.get((text, *map(type, parameters)))
 
-    def cached_by_shape(self, text: str) -> tuple[FastStatement, GeneralText | None] | None:
-        """Returns cached() for a text without parameters, and the general text of the fast statement if that takes
+    def cached_by_shape(self, text: str) -> tuple[Prepared, GeneralText | None] | None:
+        """Returns cached() for a text without parameters, and the general text of the prepared statement if that takes
         constants as its values."""
         shape, constants, rows = _lifted(text) or ("", [], None)
         template = self._plans.templates.get(shape) if constants and rows is None else None
@@ -172,8 +163,9 @@ class SqlSession(KnownTexts, BaseSqlSession):
 
             if stable_defaults(session.catalog, first.statement.table):
                 return None
-        fast = first.fast if isinstance(first.fast, FastChange) else None
-        if fast and fast.apply_many and fast.names is None and (count := self._run_many(fast, rows)) is not None:
+        prepared = first.prepared
+        is_direct = prepared and prepared.direct and prepared.direct.apply_many and not first.statement.returning
+        if prepared is not None and is_direct and (count := prepared.run_many(session, rows)) is not None:
             return Result(tag="INSERT", row_count=count)
         if (typical := representative(rows) if types is None else example) is None:
             return None
@@ -188,12 +180,6 @@ class SqlSession(KnownTexts, BaseSqlSession):
         except QueryError as error:
             error.position = None  # it would be one in the text for one row
             raise
-
-    def _run_many(self, fast: FastChange, rows: Sequence[Sequence[object]]) -> int | None:
-        began_s = fast.start_clock()
-        if (changed := fast.run_many(self.session, rows)) is not None:
-            fast.note(self.session, began_s, changed)
-        return changed
 
     def with_lifted(self, text: str, run: Callable[[parse.Statement, Parameters], T]) -> T | None:
         shape, constants, rows = _lifted(text) or ("", [], None)
@@ -213,7 +199,8 @@ class SqlSession(KnownTexts, BaseSqlSession):
             return None
         parameters = [constants[index] for index in template.free]
         general = template.text(text, constants)
-        before, self.sent = self.sent, text
+        backend = self.session.backend
+        before, backend.unlifted = backend.unlifted, text
         self._fast.pop(text, None)  # the plan of its own, which would never be renewed
         try:
             return run(general, parameters)
@@ -221,7 +208,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
             error.position = template.position_of(error, text, constants, self.session.scope)
             raise
         finally:
-            self.sent = before
+            backend.unlifted = before
 
     def _statements(self, text: str, parameters: Parameters) -> Sequence[parse.Statement]:
         try:
@@ -330,9 +317,8 @@ class SqlSession(KnownTexts, BaseSqlSession):
             return 0
         self._fast, self._scope = self._plans.fast(self.session), self.session.scope
         key = fast_key(text, rows[0])
-        fast = None if key is None else self._fast.get(text) or self._fast.get(key)
-        is_fast = isinstance(fast, FastChange) and not isinstance(rows[0], dict)
-        if is_fast and (changed := self._run_many(fast, rows)) is not None:  # type: ignore[arg-type]
+        prepared = None if key is None or isinstance(rows[0], dict) else self._fast.get(text) or self._fast.get(key)
+        if prepared and (changed := prepared.run_many(self.session, rows)) is not None:  # type: ignore[arg-type]
             return changed
 
         def counted() -> int:
@@ -387,38 +373,10 @@ class SqlSession(KnownTexts, BaseSqlSession):
             raise SyntaxFailure("INSERT, UPDATE, DELETE or MERGE is expected here, once")
         return statements[0]
 
-    def call(
-        self,
-        function: Function,
-        arguments: Sequence[object],
-        columns: Sequence[Type] | None,
-        attempt: Attempt | None = None,
-    ) -> object:
-        """Returns the value or the rows of a user's function, for the core."""
-        return _routines().call(self, function, arguments, columns, attempt)
-
-    def attempted_calls(self, function: Function) -> AttemptedCalls | None:
-        """Returns what makes a statement's further calls of a function, for the core."""
-        from phantomdb.frontends.sql.routines.attempted_calls import attempted_calls
-
-        return attempted_calls(self, function)
-
-    def fire(
-        self,
-        table: Table,
-        trigger: Trigger,
-        operation: str,
-        new: Row | None,
-        old: Row | None,
-        attempt: Attempt | None = None,
-    ) -> Row | None:
-        """Returns the row that a trigger's function returns, for the core."""
-        row: Row | None = _routines().fire(self, table, trigger, operation, new, old, attempt)
-        return row
-
     def call_procedure(self, procedure: Function, arguments: Sequence[object]) -> Sequence[object]:
-        outputs: Sequence[object] = _routines().call_procedure(self, procedure, arguments)
-        return outputs
+        from phantomdb.frontends.sql.routines import run
+
+        return run.call_procedure(self, procedure, arguments)
 
     def define(self, statement: parse.Statement, variables: Callable[[Builder], Variables]) -> Result:
         from phantomdb.frontends.sql.definitions import statements as definitions
@@ -426,10 +384,13 @@ class SqlSession(KnownTexts, BaseSqlSession):
         return definitions.run(self, statement, (), variables)
 
     def run(self, statement: parse.Statement, parameters: Parameters = (), key: FastKey | None = None) -> Result:
+        require_thread()
         session = self.session
         if session.backend.statement is not None:
             return self._run(statement, parameters, key)
-        return session.backend.run(session, "sql", self.sent or statement.text, self._run, statement, parameters, key)
+        return session.backend.run(
+            session, "sql", session.backend.unlifted or statement.text, self._run, statement, parameters, key
+        )
 
     def _run(self, statement: parse.Statement, parameters: Parameters, key: FastKey | None) -> Result:
         try:
@@ -448,9 +409,10 @@ class SqlSession(KnownTexts, BaseSqlSession):
 
                 def work(bound: BoundStatement) -> Result:
                     self._learn(key, bound, parameters)
-                    return self.session.execute(
-                        bound.statement, parameter_values(bound.keys, parameters), bound.tag, bound.used, bound.version
-                    )
+                    result = bound.execute(self.session, parameter_values(bound.keys, parameters))
+                    if self.session.reports_conflicts_early:
+                        self.session.report_conflict()
+                    return result
 
                 return self.bound(statement, parameters, work)
             if key is not None and statement.word in CONTROL_TAGS and statement.text.strip().upper() == statement.word:
@@ -532,14 +494,6 @@ def _require_parameters(parameters: object) -> None:
             f"parameters are a sequence or a mapping, not {type(parameters).__name__}; one alone stands "
             "in a list: [value]"
         )
-
-
-@cache
-def _routines() -> ModuleType:
-    """Returns the module that runs routines. The first call loads it, so that no row has to look for it again."""
-    from phantomdb.frontends.sql.routines import run
-
-    return run
 
 
 def _lifted(text: str) -> tuple[str, Sequence[Constant], Sequence[tuple[Constant, ...]] | None] | None:

@@ -1,4 +1,4 @@
-"""The caches that all SQL sessions of a database share: parsed texts, plans, fast statements and templates."""
+"""The caches that all SQL sessions of a database share: parsed texts, plans, prepared statements and templates."""
 
 from __future__ import annotations
 
@@ -10,11 +10,12 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from phantomdb.core._ext.rows.runs.statements import ParameterOrder
+from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core._ext.text import sql_text
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.plans import plan
 from phantomdb.core.query.engine import SharedCache
-from phantomdb.core.query.fast.statements import FastStatement
+from phantomdb.core.query.fast.statements import Prepared
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.sql.syntax import parse
 from phantomdb.frontends.sql.syntax.extensions import with_named_subscripts
@@ -23,8 +24,8 @@ from phantomdb.frontends.sql.syntax.lifting import Template
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.fast.dependencies import Dependencies
+    from phantomdb.core.query.result import Result
     from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.support.shortcuts import Reason
     from phantomdb.core.values import Type
 
 CACHED_TEXTS = 1000
@@ -34,7 +35,7 @@ CACHED_CHARACTERS = 100_000  # of a text; longer ones are not kept, since their 
 
 # The key is the text, or (text, class of each parameter) if the statement fits only those classes. If the parameters
 # have names or another order, their ParameterOrder stands for the text.
-FastStatements = Bounded[Hashable, FastStatement]
+FastStatements = Bounded[Hashable, Prepared]
 
 
 class BoundStatement(Struct, frozen=True):
@@ -44,13 +45,18 @@ class BoundStatement(Struct, frozen=True):
     keys: tuple[int | str, ...]  # indexes or names of the user's parameters for $1, $2, ...
     tag: str
     used: tuple[int, ...]  # ids of the relations it names, views among them
-    fast: FastStatement | None  # the fast path, if it has one
-    obstacle: Reason | None  # why it has none
+    prepared: Prepared | None  # None: its plan depends on more than the catalog and the types of its parameters
     version: int  # of the catalog it was bound with
     fields: Mapping[int, int]  # versions of the known fields of collections that it was bound with
     frames: Sequence[object] = ()  # the files and data frames that it reads; such a statement is not cached
-    in_session: FastStatement | None = None  # repeats it where `fast` does not (session_statements.py)
     dependencies: Dependencies | None = None  # by which the plan may serve other catalogs, too
+
+    def execute(self, session: Session, values: Sequence[object]) -> Result:
+        """Runs it as a part of the running statement. Raises as Session.execute()."""
+        if self.prepared is not None and session.settings.only_executor is None:
+            return self.prepared.execute(session, values)
+        require_thread()
+        return session.execute(self.statement, values, self.tag, self.used, self.version)
 
     def serves(self, catalog: Catalog) -> bool:
         """Whether the text would be bound to the same `statement` with that catalog."""
@@ -58,7 +64,7 @@ class BoundStatement(Struct, frozen=True):
 
 
 class PlanCache(SharedCache):
-    """The plans of one database, which all sessions share. Without shortcuts it has no room for fast statements and
+    """The plans of one database, which all sessions share. Without shortcuts it has no room for prepared statements and
     templates, so none is ever found."""
 
     def __init__(self, has_shortcuts: bool) -> None:
@@ -94,7 +100,7 @@ class PlanCache(SharedCache):
         return self.orders.put(text, ParameterOrder(keys, count))
 
     def fast(self, session: Session) -> FastStatements:
-        """Returns the fast statements that this session shares with those that look up names in the same schemas. A
+        """Returns the prepared statements that this session shares with those that look up names in the same schemas. A
         session with temporary tables has its own."""
         if TEMPORARY_SCHEMA in session.search_path:
             return Bounded(self._room)

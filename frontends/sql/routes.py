@@ -22,7 +22,6 @@ from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import type_of_value
 from phantomdb.core.plans.facts import ROUTINE, traits_of
-from phantomdb.core.query.fast.statements import FastRead
 from phantomdb.core.query.planning.routes import FunctionBodies, HashedColumn, Route, hash_slot_function, route_of
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import Type
@@ -204,7 +203,8 @@ def bound_for_route(
     if not (statement.kind == "SelectStmt" or statement.kind in CHANGES) or statement.is_select_into or statement.as_of:
         return None
     bound = sql.bind(statement, parameters_of(statement))
-    return None if bound.frames else Bound(bound.statement, bound.keys, isinstance(bound.fast, FastRead))
+    direct = None if bound.prepared is None else bound.prepared.direct
+    return None if bound.frames else Bound(bound.statement, bound.keys, direct is not None and direct.read is not None)
 
 
 def route_in(sql: BaseSqlSession, statement: plan.Statement) -> Route | None:

@@ -34,7 +34,8 @@ from phantomdb.core.errors.statements import (
     UndefinedObject,
 )
 from phantomdb.core.query.fast.control import Control
-from phantomdb.core.query.fast.statements import FALLBACK_ERRORS, FastStatement
+from phantomdb.core.query.fast.parameters import FALLBACK_ERRORS
+from phantomdb.core.query.fast.statements import Prepared
 from phantomdb.core.query.notices import warning
 from phantomdb.core.query.result import Result
 from phantomdb.core.types import UserRange
@@ -47,7 +48,6 @@ from phantomdb.frontends.sql.encodings import CODECS
 from phantomdb.frontends.sql.plan_cache import PlanCache
 from phantomdb.frontends.sql.routes import Destination, NotLearned, TextRoutes
 from phantomdb.frontends.sql.routines.origins import Subject, context_of, subject_of
-from phantomdb.frontends.sql.session_statements import SessionStatement
 from phantomdb.frontends.sql.settings import PreparedStatement, repeated
 from phantomdb.frontends.sql.settings.checks import milliseconds
 from phantomdb.frontends.sql.syntax.lifting import GeneralText
@@ -325,12 +325,12 @@ class Statements:
     def run_cached(self, text: str, run: Callable[[R], T], request: R) -> T:
         """Calls run(request), for a shortcut of that text. Others see the text while it runs, and current_query() has
         it."""
-        sql = self._sql
-        sql.sent = sql.configuration.text = text
+        backend = self.session.backend
+        backend.unlifted = self._sql.configuration.text = text
         try:
             return run(request)
         finally:
-            sql.sent = ""
+            backend.unlifted = ""
 
     def run_text(self, text: str, statement: Statement) -> Result:
         """Runs a text without parameters that has just this statement."""
@@ -362,8 +362,8 @@ class Statements:
             if (row := description.row) is not None:
                 rows = list(zip(*[iter(values)] * len(row.parameters), strict=True))
                 result = self._sql.insert_rows(row.statement, rows, row.parameters)
-            elif bound is not None and session.settings.only_executor is None and description.scope == session.scope:
-                result = _again(bound.fast, bound.in_session, session, [values[int(key)] for key in bound.keys])
+            elif bound and bound.prepared and not session.settings.only_executor and description.scope == session.scope:
+                result = bound.prepared.run(session, [values[int(key)] for key in bound.keys])
             return self._sql.run(statement, descriptions.typed(description, values)) if result is None else result
 
         if bound is None and statement.word in ("DO", "CALL") and (self.is_implicit or not session.in_transaction):
@@ -455,11 +455,8 @@ class Statements:
             whole = Shortcut(lambda _, values: self.run(description, values), None, False, places)
             return whole if takes_any_plan else None
         bound = description.bound
-        shortcut = None if bound is None else self._shortcut(bound.fast or bound.in_session, bound.keys)
-        if bound is None or shortcut is None:
-            return None
         # It gives up with another catalog, and the caller then asks for the shortcut of the new plan.
-        return shortcut._replace(run=partial(_again, bound.fast, bound.in_session))
+        return None if bound is None else self._shortcut(bound.prepared, bound.keys)
 
     def text_shortcut(self, text: str) -> tuple[Shortcut | None, GeneralText | None]:
         """Returns the shortcut of a text that has just run. With a general text, it also runs the texts of the same
@@ -553,17 +550,12 @@ class Statements:
 
         return Shortcut(run, run, False, () if name else (0,))
 
-    def _shortcut(self, fast: FastStatement | None, places: Sequence[int | str]) -> Shortcut | None:
+    def _shortcut(self, prepared: Prepared | None, places: Sequence[int | str]) -> Shortcut | None:
         session = self.session
-        if fast is None or session.settings.only_executor is not None or not session.engine.shortcuts.are_on:
+        if prepared is None or session.settings.only_executor is not None or not session.engine.shortcuts.are_on:
             return None
-        at_once = fast.brief_in(session) if isinstance(fast, SessionStatement) else fast.brief()
-        return Shortcut(
-            fast.counted,
-            None if at_once is None else at_once.counted,
-            at_once is not None and at_once.tag in CHANGES.values(),
-            tuple(map(int, places)),
-        )
+        inline = prepared.run_inline if prepared.may_run_inline else None
+        return Shortcut(prepared.run, inline, inline is not None and prepared.may_write, tuple(map(int, places)))
 
     @property
     def scope(self) -> object:
@@ -627,14 +619,6 @@ def _one_row(statement: Statement, types: Sequence[Type | None]) -> _Row | None:
     own = types[: len(row.parameters)]
     are_alike = not types or (len(types) == len(own) * count and all(map(is_, types, cycle(own))))
     return _Row(row, own, count) if are_alike and VOID not in own else None
-
-
-def _again(
-    fast: FastStatement | None, in_session: FastStatement | None, session: Session, values: Sequence[object]
-) -> Result | None:
-    """Repeats a bound statement in the first way that takes it. Returns None if it must be bound again."""
-    result = None if fast is None else fast.counted(session, values)
-    return in_session.counted(session, values) if result is None and in_session is not None else result
 
 
 def _control(statement: Statement) -> _Control:

@@ -164,6 +164,7 @@ def test_a_number_that_comes_again_after_the_own_restart_is_a_duplicate(db):
     with db.session() as session:
         for level in ("SERIALIZABLE", "REPEATABLE READ", "READ COMMITTED"):
             session.sql(f"BEGIN ISOLATION LEVEL {level}; ALTER SEQUENCE s_id_seq RESTART; SELECT 1")
+            db.sql(f'CREATE TABLE "{level}" (a int)')  # the catalog has changed, but not the sequence
             with pytest.raises(UniqueViolation):
                 session.sql("INSERT INTO s DEFAULT VALUES")
             session.sql("ROLLBACK")

@@ -40,6 +40,10 @@ class SequenceFields:
         """Returns `count` consecutive ids for rows of a table without a primary key."""
     def note(self, sequence: Sequence, value: int) -> None:
         """Records the value that a row got in the statement running on this thread, for currval() in its session."""
+    def journal(self) -> list[tuple[Sequence, int]] | None:
+        """The list of keep_journal() in this thread."""
+    def keep_journal(self, journal: list[tuple[Sequence, int]] | None) -> None:
+        """Names the list to which this thread's inline run adds the values that it takes, for take_back()."""
     def noted(self) -> dict[int, int]:
         """The last value of each sequence since the previous call in this thread; key 0 has the last value of any
         sequence."""

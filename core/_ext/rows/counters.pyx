@@ -72,6 +72,12 @@ cdef class SequenceFields:
         cdef dict values = (<dict> self.taken.__dict__).setdefault("values", {})
         values[sequence.id] = values[0] = value
 
+    def journal(self):
+        return (<dict> self.taken.__dict__).get("journal")
+
+    def keep_journal(self, list journal):
+        self.taken.journal = journal
+
     def noted(self):
         values = (<dict> self.taken.__dict__).pop("values", None)
         return {} if values is None else values

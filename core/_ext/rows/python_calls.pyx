@@ -11,6 +11,7 @@ from cpython.sequence cimport PySequence_Fast_ITEMS
 from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE
 
 from .row_expressions cimport RowExpression
+from .work_limit cimport require_thread
 from ..sessions.session_fields cimport CallStackFields, RowsFields, SessionFields, TransactionFields
 
 from functools import partial
@@ -42,6 +43,8 @@ cdef class Invoker:
         self.function, self.plain, self.convert, self.translate = function, plain, convert, translate
         self.takes_null, self.converters = tuple(takes_null), tuple(converters)
         self.has_converters, self.check = any(self.converters), context.check
+        context.require_transaction()
+        require_thread()             # the program's code may take any time
         if context.caller is not None and context.thread == <unsigned long> PyThread_get_thread_ident():
             self.session, self.rows = context.caller
 

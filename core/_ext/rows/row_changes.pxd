@@ -14,7 +14,7 @@ cdef class RowChange:
     cdef bint upserts
     cdef public object require       # RowChecks.require, for attempt(); or None
     cdef int prepare(self, tuple operations, object numbers, tuple returning, tuple returned) except -1
-    cpdef attempt(self, TransactionCore core, rows, source, tail, bint is_raw, routines)
+    cpdef attempt(self, TransactionCore core, rows, source, tail, bint is_raw)
     cdef object run_with(self, RowWriter writer, object source, object tail, bint is_raw)
     # Returns the number of changed rows, and appends those of RETURNING to `results`.
     cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, list results,

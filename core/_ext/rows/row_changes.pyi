@@ -8,7 +8,6 @@ from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
 from phantomdb.core._ext.rows.write_rules import Operation
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.catalog.sequences import SequenceStore
-from phantomdb.core.tables.row_triggers import Routines
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.values import Value
 
@@ -50,7 +49,6 @@ class RowChange:
         source: Iterable[_Row],
         tail: Sequence[object],
         is_raw: bool,
-        routines: Routines | None,
     ) -> int | list[_Row]:
         """run() for a caller that repeats the statement after an error: it gives back the values of sequences then.
         `is_raw`: the values of an insert are not converted yet; raises TypeError if one needs that."""

@@ -34,6 +34,7 @@ from .row_writer cimport ANY_ARBITER, NO_ARBITER, RowWriter, Unfinished, Work
 from .statement_end cimport finish
 from .write_rules cimport IndexRule, Operation
 from .writes cimport add
+from .work_limit cimport is_inline
 
 cdef enum:
     MIN_SORTED_DELETES = 100
@@ -96,24 +97,28 @@ cdef class RowChange:
         writer.start(self.operation.rules, core, rows, self.numbers)
         writer.view_checks, writer.routines = view_checks, rows.routines
         writer.unfinished = unfinished
+        if self.takes_numbers and is_inline():
+            writer.taken = self.numbers.journal()
         return self.run_with(writer, Interleaved(source) if is_interleaved else source, tail, False)
 
-    cpdef attempt(self, TransactionCore core, rows, source, tail, bint is_raw, routines):
+    cpdef attempt(self, TransactionCore core, rows, source, tail, bint is_raw):
         if core is None:
             raise TypeError("a change needs a transaction")
         cdef RowWriter writer = RowWriter.__new__(RowWriter)
         writer.start(self.operation.rules, core, rows, self.numbers)
-        writer.routines = routines
         if self.require is not None:
             writer.view_checks = ((None, partial(self.require, tail, None)),)
         if not self.takes_numbers:
             return self.run_with(writer, source, tail, is_raw)
         writer.taken = []
         try:
-            return self.run_with(writer, source, tail, is_raw)
+            changed = self.run_with(writer, source, tail, is_raw)
         except BaseException:
             self.numbers.take_back(writer.taken)
             raise
+        if is_inline() and (journal := self.numbers.journal()) is not None:
+            journal += writer.taken
+        return changed
 
     cdef object run_with(self, RowWriter writer, object source, object tail, bint is_raw):
         cdef list results = None if self.returning is None else []

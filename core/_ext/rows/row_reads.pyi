@@ -9,7 +9,7 @@ from phantomdb.core._ext.rows.row_reader import RowReader
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.indexes.keys import OrderedKeys
-from phantomdb.core.query.fast.statements import Operand
+from phantomdb.core.query.fast.parts import Operand
 
 class PointRead(Operator):
     """The row of a table whose key has the values of `key`, at `base` of the frame, if all `tests` are true.

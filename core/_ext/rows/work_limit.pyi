@@ -1,4 +1,4 @@
-"""Limits what the functions of a statement may cost in a thread that others wait for."""
+"""Marks the run of a statement as inline, which is in a thread that others wait for, and limits what it may cost."""
 
 from collections.abc import Callable
 from typing import TypeVar, TypeVarTuple
@@ -7,7 +7,9 @@ _Result = TypeVar("_Result")
 _Arguments = TypeVarTuple("_Arguments")
 
 def limited(function: Callable[[*_Arguments], _Result], *arguments: *_Arguments) -> _Result:
-    """Calls `function`. Meanwhile expressions and aggregates raise GiveUp at a long value, or when the time is over."""
+    """Calls `function` inline. Expressions and aggregates raise WouldBlock at a long value, or when time is over."""
 
-def give_up_if_limited() -> None:
-    """Raises GiveUp under a limit. A function calls it before work that the lengths of its arguments do not bound."""
+def is_inline() -> bool: ...
+def require_thread() -> int:
+    """Raises WouldBlock in an inline run. Code calls it before it waits, before an effect that cannot be undone, and
+    before work that the lengths of its arguments do not bound."""

@@ -1,4 +1,4 @@
-"""Limits what the functions of a statement may cost in a thread that others wait for.
+"""Marks the run of a statement as inline, which is in a thread that others wait for, and limits what it may cost.
 
 A plan does not tell how long its values will be. So a run gives up at a long one, since no call can be interrupted, and
 after many shorter ones. It goes by the thread's processor time, so that a busy machine makes no run give up. That clock
@@ -11,7 +11,7 @@ from ..storage.platform cimport monotonic_ns
 from decimal import Decimal
 from time import thread_time_ns
 
-from ..values.giving_up import GiveUp
+from ..values.giving_up import WouldBlock
 
 cdef extern from *:
     """
@@ -42,9 +42,14 @@ def limited(function, *arguments):
         limit_work(was_on)
 
 
-def give_up_if_limited():
+cpdef bint is_inline() noexcept:
+    return limit.is_on
+
+
+cpdef int require_thread() except -1:
     if limit.is_on:
-        raise GiveUp("a function may take long")
+        raise WouldBlock
+    return 0
 
 
 cdef bint limit_work(bint is_on) noexcept:
@@ -57,7 +62,7 @@ cdef bint limit_work(bint is_on) noexcept:
 
 cdef object admitted(object value):
     if limit.is_on and (length_of(value, 0) > LENGTH_MAX or is_time_over()):
-        raise GiveUp("its functions take long")
+        raise WouldBlock
     return value
 
 

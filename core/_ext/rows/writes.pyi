@@ -11,9 +11,6 @@ from phantomdb.core.query.sessions.state import Commits
 
 _T = TypeVar("_T")
 
-def fence(core: TransactionCore, fences: tuple[bytes, ...]) -> None:
-    """Adds the table definitions at these internal keys to the read set."""
-
 def begin(engine: Engine, serializable: bool, limit_bytes: int, version: bytes, fence: bytes) -> TransactionCore | None:
     """A new transaction whose commit fails if the table definition at the internal key `fence` has changed. None: the
     catalog's version differs from `version`."""

@@ -27,15 +27,6 @@ cdef bint is_fenced(TransactionCore core, bytes version, bytes fence) except -1:
     return True
 
 
-def fence(TransactionCore core not None, tuple fences not None):
-    """Adds the table definitions at these internal keys to the read set."""
-    cdef bytes key
-    core.require_open()
-    for key in fences:
-        remember(core, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key),
-                 key_hash(PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key)))
-
-
 def begin(Engine engine not None, bint serializable, size_t limit_bytes, bytes version not None,
           bytes fence not None):
     """A new transaction whose commit fails if the table definition at the internal key `fence` has changed. None: the

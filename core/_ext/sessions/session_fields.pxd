@@ -28,7 +28,6 @@ cdef class RowsFields:
     cdef int lock_tables(self) except -1
     cdef bint skips_checks(self) except -1
     cdef bint locks_at_once(self, frozenset used, object written) except -1
-    cdef bint checks_each_read(self) except -1
     # RowTransaction.fence_all() for a caller that has the internal keys of the fences.
     cdef int fence_at(self, frozenset relations, tuple keys, bint writes) except -1
 
@@ -72,7 +71,7 @@ cdef class TransactionFields:
     cdef public KeyTransactionFields transaction
     cdef public object stored_version
     cdef public list savepoints, pending_builds
-    cdef public bint is_owned, is_autocommit, is_read_only, is_failed, has_ended, has_queried
+    cdef public bint is_owned, is_autocommit, is_read_only, is_failed, has_ended, has_queried, is_admins
     cdef bint next_snapshot_lasts(self) except -1
 
 cdef class CallStackFields:
@@ -93,11 +92,3 @@ cdef class SessionFields:
     cdef public object engine, scope, configuration, commits, lone_changes, _make_routines
     cdef RowsFields new_rows(self, KeyTransactionFields transaction)
     cdef bint must_wait_for(self, frozenset used) except -1
-
-cdef class AttemptFields:
-    cdef readonly SessionFields caller
-    cdef readonly RowsFields open_rows
-    cdef readonly object catalog, core, scope
-    cdef public Py_ssize_t trigger_depth
-    cdef public bint is_of_call
-    cdef object started

@@ -7,7 +7,7 @@ from weakref import ref
 from phantomdb.core._ext.rows.writes import LoneChanges
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.lock_owners import Owner
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.activity.backends import Backend
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.sequences import SequenceStore
@@ -18,7 +18,7 @@ from phantomdb.core.query.engine import QueryEngine
 from phantomdb.core.query.sessions.call_stack import CallStack
 from phantomdb.core.query.sessions.identity import Identity
 from phantomdb.core.query.sessions.settings import ExecutorName, Scope, Settings, SettingsSnapshot
-from phantomdb.core.query.sessions.state import Commits, SessionState
+from phantomdb.core.query.sessions.state import Commits
 from phantomdb.core.query.sessions.transaction_state import Cursor, Savepoint, TransactionState
 from phantomdb.core.roles import AnyRole
 from phantomdb.core.storage.locks.advisory import AdvisoryHolder
@@ -42,6 +42,7 @@ class RowsFields:
     trusts_locks: bool  # its locks on tables keep all that it relies on, so its fences need no intents
     keeps_snapshot: bool  # its statements are validated and locked, but all read one snapshot
     stays_here: bool  # its session will not move to another node before its end
+    has_read: bool  # so that its snapshot stays
     constraint_modes: ConstraintModes | None  # None: as they are declared
     make_routines: Callable[[ref[RowTransaction]], Routines] | None  # of the session that writes
     _pending: PendingChecks | None
@@ -158,6 +159,7 @@ class TransactionFields:
     is_read_only: bool
     is_failed: bool  # a statement has failed: only a rollback is possible
     has_queried: bool  # since BEGIN, even if no table was read
+    is_admins: bool  # the session has the admin's role, which need not follow changes of rights
     has_ended: bool  # the session was made for one transaction, which is over
     @property
     def takes_lasting_snapshot(self) -> bool:
@@ -200,24 +202,3 @@ class SessionFields:
     def _all_rows_of(self, transaction: KeyTransaction) -> RowTransaction:
         """All rows as the transaction sees them, with the temporary tables of this session. Raises NotLeader if the
         session has lost advisory locks."""
-
-class AttemptFields:
-    """The base of Attempt."""
-
-    caller: SessionState
-    open_rows: RowTransaction | None
-    catalog: Catalog
-    core: TransactionCore
-    scope: Scope
-    trigger_depth: int
-    is_of_call: bool  # it runs a function for a statement of the session, and only reads
-    def __init__(
-        self, caller: SessionState, catalog: Catalog, core: TransactionCore, open_rows: RowTransaction | None
-    ) -> None: ...
-    def use(self, relations: frozenset[int], fences: tuple[bytes, ...], written: int | None = None) -> None:
-        """Locks the relations, and makes the commit fail if the definition of one has changed by then. `written`: the
-        one that is changed. Raises GiveUp if a lock is not to be had at once, or the attempt may not do that."""
-    @property
-    def timezone(self) -> str: ...
-    @property
-    def now(self) -> datetime.datetime: ...

@@ -4,7 +4,6 @@
                      TransactionFields, CallStackFields, TemporaryFields and AdvisoryFields are the bases of its parts
     RowsFields       base of RowTransaction (core/tables/rows.py)
     TablesFields     base of TableStore, which makes those; CatalogsFields is the base of its CatalogCache
-    AttemptFields    base of Attempt (core/query/fast/attempts.py)
 """
 cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -14,7 +13,6 @@ from libc.stddef cimport size_t
 
 from msgspec.structs import replace as _replace
 
-from ..values.giving_up import GiveUp
 from ..storage.hashing cimport key_hash
 from ..storage.transactions.lock_owners cimport HolderFields
 from ..storage.transactions.read_set cimport read_set_begin_range
@@ -23,7 +21,6 @@ from ..storage.transactions.transaction cimport (TRANSACTION_OPEN, TransactionCo
                                                  is_pessimistic)
 from ..storage.transactions.write_set cimport write_set_mark
 from ..rows.row_reader cimport ROWS_PREFIX, remember
-from ..rows.writes import fence as _fence
 
 cdef enum:
     CATALOG_PREFIX = 0x63            # core/catalog/keys.py has the same
@@ -130,10 +127,13 @@ cdef class RowsFields:
             self.written_tables.add(written)
         return True
 
-    cdef bint checks_each_read(self) except -1:
-        """Whether each statement has to lock what it has read, or to look at the lock that it has passed."""
-        return is_holding(self.core) or (
-            self.core.intents != NULL and not is_pessimistic(self.core) and self.transaction.is_passing)
+    @property
+    def has_read(self):
+        return self.core.has_read
+
+    @has_read.setter
+    def has_read(self, bint has_read):
+        self.core.has_read = has_read
 
     cdef int fence_at(self, frozenset relations, tuple keys, bint writes) except -1:
         cdef TransactionCore core = self.core
@@ -236,6 +236,7 @@ cdef class IdentityFields:
 cdef class TransactionFields:
     def __cinit__(self):
         self.savepoints, self.pending_builds, self.stored_version, self.is_owned = [], [], 0, True
+        self.is_admins = True
 
     cdef bint next_snapshot_lasts(self) except -1:
         return self.rows is not None and self.rows.awaits_snapshot and self.rows.core.may_refresh
@@ -292,32 +293,3 @@ cdef class SessionFields:
 
     def _all_rows_of(self, KeyTransactionFields transaction not None):
         return self.new_rows(transaction)
-
-
-cdef class AttemptFields:
-    """Attempt says what they mean."""
-
-    def __init__(self, SessionFields caller not None, catalog, core, RowsFields open_rows):
-        self.caller, self.catalog, self.core, self.open_rows = caller, catalog, core, open_rows
-        self.scope, self.trigger_depth = caller.scope, caller.call_stack.trigger_depth
-
-    def use(self, frozenset relations not None, tuple fences not None, written=None):
-        if self.is_of_call and (written is not None or self.open_rows.checks_each_read()):
-            raise GiveUp("only the session can")
-        if self.caller.must_wait_for(relations) if self.open_rows is None else not self.open_rows.locks_at_once(
-                relations, written):
-            raise GiveUp("a table is locked")
-        if self.open_rows is None:
-            _fence(self.core, fences)
-        else:
-            self.open_rows.fence_at(relations, fences, not self.is_of_call)
-
-    @property
-    def timezone(self):
-        return self.scope.timezone
-
-    @property
-    def now(self):
-        if self.started is None:
-            self.started = self.caller._tables.clock() if self.open_rows is None else self.open_rows.time()
-        return self.started

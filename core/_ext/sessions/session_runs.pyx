@@ -17,6 +17,7 @@ from ..storage.transactions.key_transaction cimport KeyTransactionFields, new_tr
 from ..storage.transactions.write_set cimport write_set_mark
 from .statement_fields cimport CancellationFields, RepetitionFields
 from ..rows.call_checks import enforcing
+from ..rows.work_limit cimport is_inline, require_thread
 
 cdef enum:
     MAX_REPEATS = 8                  # of a statement whose routines take other locks each time
@@ -119,6 +120,7 @@ cdef class SessionRuns(SessionTransactions):
         if state.is_failed:
             state.refuse()
         if writes and state.is_read_only:
+            require_thread()
             if state.is_owned:
                 state.is_failed = True
                 state.release_failed()
@@ -138,7 +140,7 @@ cdef class SessionRuns(SessionTransactions):
             with Repetition(self, None):
                 return self.run_behind_locks(function, rows, is_first)
         except BaseException as error:
-            is_rebound = isinstance(error, REBINDING)
+            is_rebound = isinstance(error, REBINDING) or is_inline()         # a thread then raises it again
             state.is_failed, is_query = state.is_owned and not is_rebound, is_query and not is_rebound
             if transaction.is_open:
                 rows.undo(mark)
@@ -227,6 +229,8 @@ cdef class SessionRuns(SessionTransactions):
                 is_deferred = self.commits is not None and self.commits.take(
                     transaction, is_all=not (state.pending_builds or self._temporary.are_used))
                 if not is_deferred:
+                    if transaction.core.write_count:
+                        require_thread()
                     commit_whole(transaction)
                 is_committed = True
             except RetryableConflict as conflict:

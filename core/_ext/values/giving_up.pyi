@@ -7,6 +7,12 @@ catches a plain TypeError, ValueError, LookupError or AttributeError: those are 
 class GiveUp(Exception):
     """The fast path cannot do this. What it has written is undone."""
 
+class WouldBlock(GiveUp):
+    """An inline run would wait, take long or have an effect that cannot be undone. It is repeated in a thread."""
+
+class OutOfTime(GiveUp):
+    """A direct run has outlasted statement_timeout, which only the session can report."""
+
 class WrongType(GiveUp, TypeError):
     """A codec does not take a value of this class. Outside a fast path it is the TypeError that programs know."""
 

@@ -5,6 +5,14 @@ class GiveUp(Exception):
     pass
 
 
+class WouldBlock(GiveUp):
+    pass
+
+
+class OutOfTime(GiveUp):
+    pass
+
+
 class WrongType(GiveUp, TypeError):
     pass
 

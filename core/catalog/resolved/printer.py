@@ -326,6 +326,6 @@ class _Printer:
             return "("
         from phantomdb.core.catalog.system import lookup
 
-        now = context.whole()
+        now = context.current()
         with context.use(now if self.style is Style.SHOWN else replace(now, search_path=())):
             return f")::{lookup.type_text(self.catalog, function.parameters[piece.parameter - 1].type, is_sized=False)}"

@@ -21,7 +21,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from phantomdb.core import context
-from phantomdb.core._ext.rows.work_limit import give_up_if_limited
+from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core.errors.statements import InvalidRegularExpression, StatementTooComplex
 from phantomdb.core.functions.text.pattern_cache import note_compiled
 from phantomdb.core.functions.text.pattern_limits import bounded
@@ -160,7 +160,7 @@ class Expression:
         return limit
 
     def _longer(self, text: str, limit: TimeLimit | None, match: Callable[..., _Found]) -> _Found:
-        give_up_if_limited()
+        require_thread()
         # Backtracking takes memory for as long as it runs, and a budget can only end it between two tries.
         try_s = 2 * _ALONE_SECONDS
         while current_budget() is not None and try_s < min(_seconds(text), _left(self._check(limit))):

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from types import EllipsisType
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.rows.work_limit import give_up_if_limited
+from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import scalar
@@ -32,13 +32,13 @@ if TYPE_CHECKING:
 
 def _like(text: str, pattern: str, escape: str = "\\") -> bool:
     if len(pattern) > LINEAR_PATTERN:
-        give_up_if_limited()
+        require_thread()
     return bool(like_test(pattern, escape, False)(text))
 
 
 def _ilike(text: str, pattern: str, escape: str = "\\") -> bool:
     if len(pattern) > LINEAR_PATTERN:
-        give_up_if_limited()
+        require_thread()
     return bool(like_test(pattern, escape, True)(text))
 
 

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.core import context
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.plans import plan
-from phantomdb.core.query.changes.locking import LocksAtOnce, RowLocker
+from phantomdb.core.query.changes.locking import RowLocker
 from phantomdb.core.storage.locks import Mode, RowMode
 from phantomdb.core.storage.sharding.messages import KeyState
 from phantomdb.core.tables.rows import RowTransaction, locks_entries, row_locks
@@ -37,8 +37,8 @@ class BatchLocker(RowLocker):
 
     def lock_all(self, batch: Batch) -> Iterator[bool]:
         """Yields what lock() returns for each row."""
-        done, running = 0, context.running()
-        if len(batch) >= FEWEST_ROWS and not isinstance(running, LocksAtOnce):
+        done = 0
+        if len(batch) >= FEWEST_ROWS:
             caller = context.caller()
             assert caller is not None
             for _ in range(ATTEMPTS if self._is_elsewhere(caller[1]) else 0):

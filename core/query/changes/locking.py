@@ -92,16 +92,6 @@ def _renew(session: SessionState, rows: RowTransaction) -> None:
     session.transaction_state.require_same_catalog(rows)
 
 
-class LocksAtOnce:
-    """The context of a statement that takes its locks without its session (fast/locking.py)."""
-
-    __slots__ = ()
-
-    def take(self, lock: plan.RowLock, layout: TableLayout, key: bytes, mode: RowMode) -> bool:
-        """Locks the row at a whole key. Returns False if SKIP LOCKED leaves it out. Raises GiveUp."""
-        raise NotImplementedError
-
-
 class RowLocker:
     """Locks the rows that pass a Lock. `tables`: each lock, with its table's layout and the slot of its key."""
 
@@ -111,12 +101,10 @@ class RowLocker:
     def lock(self, frame: Sequence[Any]) -> bool:
         """Locks the rows in the frame. Returns False if SKIP LOCKED leaves them out. Raises as run() does, and
         StaleRows."""
-        running: object = context.running()
-        take = running.take if isinstance(running, LocksAtOnce) else _take
         for lock, mode, layout, slot in self._tables:
             if (row_key := frame[slot]) is None:  # an outer join may have no row of a table
                 continue
-            if not take(lock, layout, layout.key_of(row_key), mode):
+            if not _take(lock, layout, layout.key_of(row_key), mode):
                 return False
         return True
 

@@ -1,1 +1,1 @@
-"""Statements that are ready to run: one call of the row reader or writer each."""
+"""Prepared statements, and the prepared queries and changes that they run."""

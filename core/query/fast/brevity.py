@@ -12,13 +12,14 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from phantomdb.core._ext.rows.runs.plans import BriefRun, PreparedRun
+from phantomdb.core._ext.rows.runs.plans import PreparedRun
+from phantomdb.core._ext.values.giving_up import WouldBlock
 from phantomdb.core.functions.properties import ARITHMETIC, COMPARISONS, Operation, Source
 from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import CONTEXT, ELSEWHERE, ROUTINE, facts
 from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.query.fast.statements import FALLBACK_ERRORS
+from phantomdb.core.query.fast.parameters import FALLBACK_ERRORS
 from phantomdb.core.storage.sharding.router import NotNow
 from phantomdb.core.values import JSON_TEXT, Kind
 
@@ -103,7 +104,8 @@ AT_ONCE_ERRORS = (*FALLBACK_ERRORS, NotNow, MemoryError, RecursionError)
 class BriefQuery(Struct, frozen=True):
     """A query for a thread that must not be held up. `parameters` adds the values that its policies need."""
 
-    run: BriefRun
+    run: PreparedRun
+    rows_max: int
     parameters: Callable[[SessionState, Sequence[object]], Sequence[object]] | None = None
 
     def rows(
@@ -111,9 +113,11 @@ class BriefQuery(Struct, frozen=True):
     ) -> list[tuple[object, ...]] | None:
         """Returns the rows as `core` sees them, or without one as they are now. None: it gives up, as it does without
         `core` if the catalog is no longer of that version. Raises AT_ONCE_ERRORS."""
-        rows = self.run.rows(
-            core, parameters if self.parameters is None else self.parameters(session, parameters), None, version
-        )
+        values = parameters if self.parameters is None else self.parameters(session, parameters)
+        try:
+            rows = self.run.rows_inline(core, values, version, self.rows_max)
+        except WouldBlock:
+            return None
         return rows if isinstance(rows, list) else None
 
 
@@ -121,21 +125,32 @@ def brief_query(prepared: PreparedRun, root: plan.Node, rows_max: int) -> BriefQ
     """Returns None if `root`, the plan of `prepared`, could take long or needs the context of a statement."""
     if facts(root).traits & (CONTEXT | ELSEWHERE) or not is_brief(root):
         return None
-    return BriefQuery(BriefRun(prepared, min(rows_max, STEPS_MAX // len(list(walk(root))))))
+    return BriefQuery(prepared, min(rows_max, STEPS_MAX // len(list(walk(root)))))
 
 
-def is_brief(node: plan.Node | plan.Expression) -> bool:
-    return _is_brief(node, _is_cheap)
+def is_brief(node: plan.Node | plan.Expression, *, is_in_session: bool = False) -> bool:
+    """`is_in_session`: it may use sequences, and call users' functions, whose bodies give up by themselves."""
+    if is_in_session:
+        return _is_brief(node, lambda part: _is_cheap(part) or _limits_itself(part))
+    return not facts(node).traits & ROUTINE and _is_brief(node, _is_cheap)
+
+
+def _limits_itself(part: plan.Part) -> bool:
+    if not isinstance(part, plan.Call | plan.TableFunction):
+        return False
+    return part.overload.operation is Operation.ROUTINE or part.overload.is_undoable
 
 
 def is_brief_setting(expression: plan.Expression) -> bool:
     """Whether a value that a policy takes from the user and the settings costs no more than their length."""
-    return _is_brief(expression, lambda part: _is_cheap(part) or _parses_json(part))
+    return not facts(expression).traits & ROUTINE and _is_brief(
+        expression, lambda part: _is_cheap(part) or _parses_json(part)
+    )
 
 
 def _is_brief(node: plan.Node | plan.Expression, is_cheap: Callable[[plan.Part], bool]) -> bool:
     parts = list(walk(node))
-    if facts(node).traits & ROUTINE or not all(map(is_cheap, parts)):
+    if not all(map(is_cheap, parts)):
         return False
     growth = _Growth(parts)
     try:

@@ -1,20 +1,32 @@
-"""Fast statements (statements.py) for BEGIN, COMMIT and ROLLBACK without options."""
+"""BEGIN, COMMIT and ROLLBACK without options, as prepared statements (statements.py)."""
 
 from __future__ import annotations
 
-from phantomdb.core._ext.rows.runs.statements import ControlRun
+from phantomdb.core._ext.rows.runs.statements import RunCounter
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.query.fast.statements import FastStatement
+from phantomdb.core.query.fast.statements import Parameters, Prepared
+from phantomdb.core.query.result import Result
+from phantomdb.core.query.sessions.session import Session
 
-TAGS = ("BEGIN", "COMMIT", "ROLLBACK")
+_ACTIONS = {"BEGIN": Session.begin, "COMMIT": Session.commit, "ROLLBACK": Session.rollback}
+TAGS = tuple(_ACTIONS)
 
 
-class Control(ControlRun, FastStatement):
-    """Does what its tag says, under any catalog, and raises the errors of that. It gives up where the general path has
-    more to say: a notice, or the tag of a failed transaction."""
+class Control(Prepared):
+    """Does what its tag says, under any catalog, and raises the errors of that. It declines where the frontend has more
+    to say: a notice, or the tag of a failed transaction."""
 
-    __slots__ = ()
+    may_run_inline = may_write = False
 
     def __init__(self, tag: str, text: str) -> None:
-        FastStatement.__init__(self, Catalog(), tag, True)
-        self.text = text
+        self.catalog, self.tag, self._counter = Catalog(), tag, RunCounter("sql", text, is_sampled=False)
+        self._action, self._begins = _ACTIONS[tag], tag == "BEGIN"
+
+    def run(self, session: Session, parameters: Parameters) -> Result | None:
+        state = session.transaction_state
+        if parameters or state.is_failed or session.call_stack.depth or (state.rows is None) != self._begins:
+            return None
+        began_s = self._counter.start_clock()
+        self._action(session)
+        self._counter.note(session, began_s, -1)
+        return Result((), (), None, None, self.tag)

@@ -1,4 +1,4 @@
-"""Tests whether the parameters of a run have the types with which a fast statement was bound.
+"""Tests whether the parameters of a run have the types with which a statement was bound.
 
 Most values tell their type by their class, with the size of an integer and the zone of a timestamp. A list tells it by
 its items, and a dict or a timedelta needs a check or a conversion: these call Python, for that value alone.
@@ -13,19 +13,26 @@ from decimal import Decimal
 from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import ParameterTypes
+from phantomdb.core._ext.rows.row_operators import TooManyRows
 from phantomdb.core._ext.values.document import encode
+from phantomdb.core._ext.values.field_path import FieldMismatch
+from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core._ext.values.objects import classes_of
+from phantomdb.core.errors import PhantomError
 from phantomdb.core.functions.properties import COMPARISONS
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import type_of_value
 from phantomdb.core.plans.facts import ELSEWHERE, PARAMETER, traits_of
 from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.query.fast.statements import FALLBACK_ERRORS
 from phantomdb.core.values import BIGINT, DOUBLE, INT, TEXT, Kind, Type, array, class_of
 from phantomdb.core.values.parameters import bound_value, own_value
 
 Taker = Callable[[object], object]  # a parameter -> its value in the plan; None: it has another type
 Rule = tuple[type | None, bool, int, bool | None, Taker | None]  # see ParameterTypes
+
+# After these the session runs the call, and raises the error in its final form if there is one. Python's own classes
+# among them come from values alone: a number out of range, half a surrogate pair.
+FALLBACK_ERRORS = (GiveUp, PhantomError, FieldMismatch, TooManyRows, ArithmeticError, UnicodeEncodeError)
 
 _TOLD_BY_CLASS = frozenset(
     {
@@ -45,6 +52,15 @@ _TOLD_BY_CLASS = frozenset(
     }
 )
 _CONVERTED = frozenset({list, tuple, dict, datetime.timedelta, bytearray, memoryview, Decimal})
+
+
+def parameter_count(tree: plan.Statement | plan.Node) -> int:
+    return 1 + max((part.index for part in walk(tree) if isinstance(part, plan.Parameter)), default=-1)
+
+
+def exactly(types: Iterable[Type]) -> ParameterTypes:
+    """The test that lets pass only values of these very types, as the vector executor needs them."""
+    return ParameterTypes([_rule(type_, False, False) for type_ in types])
 
 
 def fitting(

@@ -4,21 +4,22 @@ from __future__ import annotations
 
 import datetime
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct
 
+from phantomdb.core._ext.rows.row_expressions import ColumnValue, Constant, RowExpression, RowFunction
 from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.functions.properties import RANGE_COMPARISONS
 from phantomdb.core.indexes.access import Access
+from phantomdb.core.indexes.keys import picker
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import type_of_value
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.facts import is_immutable_cast
-from phantomdb.core.query.fast.statements import Operand
 from phantomdb.core.query.planning.access import choose
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.values import BIGINT, Kind, Type, class_of
@@ -30,6 +31,42 @@ if TYPE_CHECKING:
 
 class NotFast(Exception):
     """The plan needs an executor."""
+
+
+class Operand(Struct, frozen=True):
+    """A value of a statement: parameter `index`, or the constant `value`, converted by `convert` if there is one."""
+
+    index: int | None
+    value: Any = None
+    convert: Callable[[Any], Any] | None = None
+
+    def of(self, parameters: Sequence[object]) -> object:
+        value = self.value if self.index is None else parameters[self.index]
+        return value if self.convert is None else self.convert(value)
+
+
+def expressions_of(operands: Iterable[Operand]) -> list[RowExpression]:
+    """The operands as expressions over the parameters."""
+    return [
+        RowFunction(operand.of)
+        if operand.convert is not None
+        else Constant(operand.value)
+        if operand.index is None
+        else ColumnValue(operand.index)
+        for operand in operands
+    ]
+
+
+def are_exact(operands: Iterable[Operand]) -> bool:
+    return all(operand.convert is None for operand in operands)
+
+
+def values_of(operands: Sequence[Operand]) -> Callable[[Sequence[object]], tuple[object, ...]]:
+    """A function from parameters to the values of all operands."""
+    indexes = [operand.index for operand in operands if operand.index is not None and operand.convert is None]
+    if len(indexes) == len(operands):
+        return picker(indexes)
+    return lambda parameters: tuple([operand.of(parameters) for operand in operands])
 
 
 class SimpleScan(Struct):
@@ -45,8 +82,8 @@ class SimpleScan(Struct):
 class Preparer:
     """Prepares one statement."""
 
-    def __init__(self, engine: QueryEngine, catalog: Catalog, tag: str) -> None:
-        self.tables, self.catalog, self.tag = engine.tables, catalog, tag
+    def __init__(self, engine: QueryEngine, catalog: Catalog) -> None:
+        self.tables, self.catalog = engine.tables, catalog
         self.engine = engine.store.engine
 
     def layout(self, table: int) -> TableLayout:

@@ -1,27 +1,30 @@
-"""Decides which plans run as fast statements (statements.py).
+"""Prepares a bound plan (statements.py), and decides from its facts what a run needs.
 
-    one call of the row reader                                reads.py
-    changes                                                   changes.py
-    other queries without effects                             the row executor, prepared (queries.py)
-
-The values of a query are parameters and constants, with conversions that depend on no setting. Queries of tables whose
-rows expire need the general path.
+one call of the row reader                a direct run without operators (reads.py)
+any other query without effects           a direct run of the row executor's plan
+a change without triggers or effects      a direct run of the row writer (changes.py)
+all else                                  the session
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import AGGREGATE, SCANS, facts, only_reads
-from phantomdb.core.query.fast import queries
+from phantomdb.core.plans.facts import AGGREGATE, CONTEXT, ROUTINE, SCANS, VOLATILE, facts, only_reads
+from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.query.fast.needs import needs_session
+from phantomdb.core.query.fast.parameters import FALLBACK_ERRORS, fitting, parameter_count
+from phantomdb.core.query.fast.statements import Parameters, Prepared, add_relations, direct_run
+from phantomdb.core.query.result import Result
 
 if TYPE_CHECKING:
+    from phantomdb.core.access.guard import Guarded
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.fast.prepared import PreparedQueries
-    from phantomdb.core.query.fast.statements import FastStatement
+    from phantomdb.core.query.sessions.session import Session
 
 
 def prepare(
@@ -32,49 +35,76 @@ def prepare(
     used: Iterable[int],
     *,
     is_typed: bool = False,
-) -> FastStatement | None:
-    """The fast statement, or None. `catalog`: the one with which the statement was bound; `used`: the relations that it
-    names. `is_typed`: its parameters are variables, whose values always have the declared types."""
+) -> Prepared | None:
+    """Returns None only for the forms of plans that earlier releases built. `catalog`: the one with which the statement
+    was bound; `used`: the relations that it names. `is_typed`: its parameters always have the declared types."""
     if isinstance(statement, plan.Steps) or (isinstance(statement, plan.Query) and statement.locks is not None):
         return None
+    result = Prepared(statement, catalog, tag, tuple(used))
     try:
-        fast = prepared.fast(statement, catalog, lambda ready, cache: _prepared(ready, cache, catalog, tag))
-    except QueryError:  # the general path reports what the role may not do
-        return None
-    if fast is not None:
-        fast.add_relations(used)
-        if is_typed and fast.fits is not None:
-            fast.fits.is_trusting = True
-        prepared.keep_first(statement, fast)
-    return fast
+        guarded = result.guarded = prepared.guarded(statement, catalog)
+        _find_direct_run(result, statement if guarded is None else guarded.statement, prepared.shared)
+    except (QueryError, RecursionError):  # the session reports it, as what the role may not do
+        return result
+    if (direct := result.direct) is None:
+        return result
+    add_relations(direct, result.used if guarded is None else (*result.used, *guarded.used))
+    if guarded is not None and (guarded.session_values is not None or guarded.run_values is not None):
+        result.policy_values = _with_policy_values(statement, guarded, is_typed=is_typed)
+    elif is_typed and direct.fits is not None:
+        direct.fits.is_trusting = True
+    return result
 
 
-def _prepared(statement: plan.Statement, prepared: PreparedQueries, catalog: Catalog, tag: str) -> FastStatement | None:
-    try:
-        if isinstance(statement, plan.Query) and not only_reads(statement):
-            return None
-        if isinstance(statement, plan.Query) and not facts(statement.plan).traits & SCANS:
-            return queries.prepare(prepared.of(statement, catalog), catalog, tag)
-        return _of_tables(statement, prepared, catalog, tag)
-    except (QueryError, RecursionError):
-        return None
-
-
-def _of_tables(
-    statement: plan.Query | plan.Change, prepared: PreparedQueries, catalog: Catalog, tag: str
-) -> FastStatement | None:
+def _find_direct_run(result: Prepared, statement: plan.Statement, queries: PreparedQueries) -> None:
     if not isinstance(statement, plan.Query):
         from phantomdb.core.query.fast import changes  # imported here since they load the modules for tables
 
-        return changes.prepare(statement, prepared, catalog)
-    query = prepared.of(statement, catalog)
-    if facts(query.query.plan).traits & AGGREGATE:  # more than the row reader does
-        return queries.prepare(query, catalog, tag)
-    from phantomdb.core.query.fast.parts import NotFast
-    from phantomdb.core.query.fast.reads import ReadPreparer
+        changes.prepare_change(result, statement, queries)
+        return
+    if not only_reads(statement) or facts(statement.plan).traits & ROUTINE:
+        return
+    query = queries.of(statement, result.catalog)
+    root = query.query.plan
+    traits = facts(root).traits
+    direct = direct_run(result.catalog, Result(query.names, query.types, tag=result.tag))
+    direct.is_sampled = True
+    if traits & SCANS and not traits & AGGREGATE:
+        from phantomdb.core.query.fast.parts import NotFast
+        from phantomdb.core.query.fast.reads import ReadPreparer
 
-    reads = ReadPreparer(prepared.engine, catalog, tag)
-    try:
-        return reads.query(query.query)
-    except NotFast:
-        return queries.prepare(query, catalog, tag, is_search=reads.is_search(query.query))
+        reads = ReadPreparer(queries.engine, result.catalog)
+        try:
+            direct.read, result.is_exact = reads.query(query.query)
+        except NotFast:
+            result.is_search = reads.is_search(query.query)
+        else:
+            direct.read_inline, direct.parameter_count = getattr(direct.read, "few", direct.read), parameter_count(root)
+            result.direct = direct
+            return
+    if needs_session(root, tries_functions=True) or (fits := fitting(root)) is None:
+        return
+    if traits & VOLATILE and any(isinstance(part, plan.Scan | plan.With | plan.TableFunction) for part in walk(root)):
+        return  # it would not give up, however many rows it reads
+    direct.query, direct.fits = query, fits
+    result.direct, result.needs_context = direct, bool(traits & CONTEXT)
+
+
+def _with_policy_values(
+    statement: plan.Statement, guarded: Guarded[plan.Statement], *, is_typed: bool
+) -> Callable[[Session, Parameters], Parameters | None]:
+    """Returns what puts the values that policies need (core/access/values.py) before the caller's parameters."""
+    count, width = parameter_count(statement), parameter_count(guarded.statement)
+    is_tested = guarded.run_values is not None and not is_typed  # it computes with them
+    fits = is_tested and fitting((tuple(part for part in walk(statement) if isinstance(part, plan.Parameter)),))
+
+    def values_of(session: Session, parameters: Parameters) -> Parameters | None:
+        if len(parameters) != count or fits is None:
+            return None
+        try:
+            values = parameters if isinstance(fits, bool) else fits(parameters)
+            return None if values is None else guarded.parameters(session, values)[:width]
+        except FALLBACK_ERRORS:
+            return None
+
+    return values_of

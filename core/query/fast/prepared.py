@@ -3,7 +3,6 @@
     PreparedQueries.of(query, catalog)   ->  PreparedQuery        cached by the plan object itself, which frontends keep
     PreparedQuery.rows(...)              ->  rows, or None: the vector executor must run `query`
     PreparedQueries.change(statement, catalog)   ->  ChangeProgram (changes/programs.py)
-    PreparedQueries.first(statement)     ->  its fast statement (statements.py), for the first run; frontends keep it
 
 Estimates choose the executor when a query is prepared, and again after many changes to its tables. A run of the row
 executor that reads far more rows than expected gives up. Then some of the next runs go straight to the vector executor,
@@ -24,6 +23,7 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.rows.runs.plans import PreparedRun
+from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.errors.statements import QueryError
@@ -49,10 +49,10 @@ from phantomdb.core.support.bounded import Bounded
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core.access.guard import Guarded
     from phantomdb.core.query.changes.programs import ChangeProgram
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.fast.brevity import BriefQuery
-    from phantomdb.core.query.fast.statements import FastStatement
     from phantomdb.core.query.fragments.asking import DistributedQuery
     from phantomdb.core.query.planning.confinement import Confinement
     from phantomdb.core.query.planning.statistics import PlannerStatistics
@@ -352,7 +352,6 @@ class PreparedQuery(PreparedRun):
         return is_brief(self.query.plan)
 
     def brief(self, rows_max: int) -> BriefQuery | None:
-        """The same object each time, since it remembers how often it has given up."""
         if rows_max not in self._brief:
             from phantomdb.core.query.fast.brevity import brief_query  # only a server asks
 
@@ -391,6 +390,7 @@ class PreparedQueries(SharedCache):
         cached: PreparedQuery | None = self._cached(query, "query")
         if cached is not None and cached.is_for(catalog):
             return cached
+        require_thread()
         prepared = PreparedQuery(self.engine, query, catalog)
         if prepared.may_have_fragments:
             prepared.confine()
@@ -412,6 +412,7 @@ class PreparedQueries(SharedCache):
         if cached is None or (cached[0] is not catalog and cached[0].version != catalog.version):
             from phantomdb.core.query.changes.compile import compile_change
 
+            require_thread()
             traits = traits_of(statement)
             change = _with_indexes(statement, catalog) if traits & SCORES else statement
             reads_records = not is_for_vector and not traits & BATCHES
@@ -435,22 +436,14 @@ class PreparedQueries(SharedCache):
         value: U = cached
         return value
 
-    def fast(
-        self,
-        statement: plan.Statement,
-        catalog: Catalog,
-        make: Callable[[plan.Statement, PreparedQueries], FastStatement | None],
-    ) -> FastStatement | None:
-        """The fast statement that `make` gives. core/access/executor.py guards the statement before."""
-        return make(statement, self)
+    @property
+    def shared(self) -> PreparedQueries:
+        """The cache for statements that have passed the guard."""
+        return self
 
-    def keep_first(self, statement: plan.Statement, fast: FastStatement) -> None:
-        self._store(statement, "first", fast)
-
-    def first(self, statement: plan.Statement) -> FastStatement | None:
-        """Removes and returns the statement of keep_first()."""
-        entry = self._cache.pop((id(statement), "first"), None)
-        return entry[1] if entry is not None and entry[0] is statement else None
+    def guarded(self, statement: S, catalog: Catalog) -> Guarded[S] | None:
+        """The statement with a role's checks and policies; None: it runs as it is. See core/access/executor.py."""
+        return None
 
     def _cached(self, source: object, kind: Hashable) -> Any:
         entry = self._cache.get((id(source), kind))

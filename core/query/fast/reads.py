@@ -8,6 +8,7 @@ SELECT columns FROM t WHERE indexed = ? AND next > ?      range or through,
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from uuid import UUID
 
 from phantomdb.core._ext.rows.row_reads import RangeQuery
@@ -18,17 +19,27 @@ from phantomdb.core.indexes.access import Access
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.query.fast.parts import NotFast, Preparer, SimpleScan, column_of, operand_of, simple_scan_of
-from phantomdb.core.query.fast.statements import FastRead, FastStatement, are_exact, expressions_of, values_of
+from phantomdb.core.query.fast.parts import (
+    NotFast,
+    Preparer,
+    SimpleScan,
+    are_exact,
+    column_of,
+    expressions_of,
+    operand_of,
+    simple_scan_of,
+    values_of,
+)
 from phantomdb.core.query.planning.access import choose
 from phantomdb.core.query.planning.barriers import is_leakproof
 from phantomdb.core.values import BIGINT, INT, TEXT, Kind, Type
 
+Read = tuple[Callable[..., object], bool]  # DirectRun.read, and Prepared.is_exact
 _CLASSES: dict[Type, type] = {TEXT: str, INT: int, BIGINT: int, Type(Kind.UUID): UUID}  # where == is SQL's =
 
 
 class ReadPreparer(Preparer):
-    def query(self, query: plan.Query) -> FastStatement:
+    def query(self, query: plan.Query) -> Read:
         if isinstance(query.plan, plan.Project) and isinstance(query.plan.input, plan.Join):
             return self.join(query, query.plan, query.plan.input)
         simple = simple_scan_of(query.plan)
@@ -39,7 +50,7 @@ class ReadPreparer(Preparer):
         reader = layout.reader(self.engine, [self.source(simple.sources[column.id]) for column in query.columns])
         equal = [operand_of(expression) for expression in access.equal]
         if access.is_unique and access.index is None and layout.keys.is_plain and simple.limit is None:
-            return FastRead(self.catalog, self.tag, are_exact(equal), query, KeyRead(reader, expressions_of(equal)))
+            return KeyRead(reader, expressions_of(equal)), are_exact(equal)
         keys = layout.keys if access.index is None else layout.index(access.index.id).keys
         low, high = (None if bound is None else operand_of(bound.expression) for bound in (access.low, access.high))
         read = RangeQuery(
@@ -55,7 +66,7 @@ class ReadPreparer(Preparer):
             _is_reverse(layout.table, access, simple),
         )
         used = [operand for operand in (*equal, low, high, simple.limit) if operand is not None]
-        return FastRead(self.catalog, self.tag, are_exact(used), query, read)
+        return read, are_exact(used)
 
     def is_search(self, query: plan.Query) -> bool:
         """Whether the query gives columns of the rows that the method of an index finds, and computes nothing else."""
@@ -73,7 +84,7 @@ class ReadPreparer(Preparer):
         served = [condition.whole for condition in searched]
         return bool(served) and all(condition in served or is_leakproof(condition) for condition in simple.conditions)
 
-    def compared(self, query: plan.Query, simple: SimpleScan) -> FastStatement | None:
+    def compared(self, query: plan.Query, simple: SimpleScan) -> Read | None:
         """A read by key under a policy such as `owner = claim`."""
         if simple.limit is not None or not any(
             isinstance(part, plan.Limit) and part.is_barrier for part in walk(query.plan)
@@ -100,13 +111,7 @@ class ReadPreparer(Preparer):
             self.engine,
             [self.source(number) for number in (*(simple.sources[column.id] for column in query.columns), stored)],
         )
-        return FastRead(
-            self.catalog,
-            self.tag,
-            True,
-            query,
-            ComparedRead(reader.get, tuple(indexes), value.index, _CLASSES[column.type]).read,
-        )
+        return ComparedRead(reader.get, tuple(indexes), value.index, _CLASSES[column.type]).read, True
 
     @staticmethod
     def source(number: int) -> int:
@@ -114,7 +119,7 @@ class ReadPreparer(Preparer):
             raise NotFast
         return number
 
-    def join(self, query: plan.Query, project: plan.Project, join: plan.Join) -> FastStatement:
+    def join(self, query: plan.Query, project: plan.Project, join: plan.Join) -> Read:
         if join.kind is not plan.JoinKind.INNER or join.is_lateral:
             raise NotFast
         for first, second in ((join.left, join.right), (join.right, join.left)):
@@ -133,7 +138,7 @@ class ReadPreparer(Preparer):
         first: SimpleScan,
         second: SimpleScan,
         conditions: list[plan.Expression],
-    ) -> FastStatement:
+    ) -> Read:
         key = self.key_operands(first)
         linked = self.key(second.scan, conditions + second.conditions)
         items = {item.column.id: item.expression for item in project.items}
@@ -156,7 +161,7 @@ class ReadPreparer(Preparer):
             for column in wanted
         ]
         read = KeyRead(reader, expressions_of(key), other, tuple(range(len(ours), width)), tuple(positions))
-        return FastRead(self.catalog, self.tag, are_exact(key), query, read)
+        return read, are_exact(key)
 
 
 def _is_reverse(table: Table, access: Access, simple: SimpleScan) -> bool:

@@ -1,229 +1,296 @@
-"""Statements so simple that they need no executor: parameters in, one call of the row reader or writer, rows out.
+"""A prepared statement: a bound plan that is ready to run again, and sets up only what that plan needs.
 
-    FastRead      a point, a range of the primary key or of an index, or a row and the row to which it refers
-    FastChange    a change of few rows that needs no session
+    the plan                                    runs
+    reads, or changes few rows                  directly: at a snapshot, or in a bare TransactionCore
+    ... and asks for now(), a setting, ...      the same, with a context
+    locks rows, calls routines, has effects     in the session, as a statement that others can see
 
-plans.py and changes.py create them. Each is valid for one version of the catalog, and any thread may run it. A
-statement that converts a parameter is valid only for the Python classes with which it was bound. The others are exact:
-codecs refuse any value that a column does not take unconverted.
+A direct run (_ext/rows/runs/statements.pyx) neither waits nor fails. After a conflict, a broken constraint or too many
+rows it gives up without an effect, and the session runs the plan.
 
-`run` returns None if the statement needs the general path: the catalog has changed, a value needs conversion, a
-constraint is broken, or another transaction committed first. It leaves no trace then except for ids and sequence values
-that it took. So only the general path raises errors, and this module can give up at any time: by None, or by one of
-FALLBACK_ERRORS. Any other exception is a fault, and is raised.
-
-A statement outside of a transaction needs no Transaction: a read has the snapshot of its one call, a write a
-TransactionCore. The `run` of both is compiled (_ext/rows/runs/statements.pyx).
+A server's loop runs a statement *inline*. Whatever would block it raises WouldBlock; the run is then undone, and
+repeated in a thread.
 """
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Callable, Iterable, Sequence
-from types import FunctionType
-from typing import TYPE_CHECKING, Any
-
-from msgspec import Struct
+from contextlib import nullcontext
+from functools import cached_property, partial
+from typing import TYPE_CHECKING, NoReturn, Protocol
 
 from phantomdb.core import context
-from phantomdb.core._ext.rows.row_expressions import ColumnValue, Constant, RowExpression, RowFunction
-from phantomdb.core._ext.rows.row_operators import TooManyRows
-from phantomdb.core._ext.rows.runs.statements import ChangeRun, QueryRun, ReadRun, StatementRun, set_admin, set_classes
+from phantomdb.core._ext.rows.runs.statements import DirectRun, RunCounter
+from phantomdb.core._ext.rows.work_limit import is_inline, limited
 from phantomdb.core._ext.values.field_path import FieldMismatch
-from phantomdb.core._ext.values.giving_up import GiveUp
-from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core._ext.values.giving_up import OutOfTime, WouldBlock
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
 from phantomdb.core.catalog.storage import VERSION_BYTES, fence_key
-from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors.statements import (
+    CharacterNotInRepertoire,
+    QueryError,
+    StatementTimeout,
+    StatementTooComplex,
+)
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.query.fast.attempts import Attempt
+from phantomdb.core.plans.facts import EFFECTS, ELSEWHERE, MODIFIES, traits_of
+from phantomdb.core.query.fast.parameters import FALLBACK_ERRORS, exactly
 from phantomdb.core.query.result import Result
-from phantomdb.core.roles import Role
+from phantomdb.core.query.sessions.session import Session, StalePlan
+from phantomdb.core.values.parameters import bound_value
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.rows.row_expressions import ParameterTypes
+    from phantomdb.core._ext.rows.runs.changes import KeyQuery
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.query.sessions.state import SessionState
+    from phantomdb.core.access.guard import Guarded
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.query.changes.programs import ChangeProgram
+    from phantomdb.core.support.shortcuts import Reason
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values import Type
 
-Row = tuple[object, ...]
 Parameters = Sequence[object]
-
-# After these the general path runs the call, and raises the error in its final form if there is one. Python's own
-# classes among them come from values alone: a number out of range, half a surrogate pair.
-FALLBACK_ERRORS = (GiveUp, PhantomError, FieldMismatch, TooManyRows, ArithmeticError, UnicodeEncodeError)
-set_classes(Result, FALLBACK_ERRORS, Attempt, context.enter, context.leave)
-set_admin(Role.ADMIN)
+Apply = Callable[..., int | list[tuple[object, ...]] | None]  # see DirectRun.apply
+MOST_PASSED = 63  # inline runs in the session that are not tried after one has given up
 
 
-class FastStatement(StatementRun):
-    """A statement prepared for one `catalog`. `is_exact`: it takes parameters of any class, otherwise only of those
-    with which it was bound. `used`: the relations that it names; a transaction in which it runs commits only if none of
-    their definitions has changed."""
+class Source(Protocol):
+    """What a client has written."""
 
-    __slots__ = ()
-
-    def __init__(self, catalog: Catalog, tag: str, is_exact: bool) -> None:
-        self.language, self.text = "sql", ""  # the frontend sets them
-        self.is_sampled = isinstance(self, ReadRun | QueryRun)
-        self.tag, self.catalog, self.is_exact = tag, catalog, is_exact
-        self.used = frozenset()
-        self.fits = None  # its test of the parameters, if it has one
-        self.fences = ()  # the internal keys of their definitions
-        self.stored_version = catalog.stored_version
-        self.version_row = catalog.stored_version.to_bytes(VERSION_BYTES, "big")
-        self.has_own_run = isinstance(type(self).run, FunctionType)
-
-    def add_relations(self, relations: Iterable[int]) -> None:
-        """Adds relations to `used`."""
-        self.used = self.used.union(self.catalog.with_tables_below(relations))
-        self.fences = tuple([bytes((CATALOG_PREFIX,)) + fence_key(relation) for relation in sorted(self.used)])
-
-    def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
-        """run() for a trigger of a fast change, which gives up as a whole after None or an error."""
-        return None
-
-    def brief(self) -> FastStatement | None:
-        """The same statement for a caller that must not be held up: it gives up after a few rows. None: even those
-        could take long."""
-        return None
+    @property
+    def text(self) -> str: ...
+    def placed(self, error: QueryError) -> object:
+        """Gives the error its position in the text."""
 
 
-# -------------------------------------------------------------------- operands
+def direct_run(catalog: Catalog, empty: Result, relations: Iterable[int] = ()) -> DirectRun:
+    """Returns a DirectRun that has yet to be told what it reads or changes."""
+    direct = DirectRun(catalog, catalog.stored_version.to_bytes(VERSION_BYTES, "big"), empty, FALLBACK_ERRORS)
+    add_relations(direct, relations)
+    return direct
 
 
-class Operand(Struct, frozen=True):
-    """A value of a statement: parameter `index`, or the constant `value`, converted by `convert` if there is one."""
-
-    index: int | None
-    value: Any = None
-    convert: Callable[[Any], Any] | None = None
-
-    def of(self, parameters: Parameters) -> object:
-        value = self.value if self.index is None else parameters[self.index]
-        return value if self.convert is None else self.convert(value)
+def add_relations(direct: DirectRun, relations: Iterable[int]) -> None:
+    """Makes the commit of a run fail if the definition of one of these has changed."""
+    direct.used = direct.used.union(direct.catalog.with_tables_below(relations))
+    direct.fences = tuple([bytes((CATALOG_PREFIX,)) + fence_key(relation) for relation in sorted(direct.used)])
 
 
-def expressions_of(operands: Iterable[Operand]) -> list[RowExpression]:
-    """The operands as expressions over the parameters."""
-    return [
-        RowFunction(operand.of)
-        if operand.convert is not None
-        else Constant(operand.value)
-        if operand.index is None
-        else ColumnValue(operand.index)
-        for operand in operands
-    ]
+class Prepared:
+    """A statement for one catalog and one scope; plans.py makes it. Any thread may run it."""
 
+    direct: DirectRun | None = None  # None: it always needs the session
+    is_exact = True  # it tests the classes of its parameters itself; else they must be those of the first run
+    is_search = False  # it only reads what the method of an index finds
+    needs_context = False  # in a direct run
+    program: ChangeProgram | None = None  # of a change that is no node of a query
+    key_query: KeyQuery | None = None  # finds the row of such a change by its key
+    guarded: Guarded[plan.Statement] | None = None  # with the policies of the role
+    policy_values: Callable[[Session, Parameters], Parameters | None] | None = None  # the parameters of `direct`
+    # Without these two, run() has only the direct way.
+    source: Source | None = None
+    types: Sequence[Type] | None = None  # with which its parameters were bound; None: they are declared
 
-def are_exact(operands: Iterable[Operand]) -> bool:
-    return all(operand.convert is None for operand in operands)
+    def __init__(self, statement: plan.Statement, catalog: Catalog, tag: str, used: tuple[int, ...]) -> None:
+        self.statement, self.catalog, self.tag, self.used = statement, catalog, tag, used
+        self._passed = self._to_pass = 0
 
+    def is_for(self, catalog: Catalog) -> bool:
+        return catalog.version == self.catalog.version
 
-def values_of(operands: Sequence[Operand]) -> Callable[[Parameters], Row]:
-    """A function from parameters to the values of all operands."""
-    indexes = [operand.index for operand in operands if operand.index is not None and operand.convert is None]
-    if len(indexes) == len(operands):
-        from phantomdb.core.indexes.keys import picker
+    # ---------------------------------------------------------------- running
 
-        return picker(indexes)
-    return lambda parameters: tuple([operand.of(parameters) for operand in operands])
+    def run(self, session: Session, parameters: Parameters) -> Result | None:
+        """Runs a client's statement again. Returns None, having done nothing, if it must be bound anew: for the classes
+        of these parameters, or for another catalog."""
+        try:
+            result = self._run_directly(session, parameters)
+        except OutOfTime:
+            return self._run_in_session(session, _time_out, parameters)
+        if result is not None or self.source is None or (values := self._fitting(parameters)) is None:
+            return result
+        if self.direct is not None and (session.transaction_state.is_failed or not self.is_for(session.catalog)):
+            return None
+        return self._run_in_session(session, self._execute_again, values)
 
+    def execute(self, session: Session, values: Parameters) -> Result:
+        """Runs it as a part of the running statement, with values of the types that it was bound with. Raises as
+        Session.execute()."""
+        if is_inline() and not self.may_run_inline:
+            raise WouldBlock
+        if self.is_exact or not values:
+            try:
+                if (result := self._run_directly(session, values)) is not None:
+                    return result
+            except OutOfTime:
+                _time_out(session, values)
+        return self._execute_in(session, values)
 
-# -------------------------------------------------------------------- queries
-
-
-class FastRead(ReadRun, FastStatement):
-    """A query that is one call of the row reader. `read` takes a transaction or None, the parameters, and a version row
-    or None. It returns rows, STALE, or None to give up."""
-
-    __slots__ = ()
-
-    def __init__(
-        self,
-        catalog: Catalog,
-        tag: str,
-        is_exact: bool,
-        query: plan.Query,
-        read: Callable[[TransactionCore | None, Parameters, bytes | None], object],
-    ) -> None:
-        FastStatement.__init__(self, catalog, tag, is_exact)
-        self.names, self.types = tuple(query.names), tuple([column.type for column in query.columns])
-        self.read = read
-        self.parameter_count = max(
-            (part.index + 1 for part in walk(query.plan) if isinstance(part, plan.Parameter)), default=0
-        )
-
-    def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
-        attempt.use(self.used, self.fences)
-        read = getattr(self.read, "few", self.read)  # of a RangeQuery
-        rows = read(attempt.core, parameters, None)
-        return None if rows is None else Result(self.names, self.types, rows, None, self.tag, len(rows))
-
-    def brief(self) -> FastRead:
-        if (few := getattr(self.read, "few", None)) is None:
-            return self
-        brief = copy.copy(self)
-        brief.read = few
-        return brief
-
-
-# -------------------------------------------------------------------- changes
-
-# (transaction, parameters[, its rows if it is an explicit one[, an Attempt]]) -> the number of changed rows, or the
-# rows of RETURNING; None to give up.
-Change = Callable[..., object]
-
-
-class FastChange(ChangeRun, FastStatement):
-    """A change that needs no session. `apply_many` takes rows of parameters, and gives a number. `names` and `types`
-    are those of RETURNING; `names` is None without that clause. `has_many_rows`: see PreparedQuery."""
-
-    __slots__ = ("has_many_rows",)
-
-    def __init__(
-        self,
-        catalog: Catalog,
-        tag: str,
-        is_exact: bool,
-        table: int,
-        apply: Change,
-        apply_many: Change | None = None,
-        names: tuple[str, ...] | None = None,
-        types: tuple[Type, ...] = (),
-    ) -> None:
-        FastStatement.__init__(self, catalog, tag, is_exact)
-        self.table, self.apply, self.apply_many = table, apply, apply_many
-        self.names, self.types = names, types
-        self.has_many_rows: Callable[[], bool] = bool
-        self.takes_numbers = False  # from sequences, which currval() must know
-        self.needs_attempt = False  # for its triggers, or functions such as now()
-        self.add_relations((table,))
-
-    def brief(self) -> FastChange:
-        return self
-
-    def run_many(self, session: SessionState, rows: Sequence[Parameters]) -> int | None:
-        """run() for each row of parameters, all or none. Returns the total number of changed rows."""
-        count: int | None = self._run(session, self.apply_many or self._one_by_one, rows)
-        if self.takes_numbers:
-            session.sequence_values.update(session.engine.tables.sequences.noted())
+    def run_many(self, session: Session, rows: Sequence[Parameters]) -> int | None:
+        """Runs a direct change for each row of parameters, all or none. Returns the total number of changed rows, or
+        None if it gives up."""
+        direct = self.direct
+        if direct is None or direct.apply is None or self.policy_values is not None or self._is_seeded(session):
+            return None
+        began_s = direct.start_clock()
+        with context.use(session.direct_context(self.catalog)) if self.needs_context else nullcontext():
+            count = direct.change(session, direct.apply_many or partial(_one_by_one, direct.apply), rows)
         if count is not None:
-            session.engine.statistics.note(self.table, count)
+            session.engine.statistics.note(direct.table, count)
+            direct.note(session, began_s, count)
         return count
 
-    def _one_by_one(
-        self,
-        core: TransactionCore,
-        many: Sequence[Parameters],
-        rows: RowTransaction | None = None,
-        attempt: Attempt | None = None,
-    ) -> int | None:
-        total = 0
-        for parameters in many:
-            count = self.apply(core, parameters, rows, attempt)
-            if count is None:
+    def _run_directly(self, session: Session, parameters: Parameters) -> Result | None:
+        if (direct := self.direct) is None:
+            return None
+        if self.policy_values is not None:
+            if (values := self.policy_values(session, parameters)) is None:
                 return None
-            total += count if self.names is None else len(count)
-        return total
+            parameters = values
+        if not self.needs_context:
+            return direct.run(session, parameters)
+        if self._is_seeded(session):
+            return None
+        token = context.enter(session.direct_context(self.catalog))
+        try:
+            return direct.run(session, parameters)
+        finally:
+            context.leave(token)
+
+    def _is_seeded(self, session: Session) -> bool:
+        """After setseed() a second run would draw other numbers."""
+        return session.configuration is not None and session.configuration.chance is not None
+
+    @cached_property
+    def _fitting(self) -> Callable[[Parameters], Parameters | None]:
+        if self.types is None:
+            return lambda values: list(map(bound_value, values))
+        fits: ParameterTypes = exactly(self.types)
+        return fits
+
+    def _run_in_session(
+        self, session: Session, work: Callable[[Session, Parameters], Result | None], values: Parameters
+    ) -> Result | None:
+        if session.transaction_state.is_failed or self.source is None:
+            return None
+        backend = session.backend
+        return backend.run(session, "sql", backend.unlifted or self.source.text, work, session, values)
+
+    def _execute_again(self, session: Session, values: Parameters) -> Result | None:
+        session.engine.shortcuts.missed(self.why_in_session())
+        try:
+            return self._execute_in(session, values)
+        except (StalePlan, FieldMismatch):
+            return None
+        except QueryError as error:
+            assert self.source is not None
+            self.source.placed(error)
+            raise
+        except RecursionError:
+            raise StatementTooComplex from None
+        except UnicodeEncodeError as error:
+            raise CharacterNotInRepertoire(f"half a surrogate pair is not a character: {error.reason}") from None
+
+    def _execute_in(self, session: Session, values: Parameters) -> Result:
+        if (program := self.program) is None or self.guarded is not None:
+            return session.execute(self.statement, values, self.tag, self.used, self.catalog.version)
+        return session.run(partial(self._change, session, program, values), target=program.table)
+
+    def _change(self, session: Session, program: ChangeProgram, values: Parameters, rows: RowTransaction) -> Result:
+        if rows.catalog.version != self.catalog.version:
+            raise StalePlan
+        rows.use_tables(self.used)
+        try:
+            source = None if self.key_query is None else self.key_query.read(rows.transaction.core, values)
+        except FALLBACK_ERRORS:
+            source = None
+        result = session.executor.change(program, rows, values, source)
+        rows.fence_all(self.used, writes=True)
+        return result
+
+    def why_in_session(self) -> Reason:
+        """Returns why a run has needed the session."""
+        if self.direct is None:
+            return "sql_context"
+        return "sql_many_rows" if self.has_many_rows() else "sql_gave_up"
+
+    def has_many_rows(self) -> bool:
+        """Whether the estimates say that a direct run would give up."""
+        if self.direct is None or (query := self.direct.query) is None:
+            return False
+        return query.is_for_vector if self.direct.apply is None else query.has_many_rows()
+
+    # ---------------------------------------------------------------- inline
+
+    @property
+    def _runs_as(self) -> plan.Statement:
+        return self.statement if self.guarded is None else self.guarded.statement
+
+    @cached_property
+    def may_write(self) -> bool:
+        """Whether a run may change anything, so that it must not be made twice."""
+        return not isinstance(self._runs_as, plan.Query) or bool(traits_of(self._runs_as) & (EFFECTS | MODIFIES))
+
+    @cached_property
+    def may_run_inline(self) -> bool:
+        """Whether its time grows only with the rows that it reads, and with the calls that it makes."""
+        from phantomdb.core.query.fast.brevity import is_brief  # only a server asks
+
+        statement, direct = self._runs_as, self.direct
+        if self.guarded is not None and not self.guarded.has_brief_values():
+            return False
+        if direct is not None:
+            return direct.apply is not None or direct.query is None or self.is_search or direct.query.is_brief
+        if isinstance(statement, plan.Query) and not traits_of(statement) & MODIFIES:
+            return is_brief(statement.plan, is_in_session=True)
+        return not traits_of(statement) & ELSEWHERE
+
+    def run_inline(self, session: Session, parameters: Parameters) -> Result | None:
+        """run() for a statement that `may_run_inline`. Returns None, or raises one of AT_ONCE_ERRORS, if it needs a
+        thread. Outside a transaction, `session.commits` must take the commit of one that `may_write`."""
+        if self.direct is not None:
+            return limited(self._run_directly, session, parameters)
+        if self._to_pass:
+            self._to_pass -= 1
+            return None
+        if self.source is None or (values := self._fitting(parameters)) is None:
+            return None
+        if self._is_seeded(session) or not session.may_run_inline:
+            return None
+        began_s = self._counter.start_clock()
+        try:
+            result = session.run_inline(partial(self._execute_in, session, values))
+        except StalePlan:
+            return None
+        except WouldBlock:
+            self._to_pass, self._passed = self._passed, min(2 * self._passed + 1, MOST_PASSED)
+            return None
+        self._passed = 0
+        self._counter.note(session, began_s, result.row_count)
+        return result
+
+    @cached_property
+    def _counter(self) -> RunCounter:
+        assert self.source is not None
+        return RunCounter("sql", self.source.text, is_sampled=False)
+
+
+def _one_by_one(
+    apply: Apply, core: TransactionCore, many: Sequence[Parameters], rows: RowTransaction | None = None
+) -> int | None:
+    total = 0
+    for parameters in many:
+        if (changed := apply(core, parameters, rows)) is None:
+            return None
+        total += changed if isinstance(changed, int) else len(changed)
+    return total
+
+
+def _time_out(session: Session, _values: Parameters) -> NoReturn:
+    """Ends a statement as if the session had run it for too long."""
+
+    def work(_rows: RowTransaction) -> NoReturn:
+        raise StatementTimeout
+
+    session.run(work, writes=False, uses_rows=False)

@@ -409,6 +409,7 @@ scalar(
     "the next number of a sequence",
     volatility=Volatility.VOLATILE,
     is_harmless=True,
+    is_undoable=True,
     operation=Operation.NEXT_VALUE,
     names_relation=True,
 )
@@ -421,6 +422,7 @@ scalar(
     "the last number that this session got from a sequence",
     volatility=Volatility.VOLATILE,
     is_harmless=True,
+    is_undoable=True,
     names_relation=True,
 )
 # ANY: with (BIGINT, BIGINT) a name in quotes beside a number would be read as a number

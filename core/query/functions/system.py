@@ -280,6 +280,7 @@ _session(
     (TEXT,),
     volatility=Volatility.VOLATILE,
     is_harmless=True,
+    is_undoable=True,
     operation=Operation.NEXT_VALUE,
     names_relation=True,
 )
@@ -291,6 +292,7 @@ _session(
     (TEXT,),
     volatility=Volatility.VOLATILE,
     is_harmless=True,
+    is_undoable=True,
     names_relation=True,
 )
 _session(
@@ -300,6 +302,7 @@ _session(
     "the last number that this session got from any sequence",
     volatility=Volatility.VOLATILE,
     is_harmless=True,
+    is_undoable=True,
 )
 _session(
     "setval",

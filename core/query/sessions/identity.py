@@ -10,7 +10,7 @@ The last one that applies gives `user` and `role`. The two statements are settin
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import lru_cache, partial
 from typing import TYPE_CHECKING, NamedTuple, Protocol
@@ -22,14 +22,19 @@ from phantomdb.core._ext.sessions.session_fields import IdentityFields
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, TEMPORARY_SCHEMA, USER_SCHEMA
 from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidParameterValue
 from phantomdb.core.roles import BUILT_IN, OWNER, AnyRole, Role
+from phantomdb.core.support.bounded import Bounded
 
 if TYPE_CHECKING:
     from phantomdb.core.access.rights import Rights
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Table
-    from phantomdb.core.query.sessions.settings import Scope, Settings
+    from phantomdb.core.query.sessions.settings import ExecutorName, Scope, Settings
     from phantomdb.core.query.sessions.transaction_state import TransactionState
+    from phantomdb.core.storage.transactions import Isolation
+    from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.core.tables.rows import TableStore
+
+KEPT_CALLS = 16  # kinds of changes for a call that a session can repeat
 
 
 class Definer(NamedTuple):
@@ -48,6 +53,7 @@ class IdentifiedSession(Protocol):
     scope: Scope
     settings: Settings
     transaction_state: TransactionState
+    cancellation: Cancellation | None
 
     @property
     def catalog(self) -> Catalog: ...
@@ -88,6 +94,7 @@ class Identity(IdentityFields):
     """The user and the role of one session."""
 
     __slots__ = (
+        "_calls",
         "_session",
         "_tables",
         "_user_schema",
@@ -107,6 +114,7 @@ class Identity(IdentityFields):
         self.definer: Definer | None = None
         self.role_ids: dict[str, int] = {}  # by name: the roles that the session has taken, as they were then
         self.policy_values = {}
+        self._calls: Bounded[Hashable, _ChangeForCall] = Bounded(KEPT_CALLS)
         # The only schemas whose objects GraphQL and documents offer by name; None: all. A server sets it for its users.
         self.exposed_schemas: frozenset[str] | None = None
         self._user_schema = ""  # what "$user" stands for in the search path
@@ -280,7 +288,8 @@ class Identity(IdentityFields):
         definer = Definer(user or owner or OWNER, owner or Role.ADMIN, is_restricted or self.is_restricted)
         if is_restricted:
             return self._restricted_to(definer)
-        return self.changed_for_call(partial(self._set_definer, definer), partial(self._set_definer, self.definer))
+        change, undo = partial(self._set_definer, definer), partial(self._set_definer, self.definer)
+        return self.repeated_call(definer) or self.changed_for_call(definer, change, undo)
 
     def as_owner(self, table: Table) -> AbstractContextManager[None]:
         """Runs work that is done to a table on its own account, such as an index build or the action of a foreign key.
@@ -290,10 +299,17 @@ class Identity(IdentityFields):
             return nullcontext()
         return self.as_definer(table.owned_by, is_restricted=True)
 
-    def changed_for_call(self, change: Callable[[], None], undo: Callable[[], None]) -> AbstractContextManager[None]:
+    def changed_for_call(
+        self, key: Hashable, change: Callable[[], None], undo: Callable[[], None]
+    ) -> AbstractContextManager[None]:
         """Calls `change`, which changes the role or settings, for the time of a routine. `undo` is called only if the
-        routine has changed some of them, too, or the catalog."""
-        return _ChangeForCall(self, change, undo)
+        routine has changed some of them, too, or the catalog. `key` names the change, for repeated_call()."""
+        return self._calls.put(key, _ChangeForCall(self, change, undo))
+
+    def repeated_call(self, key: Hashable) -> AbstractContextManager[None] | None:
+        """Returns the last changed_for_call() with that key in this statement, if the session is as it was then."""
+        known = self._calls.get(key)
+        return known if known is not None and known.starts_as_before() else None
 
     def _set_definer(self, definer: Definer | None) -> None:
         self.definer = definer
@@ -303,67 +319,124 @@ class Identity(IdentityFields):
     def _restricted_to(self, definer: Definer) -> Iterator[None]:
         settings = self._session.settings
         before, snapshot = self.definer, settings.snapshot()
-        running: object = context.current()  # a fast statement has an Attempt
         self._set_definer(definer)
         try:
-            with (  # for the expressions of a table
-                context.use(replace(running, user=self.user, role=self.role))
-                if isinstance(running, context.StatementContext)
-                else nullcontext()
-            ):
+            with context.use(replace(context.current(), user=self.user, role=self.role)):  # for a table's expressions
                 yield
         finally:
             self.definer = before
             settings.restore(snapshot)  # undoes SET LOCAL
 
 
+class _Fields(NamedTuple):
+    """All that the role and the settings decide in a session. Each change of them makes new `policy_values`, and each
+    of the search path a new scope."""
+
+    policy_values: dict[object, tuple[object, ...]]
+    scope: Scope
+    catalog_version: int
+    users: tuple[Definer | None, str, str, AnyRole, bool, str]
+    values: dict[str, str]
+    settings: tuple[tuple[str, ...], Isolation, ExecutorName | None, float | None, float]
+
+    @classmethod
+    def of(cls, identity: Identity) -> _Fields:
+        session = identity._session
+        settings = session.settings
+        return cls(
+            identity.policy_values,
+            session.scope,
+            _catalog_version(session),
+            (
+                identity.definer,
+                identity.user,
+                identity.session_user,
+                identity.role,
+                identity.may_write,
+                identity._user_schema,
+            ),
+            settings.values.copy(),
+            (
+                settings.search_path,
+                settings.default_isolation,
+                settings.only_executor,
+                settings.statement_timeout_s,
+                settings.lock_timeout_s,
+            ),
+        )
+
+    def are_current(self, identity: Identity) -> bool:
+        session = identity._session
+        return (
+            identity.policy_values is self.policy_values
+            and session.scope is self.scope
+            and _catalog_version(session) == self.catalog_version
+        )
+
+    def put_into(self, identity: Identity) -> None:
+        session = identity._session
+        settings = session.settings
+        identity.policy_values, session.scope, _, users, values, others = self
+        (
+            identity.definer,
+            identity.user,
+            identity.session_user,
+            identity.role,
+            identity.may_write,
+            identity._user_schema,
+        ) = users
+        (
+            settings.search_path,
+            settings.default_isolation,
+            settings.only_executor,
+            settings.statement_timeout_s,
+            settings.lock_timeout_s,
+        ) = others
+        settings.set_values(values)
+        session.note_role()
+
+
+def _catalog_version(session: IdentifiedSession) -> int:
+    rows = session.transaction_state.rows
+    return -1 if rows is None else rows.catalog.version
+
+
 class _ChangeForCall:
     """See Identity.changed_for_call(). A policy may call a function with SECURITY DEFINER or SET for each row. Nearly
-    always its body changes neither role nor settings, so the session gets its fields back as they were."""
+    always its body changes neither role nor settings, so the session only swaps its fields from the second call on."""
 
-    __slots__ = ("_before", "_change", "_identity", "_inside", "_undo")
+    __slots__ = ("_change", "_identity", "_inside", "_outside", "_statement", "_undo")
 
     def __init__(self, identity: Identity, change: Callable[[], None], undo: Callable[[], None]) -> None:
         self._identity, self._change, self._undo = identity, change, undo
+        self._outside, self._statement = _Fields.of(identity), identity._session.cancellation
+        self._inside: _Fields | None = None
+
+    def starts_as_before(self) -> bool:
+        identity, outside = self._identity, self._outside
+        is_same_statement = self._statement is not None and identity._session.cancellation is self._statement
+        # keeping_role() changes the definer alone
+        return is_same_statement and identity.definer == outside.users[0] and outside.are_current(identity)
 
     def __enter__(self) -> None:
-        identity = self._identity
-        session = identity._session
-        settings = session.settings
-        self._before = (
-            (identity.definer, identity.user, identity.session_user, identity.role, identity.may_write),
-            (identity._user_schema, identity.policy_values),
-            (settings.values.copy(), settings.search_path, settings.default_isolation, settings.only_executor),
-            (settings.statement_timeout_s, settings.lock_timeout_s),
-            session.scope,
-        )
+        if self._inside is not None:
+            self._inside.put_into(self._identity)
+            return
         try:
             self._change()
         except BaseException:
             self._undo()
             raise
-        # Each change of the role or of a setting makes new `policy_values`, and each of the search path a new scope.
-        rows = session.transaction_state.rows
-        self._inside = identity.policy_values, session.scope, rows and rows.catalog
+        self._inside = _Fields.of(self._identity)
 
     def __exit__(self, *_: object) -> None:
-        identity = self._identity
-        session = identity._session
-        settings, rows = session.settings, session.transaction_state.rows
-        users, derived, values, timeouts, scope = self._before
-        policy_values, inner_scope, catalog = self._inside
+        inside, outside = self._inside, self._outside
+        assert inside is not None
+        # Any thread may change the Python functions.
         if (
-            identity.policy_values is not policy_values
-            or (rows and rows.catalog) is not catalog
-            or session.scope is not inner_scope
-            or scope.functions_generation != inner_scope.functions_generation  # any thread may change it
+            inside.are_current(self._identity)
+            and inside.scope.functions_generation == outside.scope.functions_generation
         ):
+            outside.put_into(self._identity)
+        else:
             self._undo()
-            return
-        session.scope = scope
-        identity.definer, identity.user, identity.session_user, identity.role, identity.may_write = users
-        identity._user_schema, identity.policy_values = derived
-        texts, settings.search_path, settings.default_isolation, settings.only_executor = values
-        settings.set_values(texts)
-        settings.statement_timeout_s, settings.lock_timeout_s = timeouts
-        session.note_role()

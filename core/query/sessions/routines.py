@@ -23,14 +23,13 @@ from phantomdb.core.catalog.resolved import Resolved
 from phantomdb.core.catalog.signatures import instance_of, needs_instance
 from phantomdb.core.errors.statements import FeatureNotSupported, ObjectInUse, ReadOnlyTransaction, UndefinedFunction
 from phantomdb.core.query.sessions.earlier_view import EarlierView
-from phantomdb.core.values.coercion import FROM_ZERO
 
 if TYPE_CHECKING:
     from random import Random
 
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Trigger
-    from phantomdb.core.frontends.services import AttemptedCalls, Interpreter
+    from phantomdb.core.frontends.services import Interpreter
     from phantomdb.core.indexes.keys import Row
     from phantomdb.core.query.sessions.call_stack import CallStack
     from phantomdb.core.query.sessions.identity import Identity
@@ -69,7 +68,7 @@ class SessionRoutines(Struct, eq=False):
 
     _session: Callable[[], CallingSession | None]
     _rows: Callable[[], RowTransaction | None]
-    _repeated: dict[int, AttemptedCalls | None] = {}  # by function; None: called once
+    _last: tuple[int, int, Function] | None = None  # the function of the last call, by its id and the catalog's version
 
     def _running(self) -> tuple[CallingSession, RowTransaction]:
         session, rows = self._session(), self._rows()
@@ -127,7 +126,7 @@ class SessionRoutines(Struct, eq=False):
         call_stack.trigger_depth += 1
         try:
             returned: Row | None = session.nested(
-                rows, lambda: session.interpreter().fire(table, trigger, operation, new, old), is_enclosed=True
+                rows, partial(session.interpreter().fire, table, trigger, operation, new, old), is_enclosed=True
             )
         finally:
             call_stack.trigger_depth -= 1
@@ -150,23 +149,13 @@ class SessionRoutines(Struct, eq=False):
         columns: Sequence[Type] | None = None,
         types: Sequence[Type] = (),
     ) -> object:
-        """See context.Routines. From the third call of a function on, it first tries without the session."""
-        for type_ in types:
-            if type_.name == FROM_ZERO:  # it needs another instance than the function's other calls
-                return self.run(
-                    function_called(self._running()[1].catalog, function, types), arguments, may_write, columns
-                )
-        repeated = self._repeated.get(function)
-        if repeated is not None and (value := repeated.call(arguments, may_write, columns)) is not repeated:
-            return value
-        session, rows = self._running()
-        called = function_called(rows.catalog, function, types)
-        value = self.run(called, arguments, may_write, columns)
-        if function not in self._repeated:
-            self._repeated[function] = None
-        elif repeated is None and (attempted := getattr(session.interpreter(), "attempted_calls", None)) is not None:
-            self._repeated[function] = session.nested(rows, partial(attempted, called), is_enclosed=True)
-        return value
+        """See context.Routines."""
+        rows, last = self._rows(), self._last
+        assert rows is not None
+        if last is None or last[0] != function or last[1] != rows.catalog.version:
+            last = self._last = function, rows.catalog.version, _function(rows.catalog, function)
+        called = instance_of(last[2], types) if needs_instance(last[2], types) else last[2]
+        return self.run(called, arguments, may_write, columns)
 
     def run(
         self, called: Function, arguments: Sequence[object], may_write: bool, columns: Sequence[Type] | None
@@ -275,12 +264,6 @@ class SettingsOnDemand:
     def resolved(self, owner: SchemaObject, holder: View | StoredExpression) -> Resolved | None:
         resolved: Resolved | None = self._kept().resolved(owner, holder)
         return resolved
-
-
-def function_called(catalog: Catalog, number: int, types: Sequence[Type]) -> Function:
-    """The function with the types of a call. Raises UndefinedFunction if it has been dropped."""
-    function = _function(catalog, number)
-    return instance_of(function, types) if needs_instance(function, types) else function
 
 
 def _function(catalog: Catalog, number: int) -> Function:

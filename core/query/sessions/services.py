@@ -8,7 +8,8 @@ from math import inf
 
 from msgspec import Struct
 
-from phantomdb.core.catalog.catalog import Catalog, relation_named
+from phantomdb.core._ext.rows.work_limit import is_inline
+from phantomdb.core.catalog.catalog import relation_named
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.errors import OwnSessionNeeded, RetryableConflict
@@ -49,18 +50,14 @@ class SessionSequences(Struct, eq=False):
 
     session: SessionState
     rows: RowTransaction
-    _found: dict[str, tuple[Catalog, object, SequenceObject]] | None = None  # by name, with catalog and scope
 
     def _find(self, name: str) -> SequenceObject:
-        """The sequence of this name. It is kept for the statement's next rows, unless a function changes what names
-        mean."""
-        identity = self.session.identity
-        catalog, scope = self.rows.catalog, (self.session.search_path, identity.role, identity.definer)
-        if self._found is None:
-            self._found = {}
-        found = self._found.get(name)
-        if found is None or found[0] is not catalog or found[1] != scope:
-            found = self._found[name] = catalog, scope, self._look_up(name)
+        """The sequence of this name. The session keeps it, as long as names mean the same."""
+        session = self.session
+        version, scope = self.rows.catalog.version, (session.scope, session.identity.definer)
+        found = session.sequences_by_name.get(name)
+        if found is None or found[0] != version or found[1] != scope:
+            found = session.sequences_by_name.put(name, (version, scope, self._look_up(name)))
         return found[2]
 
     def _look_up(self, name: str) -> SequenceObject:
@@ -91,6 +88,8 @@ class SessionSequences(Struct, eq=False):
         self.session.transaction_state.require_movable("nextval()", sequence.id, self.rows.catalog)
         self.rows.use_for_writing(sequence.id)
         value = self.rows.sequences.next(sequence)
+        if is_inline() and (journal := self.rows.sequences.journal()) is not None:
+            journal.append((sequence, value))
         last = self._last_values()
         last[sequence.id] = last[0] = value
         return value

@@ -20,6 +20,7 @@ from weakref import ref
 
 from phantomdb.core import context as statement_context
 from phantomdb.core._ext.rows.call_checks import set_context
+from phantomdb.core._ext.rows.work_limit import limited, require_thread
 from phantomdb.core._ext.sessions import session_runs, session_transactions
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.activity.backends import code_of
@@ -56,9 +57,9 @@ from phantomdb.core.support.stopping import thread
 if TYPE_CHECKING:
     from phantomdb.core.access.guard import Guarded
     from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.catalog.objects import Sequence as SequenceObject
     from phantomdb.core.catalog.work import BuildIndex
     from phantomdb.core.frontends.services import Interpreter
-    from phantomdb.core.query.fast.statements import FastStatement
     from phantomdb.core.query.live.hub import ChangeStream
     from phantomdb.core.query.planning.slices import Part
     from phantomdb.core.query.result import Result, Row, RowStream
@@ -155,8 +156,8 @@ class Session(DefiningSession):
 
     def _choose_executor(self) -> None:
         """Chooses the executor for the role. Only the admin's plans run without the guard."""
-        self.transaction_state.role = self.identity.role
-        if self.identity.role is Role.ADMIN:
+        self.transaction_state.is_admins = self.identity.role is _ADMIN
+        if self.transaction_state.is_admins:
             self.executor = self._unguarded
         else:
             self.executor = self._guarded = self._guarded or _access("executor").GuardedExecutor(self._unguarded)
@@ -179,9 +180,7 @@ class Session(DefiningSession):
 
     def guarded(self, statement: S, catalog: Catalog) -> Guarded[S] | None:
         """The statement as it runs for the session's role; None: as it is. May raise InsufficientPrivilege."""
-        prepared: Any = self.executor.prepared
-        guarded: Guarded[S] | None = None if self.identity.role is Role.ADMIN else prepared.guarded(statement, catalog)
-        return guarded
+        return self.executor.prepared.guarded(statement, catalog)
 
     def query_unguarded(self, rows: RowTransaction, query: plan.Query, parameters: Sequence[object]) -> list[Row]:
         """The rows of a query that has passed the guard."""
@@ -222,7 +221,8 @@ class Session(DefiningSession):
         only by outside_routines(), and their errors do not fail it. Raises StatementTooComplex if routines are nested
         too deeply."""
         state, call_stack = self.transaction_state, self.call_stack
-        call_stack.require_depth()
+        if call_stack.depth:
+            call_stack.require_depth()
         if self.cancellation is not None:  # a recursion can take for ever without a loop
             self.cancellation.check()
         rows = rows.unguarded
@@ -547,20 +547,52 @@ class Session(DefiningSession):
         error nothing was done, and the statement may be planned again."""
         if type(statement) is not plan.Query or statement.locks is not None:
             statement = self._as_one_plan(statement)
-        fast = self.executor.prepared.first(statement)
-        result = None if fast is None else self._run_first(fast, parameters)
-        if result is None:
-            traits = facts(statement.plan).traits if isinstance(statement, plan.Query) else MODIFIES
-            writes = bool(traits & MODIFIES)
-            result = self.run(
-                partial(self._execute, statement, parameters, tag, used, version, writes),
-                writes=writes,
-                uses_rows=not traits & WRITES or self._uses_rows(statement),
-                target=statement,
-            )
-        if self.reports_conflicts_early and self.transaction_state.has_begun and self.isolation == "serializable":
-            self.run(_require_committable, writes=False, uses_rows=False)
+        traits = facts(statement.plan).traits if isinstance(statement, plan.Query) else MODIFIES
+        writes = bool(traits & MODIFIES)
+        result = self.run(
+            partial(self._execute, statement, parameters, tag, used, version, writes),
+            writes=writes,
+            uses_rows=not traits & WRITES or self._uses_rows(statement),
+            target=statement,
+        )
+        if self.reports_conflicts_early:
+            self.report_conflict()
         return result
+
+    def report_conflict(self) -> None:
+        """Fails a serializable transaction of BEGIN with the conflict that its commit is sure to meet."""
+        state = self.transaction_state
+        if state.has_begun and self.isolation == "serializable" and state.current()[0].holder.is_outdated():
+            self.run(_raise_conflict, writes=False, uses_rows=False)
+
+    @property
+    def may_run_inline(self) -> bool:
+        """Whether a statement needs no other process for its locks and its commit, and leaves no further work."""
+        state, store = self.transaction_state, self.engine.store
+        return (
+            (state.transaction or store).term.leads
+            and not (state.is_failed or self._temporary.are_used or store.is_attached or store.engine.has_rules)
+            and ((routing := store.engine.routing) is None or not routing.router.has_older_nodes())
+        )
+
+    def run_inline(self, statement: Callable[[], T]) -> T:
+        """Calls `statement` in a server's loop, if the session `may_run_inline`. After WouldBlock or any other error,
+        the session is as it was before, and has given back its locks and the numbers of sequences."""
+        rows, sequences, numbers = self.transaction_state.rows, self._tables.sequences, self.sequence_values.copy()
+        before = None if rows is None else (self.mark(), rows.has_read)
+        journal: list[tuple[SequenceObject, int]] = []
+        sequences.keep_journal(journal)
+        try:
+            return limited(statement)
+        except BaseException:
+            if rows is not None and before is not None and rows.transaction.is_open:
+                self.return_to(before[0])
+                rows.has_read = before[1]  # in a thread it is still the first statement, which may run again
+            sequences.take_back(journal)
+            self.sequence_values = numbers
+            raise
+        finally:
+            sequences.keep_journal(None)
 
     def _execute(
         self,
@@ -598,17 +630,6 @@ class Session(DefiningSession):
             and facts(statement.plan).traits & (WRITES | MODIFIES | SCANS) == WRITES
         )
 
-    def _run_first(self, fast: FastStatement, parameters: Sequence[object]) -> Result | None:
-        """Runs a statement for the first time by its fast path (fast/statements.py); frontends make the later runs.
-        None: use the general path."""
-        if (
-            self.settings.only_executor is not None
-            or self.executor.profiles is not None
-            or not (fast.is_exact or not parameters)
-        ):
-            return None
-        return fast.run(self, parameters)
-
     def stream(
         self,
         query: plan.Query,
@@ -632,6 +653,7 @@ class Session(DefiningSession):
     ) -> LazyRows | Result | None:
         """Begins a bound query in the open transaction, whose further rows are computed as they are asked for. Returns
         None if the query is not for that. The last two arguments as for execute()."""
+        require_thread()
         rows = self.transaction_state.rows
         if rows is None or rows.catalog.version != version or not self.executor.may_pause(query, rows):
             return None
@@ -701,8 +723,7 @@ class Session(DefiningSession):
         return (views | {"traffic": viewer.sharded_statements, "tls": viewer.encryption})[name]()
 
     def interrupt(self) -> None:
-        """Ends the running statement with StatementCancelled at its next check. Any thread may call this. A statement
-        on a fast path (fast/statements.py) has checks only in its functions."""
+        """Ends the running statement with StatementCancelled at its next check. Any thread may call this."""
         if (running := self.cancellation) is not None:
             running.cancel()
         else:
@@ -735,10 +756,8 @@ def _access(module: str) -> ModuleType:
     return import_module(f"phantomdb.core.access.{module}")
 
 
-def _require_committable(rows: RowTransaction) -> None:
-    """Raises the conflict that the commit is sure to meet."""
-    if rows.transaction.holder.is_outdated():
-        raise RetryableConflict
+def _raise_conflict(_rows: RowTransaction) -> None:
+    raise RetryableConflict
 
 
 def _require_version(rows: RowTransaction, version: int | None) -> None:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Literal, Self
 
 from msgspec import Struct
 
+from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core._ext.sessions.session_fields import SettingsFields
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.core.storage.transactions import Isolation
@@ -223,6 +224,7 @@ class Notices(list[str]):
     def append(self, notice: str) -> None:
         from phantomdb.core.query.notices import SEVERITIES, Muted, Notice
 
+        require_thread()  # the loop sends none
         least = self._settings.values.get("client_min_messages", "notice").upper().rstrip("12345")
         whole = notice if isinstance(notice, Notice) else Notice(notice)
         if SEVERITIES.index(whole.severity) < SEVERITIES.index(least):

@@ -15,10 +15,11 @@ from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Protocol
 
+from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core._ext.sessions.session_fields import SessionFields
 from phantomdb.core.activity.backends import Backend, Backends
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
-from phantomdb.core.context import Configuration, StatementContext
+from phantomdb.core.context import WITHOUT_TRANSACTION, Configuration, StatementContext
 from phantomdb.core.errors import TransactionClosed
 from phantomdb.core.query.sessions.call_stack import CallStack
 from phantomdb.core.query.sessions.identity import Identity
@@ -27,12 +28,14 @@ from phantomdb.core.query.sessions.transaction_state import TransactionState
 from phantomdb.core.roles import OWNER, AnyRole, Role
 from phantomdb.core.storage.locks.advisory import AdvisoryHolder
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
+from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.old_members import old_members
 from phantomdb.core.tables.temporary import TemporaryObjects
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.catalog.objects import Sequence as SequenceObject
     from phantomdb.core.catalog.objects import Table
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.planning.known_fields import KnownFields
@@ -40,6 +43,8 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.core.tables.rows import RowTransaction
+
+NAMED_SEQUENCES = 64  # that a session finds again without the catalog
 
 
 class Commits(Protocol):
@@ -127,6 +132,8 @@ class SessionState(SessionFields):
         self.within: Cancellation | None = None  # of the request that the statements belong to
         self.repetition: Repetition | None = None  # of the innermost statement that may run again
         self.sequence_values: dict[int, int] = {}  # last taken, by sequence; 0: of any
+        # With the version of the catalog and the scope in which each was found.
+        self.sequences_by_name: Bounded[str, tuple[int, object, SequenceObject]] = Bounded(NAMED_SEQUENCES)
         self.running_changes = 0  # whose rows may have taken later ones
         self.cursors = {}
         self._temporary = temporary = TemporaryObjects(name)
@@ -228,6 +235,17 @@ class SessionState(SessionFields):
             functions=self.engine.functions,
         )
 
+    def direct_context(self, catalog: Catalog) -> StatementContext:
+        """Returns the context of a direct run (fast/statements.py), which has no Transaction."""
+        identity, scope, rows, engine = self.identity, self.scope, self.transaction_state.rows, self.engine
+        return StatementContext(  # by position: twenty names would take three times as long
+            self._tables.clock() if rows is None else rows.now, None, scope.timezone, identity.user,
+            identity.session_user, identity.role, self.name, scope.search_path, self.backend.number,
+            self.configuration or self._configuration(), WITHOUT_TRANSACTION, WITHOUT_TRANSACTION, WITHOUT_TRANSACTION,
+            catalog, engine.statistics.size_of, self.cancellation, None, engine.functions, engine.has_older_nodes, 0,
+            scope.styles,
+        )  # fmt: skip
+
     def _configuration(self) -> Configuration | None:
         return self.configuration
 
@@ -284,6 +302,7 @@ class SessionState(SessionFields):
 
     def fail(self) -> None:
         """Fails the open transaction, if it is the session's own. A running statement releases its locks itself."""
+        require_thread()
         state = self.transaction_state
         state.is_failed = state.transaction is not None and state.is_owned
         if state.is_failed and self.cancellation is None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable
+from contextlib import suppress
 from typing import TYPE_CHECKING, NoReturn, Protocol
 
 from msgspec import Struct
@@ -17,7 +18,6 @@ from phantomdb.core.errors.statements import (
     TransactionAborted,
 )
 from phantomdb.core.query.sessions.settings import Settings, SettingsMark
-from phantomdb.core.roles import AnyRole, Role
 from phantomdb.core.storage.locks.holder import LockAwaited
 from phantomdb.core.storage.transactions import KeyTransaction
 
@@ -27,8 +27,6 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.locks.holder import LockMark
     from phantomdb.core.tables.rows import ConstraintModes, RowTransaction, TableStore
     from phantomdb.core.tables.temporary import TemporaryObjects
-
-_ADMIN = Role.ADMIN  # members of enums are slow to look up
 
 
 class Cursor(Protocol):
@@ -70,14 +68,13 @@ class TransactionState(TransactionFields):
     """A session has the same object for all its transactions. `transaction` and `rows` are None between them, and also
     during a statement in autocommit, except while one of its routines runs."""
 
-    __slots__ = ("_call_stack", "_followed", "_settings", "_tables", "_temporary", "open_reads", "role")
+    __slots__ = ("_call_stack", "_followed", "_settings", "_tables", "_temporary", "open_reads")
 
     def __init__(
         self, tables: TableStore, temporary: TemporaryObjects, settings: Settings, call_stack: CallStack
     ) -> None:
         self._tables, self._temporary, self._settings, self._call_stack = tables, temporary, settings, call_stack
         self.open_reads: list[RowTransaction] = []  # an entry for each read that goes on between statements
-        self.role: AnyRole = _ADMIN  # the session's
         self._followed = 0, 0  # the versions of a catalog, and of the newest one whose rights it has
 
     def current(self) -> tuple[KeyTransaction, RowTransaction]:
@@ -178,7 +175,7 @@ class TransactionState(TransactionFields):
             rows.fenced.clear()  # each statement validates its own definitions
         if transaction.renews or rows.awaits_snapshot:
             rows.catalog = self.caught_up(rows, rows.catalog)
-        elif self.role is not _ADMIN:
+        elif not self.is_admins:
             self.follow_rights(rows)
 
     def renew_for_read(self, rows: RowTransaction) -> None:
@@ -186,7 +183,7 @@ class TransactionState(TransactionFields):
         unless one of the `open_reads` still needs the snapshot."""
         transaction = rows.transaction
         if not (transaction.renews and transaction.is_open) or self._call_stack.depth or rows in self.open_reads:
-            if self.role is not _ADMIN:
+            if not self.is_admins:
                 self.follow_rights(rows)
         elif self.may_be_behind(rows):
             self.renew(rows)
@@ -249,8 +246,12 @@ class TransactionState(TransactionFields):
             probe.rollback()
         if newest.version == self.stored_version:
             return
+        seen = rows.catalog
+        if rows.transaction._changes_catalog:  # its own restart is none of another
+            with suppress(SnapshotTooOld):
+                seen = self._tables.catalogs.as_of(rows.transaction.snapshot_timestamp)
         for number in sequences:
-            old, new = rows.catalog.get(number), newest.get(number)
+            old, new = seen.get(number), newest.get(number)
             if isinstance(old, Sequence) and isinstance(new, Sequence) and old.restart_counter != new.restart_counter:
                 raise RetryableConflict(f'sequence "{old.name}" was restarted; run the transaction again') from None
 

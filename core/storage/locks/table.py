@@ -27,7 +27,9 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple, Protocol
 
+from phantomdb.core._ext.rows.work_limit import is_inline
 from phantomdb.core._ext.storage.transactions.lock_owners import Owner
+from phantomdb.core._ext.values.giving_up import WouldBlock
 from phantomdb.core.errors import InvalidArgument, NotLeader, PhantomError, RetryableConflict, TransactionClosed
 from phantomdb.core.storage.locks.modes import CONFLICTS, Mode, Target, described
 from phantomdb.core.support.stopping import check, waiting
@@ -146,9 +148,9 @@ class LockTable(Watchable):
                 raise NotLeader
             if (request := self._ask(owner, target, mode)) is None:
                 return
-            if timeout_s <= 0:
+            if timeout_s <= 0 or is_inline():
                 self._withdraw(request)
-                raise timed_out(target, timeout_s)
+                raise timed_out(target, timeout_s) if timeout_s <= 0 else WouldBlock
             self._break_deadlocks(request)
         with waiting():
             self._wait(request, timeout_s)

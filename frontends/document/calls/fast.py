@@ -1,7 +1,7 @@
 """The fast path of a collection's calls, which needs neither the catalog nor a Transaction.
 
-It is valid for one version of the catalog, like the fast statements of SQL (core/query/fast/statements.py), which run
-the calls. A call that it cannot run takes the general path.
+It is valid for one version of the catalog, like the direct runs of statements (core/query/fast/statements.py), which
+make its writes. A call that it cannot run takes the general path.
 """
 
 from __future__ import annotations
@@ -16,7 +16,8 @@ from phantomdb.core._ext.rows.row_reader import STALE
 from phantomdb.core._ext.rows.runs.statements import RunCounter
 from phantomdb.core._ext.rows.writes import begin as begin_fenced
 from phantomdb.core.indexes.keys import OrderedKeys
-from phantomdb.core.query.fast.statements import FastChange
+from phantomdb.core.query.fast.statements import direct_run
+from phantomdb.core.query.result import Result
 from phantomdb.core.roles import Role
 from phantomdb.core.tables.collections import with_old_times
 from phantomdb.core.tables.rules import rules_of
@@ -40,16 +41,17 @@ FEW = 100  # documents that one call reads
 EXACT = 1 << 53  # from here on numbers in an index may be rounded
 
 
-class FastCollection(FastChange):
+class FastCollection:
     """The fast path of a collection whose rows the compiled code can read and write."""
 
-    __slots__ = ("_finds", "_indexes", "_plain", "_writer", "documents")
+    __slots__ = ("_direct", "_finds", "_indexes", "_plain", "_writer", "documents", "table", "version_row")
 
     def __init__(self, catalog: Catalog, name: str, documents: DocumentTable, writer: DocumentWriter) -> None:
-        super().__init__(catalog, "", True, documents.table.id, lambda _core, _work: None)
+        self.table, self._direct = documents.table.id, direct_run(catalog, Result(), (documents.table.id,))
+        self.version_row = self._direct.version_row
         assert documents.plain is not None
         self.documents, self._plain, self._writer = documents, documents.plain, writer
-        self.language, self.text = "documents", f"{name}.write"
+        self._direct.language, self._direct.text = "documents", f"{name}.write"
         self._finds = RunCounter("documents", f"{name}.find", is_sampled=True)
         # path -> number of an index over this path alone, which has all documents
         self._indexes: dict[str, int] = {}
@@ -66,6 +68,9 @@ class FastCollection(FastChange):
         if documents.plain is None or documents.locale or catalog.referencing(table.id):
             return None
         return cls(catalog, name, documents, DocumentWriter(rules_of(session.engine.tables.layouts, catalog, table.id)))
+
+    def is_for(self, catalog: Catalog) -> bool:
+        return catalog.version == self._direct.catalog.version
 
     def _is_open_to(self, session: Session) -> bool:
         """Nothing here knows of grants and policies."""
@@ -89,11 +94,11 @@ class FastCollection(FastChange):
             changed = documents.changed_count
             return (result,)
 
-        began_s = self.start_clock()
-        results: tuple[T] | None = self._run(session, apply, None)
+        began_s = self._direct.start_clock()
+        results: tuple[T] | None = self._direct.change(session, apply, None)
         if results is not None:
             session.engine.statistics.note(self.table, changed)
-            self.note(session, began_s, 0)
+            self._direct.note(session, began_s, 0)
         return results
 
     def find_by_id(self, session: Session, filter_: Mapping[str, object]) -> Any:
@@ -150,11 +155,11 @@ class FastCollection(FastChange):
             check_size(new := change(document), document)
             return 1, int(writer.replace(core, row_key, data, new, with_old_times))
 
-        began_s = self.start_clock()
-        counts: tuple[int, int] | None = self._run(session, apply, None)
+        began_s = self._direct.start_clock()
+        counts: tuple[int, int] | None = self._direct.change(session, apply, None)
         if counts is not None:
             session.engine.statistics.note(self.table, counts[1])
-            self.note(session, began_s, 0)
+            self._direct.note(session, began_s, 0)
         return counts
 
     def find_by_index(self, session: Session, filter_: Mapping[str, object], most: int = FEW) -> Any:
@@ -206,4 +211,4 @@ class FastCollection(FastChange):
         if not self._is_open_to(session):
             return None
         store = session.engine.store
-        return begin_fenced(store.engine, False, store.transaction_bytes, self.version_row, self.fences[0])
+        return begin_fenced(store.engine, False, store.transaction_bytes, self.version_row, self._direct.fences[0])

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import bson
 
 from phantomdb.core._ext.rows.row_reader import STALE
-from phantomdb.core.query.fast.statements import FALLBACK_ERRORS
+from phantomdb.core.query.fast.parameters import FALLBACK_ERRORS
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.document.storage.sizes import OPTIONS
 from phantomdb.frontends.document.watching import now

@@ -451,9 +451,11 @@ cdef class FastQueries:
 
     cdef bint may_open(self, Request request, bint waits) except -1:
         """Whether a named portal can do without a cursor that stores its rows. A query in a thread may have more of
-        them than memory holds."""
+        them than memory holds, and one with effects must not run again for a cursor."""
         cdef Known known = request.known
-        if known.is_control or (known.is_query and (waits or known.needs_cursor)) or not is_inside(self.session):
+        if known.is_control or (known.is_query and (waits or known.needs_cursor or known.is_change)):
+            return False
+        if not is_inside(self.session):
             return False
         return request.portal not in self.portals and request.portal not in self.session.cursors
 

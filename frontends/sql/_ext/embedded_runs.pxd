@@ -8,7 +8,7 @@ cdef class PlanFields:
     cdef readonly list types
     cdef public object bound, row, type
     cdef public RowExpression arguments, evaluate
-    cdef public bint is_volatile, needs_context, needs_session
+    cdef public bint is_volatile, needs_context
     cpdef bint fits(self, FrameFields frame) except -1
 
 cdef class StatementRuns:

@@ -23,13 +23,12 @@ class PlanFields:
     type: Type  # of an expression
     is_volatile: bool
     needs_context: bool
-    needs_session: bool
     def __init__(self, frame: FrameFields) -> None: ...
     def fits(self, frame: FrameFields) -> bool:
         """Whether the frame has its scope, and the variables their types."""
 
 class StatementRuns:
-    """Its subclass has REBINDING, STATEMENT_ERRORS, _counted(), _new_plan() and _run_unplanned()."""
+    """Its subclass has REBINDING, _counted(), _new_plan() and _run_unplanned()."""
 
     _plans: list[Plan]
     _is_planned: bool

@@ -2,6 +2,7 @@
 
 Each run looks for the plan that fits its catalog, its scope and the present types of its variables.
 """
+from phantomdb.core._ext.rows.work_limit cimport is_inline, require_thread
 from phantomdb.core._ext.sessions.session_fields cimport SessionFields
 
 
@@ -36,33 +37,18 @@ cdef class StatementRuns:
         return result, (<PlanFields> planned).row
 
     cpdef tuple _run(self, FrameFields frame, PlanFields planned):
-        cdef SessionFields session
         cdef dict mismatches = None
-        if frame.attempt is not None:
-            bound, result = planned.bound, None
-            try:
-                if bound.fast is not None and not bound.fields:
-                    result = bound.fast.run_in(frame.attempt, planned.arguments.value(frame.values))
-            except self.STATEMENT_ERRORS:                    # no handler must see those of a fast statement
-                pass
-            if result is None:
-                frame.need_session()
-            return result, planned
-        session = frame.session
+        cdef SessionFields session = frame.session
         call_stack = <object> session.call_stack
         while True:
-            bound, arguments, result = planned.bound, planned.arguments.value(frame.values), None
+            bound, arguments = planned.bound, planned.arguments.value(frame.values)
             if planned.is_volatile:
                 call_stack.volatile_steps += 1
             if call_stack.read_relations is not None:
                 call_stack.read_relations.update(bound.used)
             try:
                 if not bound.fields or frame.sql.has_known_fields(bound):
-                    if bound.fast is not None and not session.settings.only_executor:
-                        result = bound.fast.run(session, arguments)
-                    if result is None:
-                        result = session.execute(bound.statement, arguments, bound.tag, bound.used, bound.version)
-                    return result, planned
+                    return bound.execute(session, arguments), planned
             except self.REBINDING as error:
                 mismatches = self._counted(error, mismatches)
             planned = self._new_plan(frame, mismatches)
@@ -85,10 +71,9 @@ cdef class ExpressionRuns(StatementRuns):
         planned = StatementRuns._plan(self, frame)
         if planned.evaluate is None:
             return self._value_of_query(frame, planned)
-        if frame.attempt is not None:
-            if planned.needs_session or (planned.is_volatile and frame.attempt.is_of_call):
-                frame.need_session()
-        elif planned.needs_context:
+        if is_inline() and not planned.may_run_inline():
+            require_thread()
+        if planned.needs_context:
             return self._value_in_context(frame, planned), planned.type
         return planned.evaluate.value(frame.values), planned.type
 

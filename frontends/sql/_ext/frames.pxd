@@ -4,7 +4,7 @@ cdef enum:
     FOUND = 0                        # the slot of that variable
 
 cdef class FrameFields:
-    cdef readonly object sql, session, attempt, result
+    cdef readonly object sql, session, result
     cdef public object rows, function, tables
     cdef readonly list values, types, errors
     cdef public list returned

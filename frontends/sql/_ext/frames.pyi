@@ -5,19 +5,17 @@ from typing import Any
 
 from phantomdb.core.catalog.objects import Function
 from phantomdb.core.errors.statements import QueryError
-from phantomdb.core.query.fast.attempts import Attempt
 from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.values import Composite, Type
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 
 class FrameFields:
-    """The base of Frame (routines/frame.py). An `attempt` stands for `sql`, `session` and `rows`."""
+    """The base of Frame (routines/frame.py)."""
 
     sql: BaseSqlSession
     session: Session
     rows: RowTransaction
-    attempt: Attempt | None
     function: Function | None  # None: DO
     values: list[Any]  # of the variables, by slot
     types: list[Type | None]  # likewise; None for a record without a row
@@ -34,7 +32,6 @@ class FrameFields:
         values: list[Any],
         types: list[Type | None],
         result: Type,
-        attempt: Attempt | None = None,
     ) -> None: ...
 
 class Destination:

@@ -5,7 +5,8 @@ the conversion by itself.
 """
 cimport cython
 
-from phantomdb.core._ext.sessions.session_fields cimport AttemptFields, RowsFields, SessionFields
+from phantomdb.core._ext.rows.work_limit cimport admitted
+from phantomdb.core._ext.sessions.session_fields cimport RowsFields, SessionFields
 from phantomdb.core._ext.sessions.statement_fields cimport CancellationFields
 
 cdef enum:
@@ -17,24 +18,20 @@ cdef dict NO_TABLES = {}
 cdef class FrameFields:
     """The stub says what the fields mean."""
 
-    def __init__(self, sql, list values not None, list types not None, result, AttemptFields attempt=None):
-        self.values, self.types, self.result, self.attempt = values, types, result, attempt
-        if attempt is None:
-            self.sql, self.session = sql, sql.session
-            self.rows = (<SessionFields?> self.session).transaction_state.rows
-        else:
-            self.sql = self.session = self.rows = attempt
+    def __init__(self, sql, list values not None, list types not None, result):
+        admitted(None)               # an inline run has little time
+        self.values, self.types, self.result, self.sql, self.session = values, types, result, sql, sql.session
+        self.rows = (<SessionFields?> self.session).transaction_state.rows
         self.place, self.tables, self.domains, self.returned, self.errors = "", NO_TABLES, {}, [], []
 
     cdef object catalog(self):
-        return (<RowsFields?> self.rows).catalog if self.attempt is None else (<AttemptFields> self.attempt).catalog
+        return (<RowsFields?> self.rows).catalog
 
     cdef object scope(self):
-        return (<SessionFields> self.session).scope if self.attempt is None else (<AttemptFields> self.attempt).scope
+        return (<SessionFields> self.session).scope
 
     cdef int turn(self) except -1:
-        if self.attempt is not None:                         # it could not be cancelled
-            self.need_session()
+        admitted(None)
         if (cancellation := self.session.cancellation) is not None:
             (<CancellationFields?> cancellation).require_running()
         self.turns += 1

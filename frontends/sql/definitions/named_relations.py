@@ -50,7 +50,7 @@ def object_named(
     from phantomdb.core.catalog.system import lookup  # few definitions have such a constant
 
     name = catalog.objects[database].name
-    now = replace(context.whole(), catalog=catalog, database=name, search_path=tuple(search_path))
+    now = replace(context.current(), catalog=catalog, database=name, search_path=tuple(search_path))
     with context.use(now), suppress(QueryError):  # then it fails when it runs
         number = compile_expression(plan.Call(OID, kind, (plan.Literal(TEXT, text),)), {}, EvaluationContext())(())
         found = lookup.user_type(catalog, number) if kind == "regtype" else lookup.function(number)

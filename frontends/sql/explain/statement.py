@@ -35,8 +35,7 @@ from phantomdb.core.query.query_executor import Profile
 from phantomdb.core.query.result import Result, result_of
 from phantomdb.core.support import traffic
 from phantomdb.core.values import JSON, TEXT
-from phantomdb.frontends.sql import fast_paths
-from phantomdb.frontends.sql._ext.passed_values import parameter_values
+from phantomdb.frontends.sql._ext.passed_values import fast_key, parameter_values
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.plan_cache import BoundStatement
@@ -81,7 +80,7 @@ def _explained(
     with context.use(context.StatementContext(catalog=sql.session.catalog)):  # for the names of users' functions
         root, is_for_rows = _statement(sql, bound.statement, values, "verbose" in options, profiles)
     summary: dict[str, object] = {
-        "Fast Path": fast_paths.described(sql.session, bound, parameters, is_for_rows and not root.has_fragments),
+        "Fast Path": _fast_path(sql, bound, parameters, is_for_rows and not root.has_fragments),
         "Executor": _EXECUTORS[is_for_rows],
         **measured,
     }
@@ -267,3 +266,22 @@ def _as_json(shown: ExplainedNode) -> dict[str, object]:
     if shown.inputs:
         node["Plans"] = [_as_json(item) for item in shown.inputs]
     return node
+
+
+def _fast_path(sql: BaseSqlSession, bound: BoundStatement, parameters: Parameters, is_for_rows: bool) -> str:
+    """Returns the way that the statement takes when it is repeated. `is_for_rows`: the row executor runs its query."""
+    if not sql.session.engine.shortcuts.are_on:
+        return "none (switched_off)"
+    if (
+        (prepared := bound.prepared) is None
+        or fast_key("", parameters) is None
+        or not sql.is_repeatable(bound, parameters)
+    ):
+        return "none (sql_indirect)"
+    if (direct := prepared.direct) is None:
+        return "none (sql_context)"
+    if direct.read is not None:
+        return "read"
+    return (
+        "none (sql_many_rows)" if prepared.has_many_rows() or not is_for_rows else "change" if direct.apply else "query"
+    )

@@ -82,7 +82,7 @@ def resolved_from_text(catalog: Catalog, owner: SchemaObject, holder: View | Sto
     meant = used_by(catalog, database.id, holder, ()) | set(_relations_in(stored))
     then = _without_namesakes(then, stored, meant)
     best, best_score = None, (False, False)
-    now = replace(context.whole(), role=Role.ADMIN)  # nothing runs, and the author's rights were checked
+    now = replace(context.current(), role=Role.ADMIN)  # nothing runs, and the author's rights were checked
     for order, path in product(("MDY", "DMY", "YMD"), _paths(catalog, owner, meant)):
         names = _NamesOfPlan(then, database.name, path, _FieldsOfPlan(stored))
         names.meant, names.keeps_views = meant, not isinstance(holder, View)

@@ -8,7 +8,6 @@ checks.py                       INTO STRICT, and the checks that the settings `p
 aggregates/                     CREATE AGGREGATE, and the folding of rows
 operators/                      CREATE OPERATOR, and such operators in expressions
 run.py                          runs a routine: parse.py reads its body, statements.py makes steps of it
-attempted_calls.py              the many calls of a function in one statement, without the session
 embedded.py                     the SQL in a body, planned once; frame.py: its variables; dynamic.py: EXECUTE
 
 What each call, statement and assignment repeats is compiled, in ../_ext/.

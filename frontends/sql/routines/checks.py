@@ -1,6 +1,6 @@
 """What INTO STRICT demands of a result, and the checks that `plpgsql.extra_errors` and `extra_warnings` switch on.
 
-The settings are part of the session's Scope. So an attempt has them too, and a change leads to other plans.
+The settings are part of the session's Scope. So a change leads to other plans.
 """
 
 from __future__ import annotations
@@ -10,7 +10,6 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import DatatypeMismatch, NoDataFound, QueryError, TooManyRows
-from phantomdb.core.query.fast.attempts import NeedsSession
 from phantomdb.core.query.notices import Notice
 
 if TYPE_CHECKING:
@@ -34,8 +33,6 @@ def report(frame: FrameFields, check: str, new_error: Callable[[], QueryError]) 
     """Raises the error of a check that is on, or warns of it. No variable holds a raised one: that would be a cycle."""
     if check in frame.session.scope.plpgsql.errors:
         raise new_error()
-    if frame.attempt is not None:
-        raise NeedsSession
     error = new_error()
     frame.session.call_stack.volatile_steps += 1
     frame.session.notices.append(Notice(str(error), "WARNING", error.sqlstate, error.detail))

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from itertools import count
 from typing import NamedTuple
 
+from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core.errors.statements import (
     ConstantAssigned,
     DuplicateCursor,
@@ -97,6 +98,7 @@ class BoundCursor(NamedTuple):
 def open_cursor(frame: Frame, variable: Variable, query: Callable[[Frame], Opened], *, is_scrollable: bool) -> Cursor:
     """Runs OPEN. The cursor gets the name that the variable holds; if that is NULL, the variable gets a new name.
     Raises DuplicateCursor, and the errors of the query."""
+    require_thread()
     session, name = frame.session, frame.values[variable.slot]
     if name in session.cursors:
         raise DuplicateCursor(f'cursor "{name}" already in use')
@@ -135,6 +137,7 @@ def next_row(cursor: Cursor, direction: str = DIRECTIONS[0], how_many: int = 1) 
 
 
 def _name_in(frame: Frame, variable: Variable) -> str:
+    require_thread()  # a cursor may compute its rows as they are fetched
     name: str | None = frame.values[variable.slot]
     if name is None:
         raise NullValueNotAllowed(f'cursor variable "{variable.name}" is null')

@@ -19,6 +19,7 @@ from msgspec.structs import replace
 from phantomdb.core import context
 from phantomdb.core._ext.rows.routine_values import IS_NULL, WHOLE, Arguments
 from phantomdb.core._ext.rows.row_expressions import ColumnValue, EvaluationContext, RowExpression, RowFunction
+from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Function
@@ -38,7 +39,7 @@ from phantomdb.core.plans.declared_types import declared_row, with_cast_hidden
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import CONTEXT, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts, traits_of
 from phantomdb.core.plans.rewrite import substitute, transform, walk
-from phantomdb.core.query.fast.attempts import needs_session
+from phantomdb.core.query.fast.needs import needs_session
 from phantomdb.core.query.planning.routes import FunctionBodies
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.session import StalePlan
@@ -68,8 +69,8 @@ NEWEST_PLANS = 4  # of those, which stay when the stored catalog changes, and ma
 _OF_STEP = FOUND, IS_NULL  # holds the place of a parameter whose value a step gives
 _NO_TABLE = plan.Values((), ((),))
 _OF_A_BINDING = (
-    *("arguments", "evaluate", "row", "type", "dependencies", "named"),
-    *("is_volatile", "needs_context", "needs_session", "calls_routines", "writes_beside_calls"),
+    *("arguments", "evaluate", "row", "type", "dependencies", "named", "expression"),
+    *("is_volatile", "needs_context", "calls_routines", "writes_beside_calls"),
 )
 _Input = tuple[int, int]  # (slot, field)
 _MostRows = Callable[[Frame], int]  # the same for all frames of one scope
@@ -131,7 +132,16 @@ class FrameVariables(Variables):
 class Plan(PlanFields):
     """One binding of a statement. `dependencies`: by which it may serve other catalogs, too."""
 
-    __slots__ = ("calls_routines", "dependencies", "invocation", "named", "stored_version", "writes_beside_calls")
+    __slots__ = (
+        "_is_brief",
+        "calls_routines",
+        "dependencies",
+        "expression",
+        "invocation",
+        "named",
+        "stored_version",
+        "writes_beside_calls",
+    )
     invocation: Invocation
     named: list[Target]
 
@@ -141,6 +151,16 @@ class Plan(PlanFields):
         self.stored_version, self.writes_beside_calls = frame.rows.catalog.stored_version, False
         self.dependencies: Dependencies | None = None
         self.calls_routines = False
+        self.expression: plan.Expression | None = None  # that `evaluate` computes; None: a variable
+        self._is_brief: bool | None = None
+
+    def may_run_inline(self) -> bool:
+        """Whether a server's loop may call `evaluate`."""
+        if self._is_brief is None:
+            from phantomdb.core.query.fast.brevity import is_brief  # only a server asks
+
+            self._is_brief = self.expression is None or is_brief(self.expression, is_in_session=True)
+        return self._is_brief
 
     def replaces(self, other: Plan) -> bool:
         own, others = ([type_ and type_.name for _, type_ in one.types] for one in (self, other))  # see FROM_ZERO
@@ -164,7 +184,6 @@ class EmbeddedStatement(StatementRuns):
     """A statement of a body. `most_rows`: those of a query that are wanted. May raise SyntaxFailure or
     FeatureNotSupported."""
 
-    STATEMENT_ERRORS = QueryError  # which the session may not raise, or not in the same words
     REBINDING = StalePlan, FieldMismatch  # after which a run binds the statement again
 
     def __init__(self, text: str | Statement, namespace: Namespace, most_rows: _MostRows | None = None) -> None:
@@ -181,6 +200,7 @@ class EmbeddedStatement(StatementRuns):
         self._plans = []
 
     def _run_unplanned(self, frame: Frame) -> tuple[Result, Type]:
+        require_thread()
         if self.statement.kind in ("CreateTableAsStmt", "SelectStmt"):
             result = frame.sql.define(
                 self.statement, partial(FrameVariables, frame=frame, namespace=self.namespace, statement=self.statement)
@@ -193,7 +213,7 @@ class EmbeddedStatement(StatementRuns):
 
     def open(self, frame: Frame) -> tuple[LazyRows | Result, Type]:
         """Does what run() does, for a cursor or a loop: many rows are computed as they are asked for."""
-        if self._is_planned and frame.attempt is None:
+        if self._is_planned:
             planned = self._plan(frame)
             with suppress(StalePlan):
                 if (rows := paused(frame, planned.bound, planned.arguments(frame.values))) is not None:
@@ -319,7 +339,7 @@ class _Evaluated(EmbeddedStatement, ExpressionRuns):
             _compiled(value, inputs),
             _held_type(query.columns[0].type),
         )
-        planned.needs_context, planned.needs_session = bool(facts(value).traits & CONTEXT), needs_session(value)
+        planned.expression, planned.needs_context = value, bool(facts(value).traits & CONTEXT)
         planned.is_volatile = bool(facts(value).traits & VOLATILE)
         planned.calls_routines = bool(facts(value).traits & ROUTINE)
         planned.dependencies = frame.sql.dependencies(queries.names, query)

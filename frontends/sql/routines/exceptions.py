@@ -16,7 +16,6 @@ from phantomdb.core.errors.statements import (
     StatementCancelled,
     SyntaxFailure,
 )
-from phantomdb.core.query.fast.attempts import Attempt, NeedsSession, QueryAttempt
 from phantomdb.core.query.notices import Notice
 from phantomdb.core.values import BIGINT, TEXT, Type
 from phantomdb.core.values.casts import output_text
@@ -29,8 +28,6 @@ T = TypeVar("T")
 _INFO, _ERROR = 17, 21  # levels, as PostgreSQL's elog.h numbers them
 _SEVERITIES = {15: "LOG", 17: "INFO", 18: "NOTICE", 19: "WARNING"}
 OPTIONS = ("errcode", "message", "detail", "hint", "column", "constraint", "datatype", "table", "schema")
-# Errors that do not depend on where an expression runs: of values, of domains, of PL/pgSQL, and of an unknown setting.
-_CAUGHT_IN_ATTEMPTS = ("22", "23", "P0", "42704")
 _STACKED: Mapping[str, Callable[[QueryError, Frame], str | None]] = {
     "MESSAGE_TEXT": lambda error, _: str(error),
     "RETURNED_SQLSTATE": lambda error, _: error.sqlstate,
@@ -76,8 +73,6 @@ def raising(
             if level >= _INFO or frame.session.settings.values.get("client_min_messages", "").startswith(
                 ("debug", "log")
             ):
-                if frame.attempt is not None:
-                    raise NeedsSession
                 state = sqlstate_of(code) if "errcode" in given else "01000" if severity == "WARNING" else "00000"
                 frame.session.call_stack.volatile_steps += 1
                 frame.session.notices.append(
@@ -136,14 +131,8 @@ def diagnostic(kind: str) -> Callable[[Frame], tuple[object, Type]]:
 
 
 def _context(frame: Frame) -> tuple[object, Type]:
-    if frame.attempt is not None:  # it does not know its callers
-        raise NeedsSession
     frame.session.call_stack.volatile_steps += 1  # a call from elsewhere must not reuse the result
     return context_text(calls_of(frame)), TEXT
-
-
-def _written(attempt: Attempt) -> int:
-    return 0 if isinstance(attempt, QueryAttempt) else attempt.core.mark()
 
 
 def guarded(
@@ -153,9 +142,7 @@ def guarded(
     sqlerrm: int,
 ) -> Callable[[Frame], T]:
     """Returns a body with the handlers of EXCEPTION, each for some conditions. An error undoes what the body has done
-    to the database, but not to variables. `sqlstate` and `sqlerrm`: the slots of those variables.
-
-    An attempt has no savepoints, so it catches an error only if there is nothing to undo."""
+    to the database, but not to variables. `sqlstate` and `sqlerrm`: the slots of those variables."""
     name = f"block {id(body)}"
 
     def handler_of(error: QueryError) -> Callable[[Frame], T] | None:
@@ -166,27 +153,20 @@ def guarded(
         return None
 
     def run(frame: Frame) -> T:
-        session, place, attempt = frame.session, frame.place, frame.attempt
-        written = None if attempt is None else _written(attempt)
-        if attempt is None:
-            session.savepoint(name)
+        session, place = frame.session, frame.place
+        session.savepoint(name)
         try:
             return body(frame)
         except QueryError as caught:
             error = caught
-            if attempt is None:
-                calls_at(error, frame)
-            elif not error.sqlstate.startswith(_CAUGHT_IN_ATTEMPTS) or _written(attempt) != written:
-                raise NeedsSession from None
+            calls_at(error, frame)
             if (handler := handler_of(error)) is None:
                 raise
-            if attempt is None:
-                if isinstance(error, StatementCancelled) and session.cancellation is not None:
-                    session.cancellation.note_caught()
-                session.rollback_to(name)
+            if isinstance(error, StatementCancelled) and session.cancellation is not None:
+                session.cancellation.note_caught()
+            session.rollback_to(name)
         finally:
-            if attempt is None:
-                session.release(name)
+            session.release(name)
         frame.values[sqlstate], frame.values[sqlerrm] = error.sqlstate, str(error)
         frame.types[sqlstate] = frame.types[sqlerrm] = TEXT
         frame.errors.append(error)

@@ -20,7 +20,6 @@ from phantomdb.core.errors.statements import (
     SyntaxFailure,
     UndefinedColumn,
 )
-from phantomdb.core.query.fast.attempts import NeedsSession
 from phantomdb.core.query.result import Result, Row
 from phantomdb.core.values import RECORD, TEXT, Composite, Type, array, composed
 from phantomdb.core.values.casts import caster, fields_of, keeps_values, output_text, record_of, writer
@@ -83,9 +82,6 @@ class Frame(FrameFields):
 
     def pause(self) -> None:
         """Does nothing. Compiled loops call it, since only Python's own code lets other threads and signals in."""
-
-    def need_session(self) -> NoReturn:
-        raise NeedsSession
 
     def is_row(self, variable: Variable) -> bool:
         type_ = self.types[variable.slot]

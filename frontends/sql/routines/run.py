@@ -5,8 +5,9 @@ The session is already inside the statement that calls it (core/query/sessions/r
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from collections.abc import Callable, Hashable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from functools import partial
 from itertools import takewhile
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -27,13 +28,12 @@ from phantomdb.core.errors.statements import (
     UndefinedFunction,
 )
 from phantomdb.core.plans import plan
-from phantomdb.core.query.fast.attempts import Attempt
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.roles import Role
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.types.polymorphic import is_polymorphic
-from phantomdb.core.values import BOOL, INT, OID, RECORD, TEXT, VOID, Composite, Type, Value, array, composed
+from phantomdb.core.values import BOOL, INT, OID, RECORD, TEXT, VOID, Composite, Type, array, composed
 from phantomdb.core.values.coercion import FROM_ZERO
 from phantomdb.frontends.sql._ext.function_runs import FunctionRuns
 from phantomdb.frontends.sql.base_session import BaseSqlSession
@@ -91,12 +91,12 @@ class Program(NamedTuple):
 class Entry(FunctionRuns):
     """What all calls of a function with one catalog have in common."""
 
-    __slots__ = ("_guarded", "function", "program", "signature", "version")
+    __slots__ = ("_guarded", "_run", "function", "program", "signature", "version")
 
     def __init__(self, function: Function, catalog: Catalog, signature: Signature, program: Program) -> None:
         self.function, self.version, self.signature, self.program = function, catalog.version, signature, program
         parameters, result = signature.parameters, signature.result
-        self._frame_class, self._body, self._result = Frame, program.run, result
+        self._frame_class, self._result, self._run = Frame, result, partial(_run, function, program)
         self._is_strict, self._is_set, self._is_scalar = function.is_strict, function.is_set, result.composite is None
         self._declared = [None] * (program.width - 1 - len(parameters))
         self._types = [BOOL, *[item.type for item in parameters], *self._declared]
@@ -126,9 +126,6 @@ class Entry(FunctionRuns):
             frame.guard(slot, parameter.domain)
             if parameter.passed is not None:
                 frame.require_domains(frame.values[slot], parameter.type, parameter.domain)
-
-    def _run(self, frame: Frame) -> None:
-        _run(self.function, self.program, frame)
 
     def _complete(self, frame: Frame) -> None:
         """Makes the result of a body that has returned none, and tests its domains. May raise NoReturn."""
@@ -281,33 +278,31 @@ def _run(function: Function, program: Program, frame: Frame, author: str = "") -
     """Runs a program with the rights and settings of its function. `author`: the role that has chosen to run the
     function, if its owner has not."""
     frame.function, author = function if function.id else None, function.owned_by or author
-    frames = frame.sql.frames if frame.attempt is None else []  # nobody sees the errors of an attempt
+    frames = frame.sql.frames
     frames.append(frame)
     try:
         if function.settings or function.is_definer or (author and _is_admins(frame)):
-            with entered(frame.session, function, author):
-                program.run(frame)
+            _run_as_defined(function, program, frame, author)
         else:
             program.run(frame)
     except QueryError as error:
         unplaced(error)
-        if frame.attempt is None:
-            calls_at(error, frame)
+        calls_at(error, frame)
         raise
     finally:
         frames.pop()
 
 
-@contextmanager
-def entered(session: Session, function: Function, author: str) -> Iterator[None]:
+def _run_as_defined(function: Function, program: Program, frame: Frame, author: str) -> None:
     """Gives the session the rights and settings of a function. A role's function changes settings with these rights."""
+    session = frame.session
     settings = (*_guarded_path(session, function), *function.settings)
     if author:
         with _with_rights(function, author, session), overridden(session, settings):
-            yield
+            program.run(frame)
     else:
         with overridden(session, settings), _with_rights(function, author, session):
-            yield
+            program.run(frame)
 
 
 def _guarded_path(session: Session, function: Function) -> tuple[tuple[str, str], ...]:
@@ -331,11 +326,8 @@ def _guarded_path(session: Session, function: Function) -> tuple[tuple[str, str]
 
 
 def _is_admins(frame: Frame) -> bool:
-    """Returns whether the body would have the admin's rights, or could take them by SET ROLE, which an attempt cannot
-    run."""
-    return frame.session.scope.role is Role.ADMIN or (
-        frame.attempt is None and frame.session.identity.login[1] is Role.ADMIN
-    )
+    """Returns whether the body would have the admin's rights, or could take them by SET ROLE."""
+    return frame.session.scope.role is Role.ADMIN or frame.session.identity.login[1] is Role.ADMIN
 
 
 def _with_rights(function: Function, author: str, session: Session) -> AbstractContextManager[None]:
@@ -351,28 +343,10 @@ def _with_rights(function: Function, author: str, session: Session) -> AbstractC
 # -------------------------------------------------------------------- functions and procedures
 
 
-def call(
-    sql: BaseSqlSession,
-    function: Function,
-    arguments: Sequence[object],
-    columns: Sequence[Type] | None,
-    attempt: Attempt | None = None,
-) -> Any:
-    """Returns the value of a function; with `columns`, its rows. With an `attempt`, it does not see the session. Raises
-    NoReturn, and the errors of its statements."""
-    if function.aggregate is not None:
-        from phantomdb.frontends.sql.routines.aggregates.folding import fold
-
-        return fold(sql, function, arguments, attempt)
-    rows = sql.session.transaction_state.rows if attempt is None else attempt
-    assert rows is not None
-    return sql.session.engine.shared(Programs).of(function, rows.catalog).call(sql, attempt, arguments, columns)
-
-
 def call_procedure(sql: BaseSqlSession, procedure: Function, arguments: Sequence[object]) -> Sequence[object]:
     """Runs a procedure as a statement; returns the values of its outputs."""
     columns = [type_ for _, type_ in procedure.columns]
-    (outputs,) = sql.session.run_routine(lambda: call(sql, procedure, arguments, columns))
+    (outputs,) = sql.session.run_routine(lambda: sql.session.interpreter().call(procedure, arguments, columns))
     return outputs if columns else ()
 
 
@@ -479,36 +453,43 @@ def _fired(programs: Programs, catalog: Catalog, table: Table, trigger: Trigger,
     )
 
 
-def fire(
-    sql: BaseSqlSession,
-    table: Table,
-    trigger: Trigger,
-    operation: str,
-    new: tuple[Value, ...] | None,
-    old: tuple[Value, ...] | None,
-    attempt: Attempt | None,
-) -> tuple[Value, ...] | None:
-    """Returns the row that the trigger's function returns, or None for NULL. With an `attempt`, the function does not
-    see the session. Raises NoReturn, and the errors of its statements."""
-    engine, rows = sql.session.engine, sql.session.transaction_state.rows if attempt is None else attempt
-    assert rows is not None
-    shown: Relation = table
-    if table.partitioning is not None and not trigger.for_statement:
-        from phantomdb.frontends.sql.partitions.rows import partition_holding
+class Interpreter:
+    """The service "interpreter": runs functions and triggers in one session. Its methods raise NoReturn, and the errors
+    of the statements in a body."""
 
-        shown = partition_holding(rows.catalog, table, old or new or ())
-    triggers, key = engine.shared(Triggers), (shown.id, trigger.name, trigger.partition)
-    fired = triggers.get(key)
-    if fired is None or fired.version != rows.catalog.version:
-        fired = triggers.put(key, _fired(engine.shared(Programs), rows.catalog, table, trigger, shown))
-    _, function, program, row, values, types, tables = fired
-    frame = Frame(sql, [False, new, old, operation, *values], types.copy(), row, attempt)
-    frame.tables = tables
-    if attempt is None or function.settings or function.is_definer or function.owned_by or table.owned_by:
+    def __init__(self, session: Session) -> None:
+        self._sql: BaseSqlSession = session.frontend("sql")
+        self._programs, self._triggers = session.engine.shared(Programs), session.engine.shared(Triggers)
+
+    def call(self, function: Function, arguments: Sequence[object], columns: Sequence[Type] | None) -> Any:
+        """Returns the value of a function; with `columns`, its rows."""
+        sql = self._sql
+        if function.aggregate is not None:
+            from phantomdb.frontends.sql.routines.aggregates.folding import fold
+
+            return fold(sql, function, arguments)
+        rows = sql.session.transaction_state.rows
+        assert rows is not None
+        return self._programs.of(function, rows.catalog).call(sql, arguments, columns)
+
+    def fire(self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None) -> Row | None:
+        """Returns the row that the trigger's function returns, or None for NULL."""
+        rows = self._sql.session.transaction_state.rows
+        assert rows is not None
+        shown: Relation = table
+        if table.partitioning is not None and not trigger.for_statement:
+            from phantomdb.frontends.sql.partitions.rows import partition_holding
+
+            shown = partition_holding(rows.catalog, table, old or new or ())
+        key = shown.id, trigger.name, trigger.partition
+        fired = self._triggers.get(key)
+        if fired is None or fired.version != rows.catalog.version:
+            fired = self._triggers.put(key, _fired(self._programs, rows.catalog, table, trigger, shown))
+        _, function, program, row, values, types, tables = fired
+        frame = Frame(self._sql, [False, new, old, operation, *values], types.copy(), row)
+        frame.tables = tables
         _run(function, program, frame, table.owned_by)
-    else:  # nobody sees the errors of an attempt
-        program.run(frame)
-    if not frame.returned:
-        raise NoReturn("control reached end of trigger procedure without RETURN")
-    returned: tuple[Value, ...] | None = None if trigger.is_after or trigger.for_statement else frame.returned[0]
-    return returned
+        if not frame.returned:
+            raise NoReturn("control reached end of trigger procedure without RETURN")
+        returned: Row | None = None if trigger.is_after or trigger.for_statement else frame.returned[0]
+        return returned

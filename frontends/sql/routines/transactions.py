@@ -13,7 +13,6 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from phantomdb.core.errors.statements import InvalidTransactionTermination
-from phantomdb.core.query.fast.attempts import NeedsSession
 from phantomdb.frontends.sql.routines.frame import Frame
 from phantomdb.frontends.sql.utility.cursors import Cursor
 
@@ -22,8 +21,6 @@ T = TypeVar("T")
 
 def _obstacle(frame: Frame) -> str:
     """Returns where the body stands if it cannot end its transaction there, and else nothing."""
-    if frame.attempt is not None:
-        raise NeedsSession
     function, call_stack = frame.function, frame.session.call_stack
     if function is not None and not function.is_procedure:
         return "in a function"

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping
 from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime, timedelta
 from functools import partial
@@ -409,10 +409,12 @@ def set_value(
     session.configure(change, is_local=is_local)
 
 
-def overridden(session: Session, settings: Sequence[tuple[str, str]]) -> AbstractContextManager[None]:
+def overridden(session: Session, settings: tuple[tuple[str, str], ...]) -> AbstractContextManager[None]:
     """Returns a context in which the SET clauses of a function hold, for the time of a call."""
     if not settings:
         return nullcontext()
+    if (repeated := session.identity.repeated_call(settings)) is not None:
+        return repeated
     before, path = session.settings.values.copy(), session.search_path
 
     def change() -> None:
@@ -425,7 +427,7 @@ def overridden(session: Session, settings: Sequence[tuple[str, str]]) -> Abstrac
             if name == "search_path":  # a program may have set it without SET
                 session.search_path = path
 
-    return session.identity.changed_for_call(change, undo)
+    return session.identity.changed_for_call(settings, change, undo)
 
 
 def stored_setting(node: pg.VariableSetStmt, configuration: Configuration | None) -> tuple[str, str | None]:

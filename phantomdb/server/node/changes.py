@@ -15,8 +15,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.rows.work_limit import limited
 from phantomdb.core._ext.storage.transactions.transaction import finish_commits
+from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.core.support.events import Waker
 from phantomdb.protocol._ext.commit_waiter import CommitWaiter
 from phantomdb.protocol.answers import Rows
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.engine import Engine
     from phantomdb.core._ext.storage.replicas.replication import Replica
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.query.fast.statements import FastChange
+    from phantomdb.core.query.fast.statements import Prepared
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.protocol._ext.fast_answers import FastAnswers
 
@@ -39,22 +39,25 @@ class DeferredCommit:
 
     def __init__(self) -> None:
         self.transaction: TransactionCore | None = None
+        self.with_locks: KeyTransaction | None = None  # the same, unless it is that of a direct run
 
     def begin(self) -> None:
         pass
 
-    def take(self, transaction: Any, *, is_all: bool) -> bool:
-        if transaction.write_count:
+    def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool) -> bool:
+        if isinstance(transaction, KeyTransaction):
+            self.with_locks, transaction = transaction, transaction.core
+        if transaction.write_count and is_all:
             self.transaction = transaction
         return self.transaction is not None
 
 
-def run_deferred(session: Session, change: FastChange, parameters: list[object]) -> tuple[Rows, TransactionCore] | None:
+def run_deferred(session: Session, change: Prepared, parameters: list[object]) -> tuple[Rows, TransactionCore] | None:
     """A change's answer, and the transaction that must be committed before it is sent. None:
     use the general path; nothing has happened."""
     session.commits = commits = DeferredCommit()
     try:
-        result = limited(change.counted, session, parameters)
+        result = change.run_inline(session, parameters)
     finally:
         session.commits = None
     if result is None or commits.transaction is None:

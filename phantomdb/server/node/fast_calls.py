@@ -14,10 +14,9 @@ from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core._ext.rows.documents.rows import STALE
-from phantomdb.core._ext.rows.work_limit import limited
 from phantomdb.core.errors import CommitUnknown, PhantomError
 from phantomdb.core.instance import KV_PREFIX
-from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
+from phantomdb.core.query.fast.statements import Prepared
 from phantomdb.protocol._ext.fast_changes import FastChanges
 from phantomdb.protocol.answers import Done, Failure, Message, Rows, Wire
 from phantomdb.protocol.errors import described
@@ -99,14 +98,14 @@ class FastCalls:
         """Register a statement that has run, so that next time it may take the fast path."""
         if type(parameters) is not list:
             return
-        fast: FastStatement | None = self._calls.sql.cached(text, parameters)
+        fast: Prepared | None = self._calls.sql.cached(text, parameters)
         classes = None if fast is None or fast.is_exact else tuple(map(type, parameters))
-        if type(fast) is FastRead:
-            fast = fast.brief()
-            counted = partial(fast.counted_read, self._calls.session, fast.read)
-            self._answers.learn(number, classes, counted, fast.version_row, fast.tag, partial(self._inside, fast))
-        elif type(fast) is FastChange:
-            is_sharded = self._store.is_sharded and bool(fast.catalog.table(fast.table).spread_by)
+        direct = None if fast is None or fast.policy_values is not None else fast.direct
+        if fast is not None and direct is not None and direct.read is not None:
+            counted = partial(direct.rows_inline, self._calls.session)
+            self._answers.learn(number, classes, counted, direct.version_row, fast.tag, partial(self._inside, fast))
+        elif fast is not None and direct is not None and direct.apply is not None:
+            is_sharded = self._store.is_sharded and bool(fast.catalog.table(direct.table).spread_by)
             routed = number if is_sharded or self._store.term.is_remote else None
             self._answers.learn(number, classes, None, b"", "", partial(self._change, fast, routed))
         elif text in _CONTROL:
@@ -114,19 +113,19 @@ class FastCalls:
 
     # ---------------------------------------------------------------- statements: (number of the call, parameters)
 
-    def _inside(self, fast: FastStatement, _number: object, parameters: list[object]) -> Wire | None:
+    def _inside(self, fast: Prepared, _number: object, parameters: list[object]) -> Wire | None:
         """In a transaction."""
         session = self._calls.inner or self._calls.session
         if self._store.term.is_remote and session.transaction_state.takes_lasting_snapshot:
             return None
-        result = limited(fast.counted, session, parameters)
+        result = fast.run_inline(session, parameters)
         if result is None:
             return None
         rows = result.fetchall() if result.has_rows else None
         return Rows(None, None, rows, result.tag, result.row_count, state=self._answers.state).wire()
 
     def _change(
-        self, change: FastChange, routed: int | None, number: object, parameters: list[object]
+        self, change: Prepared, routed: int | None, number: object, parameters: list[object]
     ) -> Wire | bool | None:
         """`routed`: the statement's number, if other nodes may commit it. True: the answer comes as soon as the disk
         has the change."""

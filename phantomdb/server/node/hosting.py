@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from phantomdb.core.frontends.interfaces import Scram
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.locks.holder import Obstacle
+    from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState
 
@@ -217,6 +218,8 @@ class NodeHost(HostFields):
             session.commits = None
         if deferred.transaction is None:
             return result
+        if deferred.with_locks is not None:
+            return result if self._commit_with_locks(deferred.with_locks, done) else None
         if self._member is not None and self._commit_in_group(deferred.transaction, None, done):
             deferred.transaction.rollback()
             return result
@@ -224,6 +227,21 @@ class NodeHost(HostFields):
             return None
         self._line.await_commit(position, partial(self._end_commit, None, done))
         return result
+
+    def _commit_with_locks(self, transaction: KeyTransaction, done: Callable[[], object]) -> bool:
+        """Begins the commit of a statement's own transaction, whose locks last until the disk has it. Returns False if
+        that would have to wait; the transaction is then rolled back."""
+
+        def ended(error: Exception | None) -> None:
+            end_commit(transaction.core, error is None)
+            transaction.rollback()
+            self._end_commit(None, done, error)
+
+        if (position := log_commit(transaction.core)) is None:
+            transaction.rollback()
+            return False
+        self._line.await_commit(position, ended)
+        return True
 
     def _end_commit(self, core: TransactionCore | None, done: Callable[[], object], error: Exception | None) -> None:
         if core is not None:

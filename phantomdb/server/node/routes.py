@@ -8,7 +8,6 @@ from phantomdb.core.catalog.objects import FLEXIBLE_KEY
 from phantomdb.core.catalog.sharding import shard_names
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
-from phantomdb.core.query.fast.statements import FastChange, FastRead
 from phantomdb.core.values import Kind
 
 if TYPE_CHECKING:
@@ -21,15 +20,15 @@ Route = list[tuple[int | str, int]]  # for each hashed column: the index or name
 
 
 def of_statement(sql: SqlSession, text: str, parameters: Parameters, *, may_leave_state: bool) -> Route | None:
-    """Returns the route of a statement, if its parameters have one. Only a fast statement that takes no value of a
-    sequence and fires no trigger is certain to leave nothing in its session."""
+    """Returns the route of a statement, if its parameters have one. Only a direct run that takes no value of a
+    sequence is certain to leave nothing in its session."""
     from phantomdb.frontends.sql.routes import bound_for_route, route_in
     from phantomdb.frontends.sql.syntax.parse import split
 
     if not may_leave_state:
-        fast = sql.cached(text, parameters) if isinstance(parameters, list) else None
-        is_change = type(fast) is FastChange and not (fast.takes_numbers or fast.catalog.table(fast.table).triggers)
-        if not (is_change or type(fast) is FastRead):
+        prepared = sql.cached(text, parameters) if isinstance(parameters, list) else None
+        direct = None if prepared is None or prepared.policy_values is not None else prepared.direct
+        if direct is None or direct.takes_numbers or (direct.read or direct.apply) is None:
             return None
     try:
         statements = split(text)

@@ -11,7 +11,6 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.query.fast.queries import FastSearch
 from phantomdb.errors import InvalidDefinition, RetryableConflict
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.conftest import Opener
@@ -209,10 +208,11 @@ def test_a_server_s_loop_may_run_a_narrow_search_but_no_wide_one(db: phantomdb.D
     for _ in range(2):
         assert sql.execute(query, [["7"]]).fetchall() == [(7,)]
     fast = sql.cached(query, [["7"]])
-    assert isinstance(fast, FastSearch)
-    assert fast.brief().run(sql.session, [["8", "all"]]).fetchall() == [(8,)]
-    assert fast.brief().run(sql.session, [["all"]]) is None, "too many rows"
-    assert fast.brief().run(sql.session, [["rest0", "rest1"]]) is None, "too many entries"
+    assert fast is not None and fast.is_search and fast.may_run_inline
+    assert fast.run_inline(sql.session, [["8", "all"]]).fetchall() == [(8,)]
+    assert fast.run_inline(sql.session, [["all"]]) is None, "too many rows"
+    fast.run_inline(sql.session, [["8"]])  # one run is not tried after another has given up
+    assert fast.run_inline(sql.session, [["rest0", "rest1"]]) is None, "too many entries"
     assert fast.run(sql.session, [["rest0", "rest1"]]).fetchall() == []
 
 

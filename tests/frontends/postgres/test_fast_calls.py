@@ -15,7 +15,7 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
-from phantomdb.core.query.fast.statements import FastRead
+from phantomdb.core.query.fast.statements import Prepared
 from phantomdb.server.admission.admission import Admission
 from phantomdb.server.node import brief_waits
 from tests.support.postgresql.wire import (
@@ -853,8 +853,8 @@ def test_a_fault_of_a_known_statement_is_not_hidden(
 
     if not db.stats()["shortcuts"]:
         pytest.skip("fast paths are off")
-    for fast in [item for item in gc.get_objects() if type(item) is FastRead]:  # the connection has its own copy
-        monkeypatch.setattr(fast, "read", fail)
+    for direct in [item.direct for item in gc.get_objects() if type(item) is Prepared and item.direct]:
+        monkeypatch.setattr(direct, "read_inline", fail)
     with suppress(Exception):  # the connection ends, or the client gets an internal error
         ask(client, way, READ, 1)
     until(lambda: "planted" in caplog.text)

@@ -12,7 +12,7 @@ import psycopg
 import pytest
 
 import phantomdb
-from phantomdb.core.query.fast import locking
+from phantomdb.core.query.fast.statements import Prepared
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.server.admission.admission import Admission
 from tests.support.postgresql.wire import served
@@ -35,13 +35,17 @@ def port(db: phantomdb.Database) -> Iterator[int]:
 @pytest.fixture
 def at_once(monkeypatch: pytest.MonkeyPatch) -> list[bool]:
     """Whether each run without a thread has had a result."""
-    outcomes, run = list[bool](), locking.LockingQuery.run
+    outcomes, run = list[bool](), Prepared.run_inline
 
-    def noted(*given: Any) -> object:
-        outcomes.append((result := run(*given)) is not None)
-        return result
+    def noted(prepared: Prepared, *given: Any) -> object:
+        result = None
+        try:
+            return (result := run(prepared, *given))
+        finally:
+            if prepared.direct is None:
+                outcomes.append(result is not None)
 
-    monkeypatch.setattr(locking.LockingQuery, "run", noted)
+    monkeypatch.setattr(Prepared, "run_inline", noted)
     return outcomes
 
 
@@ -175,13 +179,13 @@ def test_a_lasting_snapshot_meets_a_changed_row(db: phantomdb.Database, knowing:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("level", [psycopg.IsolationLevel.REPEATABLE_READ, psycopg.IsolationLevel.SERIALIZABLE])
-def test_the_other_levels_take_a_thread(
+def test_the_other_levels_take_no_thread_either(
     knowing: Callable[[str], Connection], at_once: list[bool], level: psycopg.IsolationLevel
 ) -> None:
     one = knowing(SKIPPING)
     one.isolation_level = level
     at_once.clear()
-    assert [taken(one, SKIPPING, 2) for _ in range(4)] == [[1, 2]] * 4 and not any(at_once)
+    assert [taken(one, SKIPPING, 2) for _ in range(4)] == [[1, 2]] * 4 and at_once == [True] * 4
 
 
 def test_a_policy_hides_rows(db: phantomdb.Database, knowing: Callable[[str], Connection]) -> None:
@@ -214,15 +218,13 @@ TAKING = f"UPDATE job SET done = true WHERE id IN ({SKIPPING}) RETURNING id"
 
 
 @pytest.fixture
-def worker(connect: Callable[..., Connection], monkeypatch: pytest.MonkeyPatch) -> Callable[..., Connection]:
+def worker(connect: Callable[..., Connection], at_once: list[bool]) -> Callable[..., Connection]:
     """Gives a connection in autocommit whose next run of the text is tried without a thread."""
-    tries, may_lock = list[object](), locking._may_lock
-    monkeypatch.setattr(locking, "_may_lock", lambda session: not tries.append(session) and may_lock(session))
 
     def connected(text: str) -> Connection:
         connection = connect(prepare_threshold=None)
-        tries.clear()
-        until(lambda: not taken(connection, text, 0) and len(tries) > 3)
+        at_once.clear()
+        until(lambda: not taken(connection, text, 0) and at_once[-3:] == [True] * 3)
         return connection
 
     return connected
@@ -268,24 +270,24 @@ def test_a_statement_alone_waits_for_a_locked_table(
 def test_a_statement_alone_never_gives_a_row_that_has_just_changed(
     db: phantomdb.Database, worker: Callable[..., Connection], monkeypatch: pytest.MonkeyPatch, text: str
 ) -> None:
-    one, could_lock = worker(text), locking.could_lock
+    one, lock_row, is_due = worker(text), RowTransaction.lock_row, [True]
 
-    def late(*given: Any) -> bool:
-        with ThreadPoolExecutor() as threads:
-            threads.submit(db.sql, "UPDATE job SET done = true WHERE id = 1").result(PATIENCE_S)
-        return could_lock(*given)
+    def late(*given: Any, **how: Any) -> bool:
+        if is_due and is_due.pop():
+            with ThreadPoolExecutor() as threads:
+                threads.submit(db.sql, "UPDATE job SET done = true WHERE id = 1").result(PATIENCE_S)
+        return lock_row(*given, **how)
 
-    monkeypatch.setattr(locking, "could_lock", late)
+    monkeypatch.setattr(RowTransaction, "lock_row", late)
     assert taken(one, text, 1) == [2]
 
 
-def test_a_change_alone_takes_real_locks_for_rows_that_it_does_not_write(
-    db: phantomdb.Database, worker: Callable[..., Connection]
+def test_a_change_alone_gives_back_the_rows_that_it_does_not_write(
+    worker: Callable[..., Connection], connect: Callable[..., Connection], at_once: list[bool]
 ) -> None:
     one = worker(text := f"UPDATE job SET done = true WHERE id = (SELECT max(id) FROM ({SKIPPING}) few) RETURNING id")
-    before = db.stats()["slow_paths"]["sql_row_locks"]
-    assert taken(one, text, 2) == [2]
-    assert db.stats()["slow_paths"]["sql_row_locks"] == before + 1
+    assert taken(one, text, 2) == [2] and at_once[-1]
+    assert free(connect()) == [1, 2, 3, 4, 5]
 
 
 def test_a_change_holds_its_rows_for_update(

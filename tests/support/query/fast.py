@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.query.fast import statements as fast_statements
-from phantomdb.core.query.fast.queries import FastQuery
+from phantomdb.core._ext.rows.runs.statements import DirectRun
+from phantomdb.core.query.fast.statements import Prepared
 from phantomdb.frontends.sql.frontend import SqlSession
 
 TABLES = """
@@ -53,20 +53,21 @@ def fill(sql: SqlSession) -> None:
 def watched(original: Callable[..., Any], seen: list[bool]) -> Callable[..., Any]:
     def run(self: Any, session: Any, given: Any) -> Any:
         answer = original(self, session, given)
-        seen.append(answer is not None)
+        if self.direct is not None:
+            seen.append(answer is not None)
         return answer
 
     return run
 
 
 def runs_of(monkeypatch: pytest.MonkeyPatch) -> list[bool]:
-    """Of each run of a fast statement, whether it gave an answer."""
+    """Of each direct run, whether it gave an answer."""
     seen: list[bool] = []
-    for class_, name in (
-        (fast_statements.FastRead, "run"),
-        (FastQuery, "run"),
-        (fast_statements.FastChange, "run"),
-        (fast_statements.FastChange, "run_many"),
-    ):
-        monkeypatch.setattr(class_, name, watched(getattr(class_, name), seen))
+    for name in ("_run_directly", "run_many"):
+        monkeypatch.setattr(Prepared, name, watched(getattr(Prepared, name), seen))
     return seen
+
+
+def direct_of(sql: SqlSession, text: str, parameters: Any = ()) -> DirectRun | None:
+    prepared = sql.bind(sql._plans.statements(text)[0], parameters).prepared
+    return None if prepared is None else prepared.direct

@@ -1,4 +1,4 @@
-"""From the parameters of a fast change (core/query/fast/changes.py) to the source rows of the row writer."""
+"""From the parameters of a direct change (core/query/fast/changes.py) to the source rows of the row writer."""
 
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, TypeAlias
@@ -8,7 +8,6 @@ from phantomdb.core._ext.rows.row_expressions import ParameterTypes, RowExpressi
 from phantomdb.core._ext.rows.row_reader import RowReader
 from phantomdb.core._ext.rows.runs.statements import Change
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-from phantomdb.core.query.fast.attempts import Attempt
 from phantomdb.core.query.fast.prepared import PreparedQuery
 from phantomdb.core.tables.rows import RowTransaction
 
@@ -22,8 +21,8 @@ class KeyQuery:
     def __init__(
         self, reader: RowReader, key: Iterable[RowExpression], expressions: Iterable[RowExpression]
     ) -> None: ...
-    def read(self, core: TransactionCore, parameters: Sequence[object]) -> list[_Row] | None:
-        """None: the key needs a conversion."""
+    def read(self, core: TransactionCore, parameters: Sequence[object]) -> list[_Row]:
+        """Raises GiveUp if the key needs a conversion."""
 
 class ValuesChange(Change):
     """Writes the rows of VALUES. `is_raw`: the writer tests the parameters, not `fits`."""
@@ -36,7 +35,6 @@ class ValuesChange(Change):
         core: TransactionCore,
         many: Sequence[Sequence[object]],
         rows: RowTransaction | None = None,
-        attempt: Attempt | None = None,
     ) -> int | None: ...
 
 class KeyChange(Change):

@@ -1,4 +1,4 @@
-"""From the parameters of a fast change (core/query/fast/changes.py) to the source rows of the row writer.
+"""From the parameters of a direct change (core/query/fast/changes.py) to the source rows of the row writer.
 
     ValuesChange   the rows of VALUES
     KeyChange      the row of a KeyQuery, which finds it by the primary key
@@ -14,7 +14,7 @@ from ..row_changes cimport RowChange
 from ..row_expressions cimport ParameterTypes, RowExpression, computed
 from ..row_expressions import computed_rows
 from ..row_reader cimport RowReader
-from .statements cimport Change, refusals
+from .statements cimport Change
 
 
 cdef tuple checked(expressions):
@@ -35,11 +35,8 @@ cdef class KeyQuery:
         cdef tuple row
         if core is None:
             raise TypeError("a change needs a transaction")
-        try:
-            core.require_open()
-            row = self.reader.point(core, core.snapshot_ts, parameters, self.key)
-        except refusals():                                   # the key needs a conversion
-            return None
+        core.require_open()
+        row = self.reader.point(core, core.snapshot_ts, parameters, self.key)
         return [] if row is None else [computed(self.expressions, row + tuple(parameters))]
 
 
@@ -56,7 +53,7 @@ cdef class ValuesChange(Change):
         self.change, self.fits, self.is_raw = change, fits, is_raw
         self.cells = tuple([checked(expressions) for expressions in cells])
 
-    cdef object apply(self, TransactionCore core, parameters, RowsFields rows, attempt):
+    cdef object apply(self, TransactionCore core, parameters, RowsFields rows):
         cdef list source
         if not self.is_raw:
             if (parameters := self.fits.values(parameters)) is None:
@@ -64,15 +61,15 @@ cdef class ValuesChange(Change):
         elif len(parameters) != self.fits.count:
             return None
         source = [computed(self.cells[0], parameters)] if len(self.cells) == 1 else self.source((parameters,))
-        return self.change.attempt(core, rows, source, () if self.is_raw else parameters, self.is_raw, attempt)
+        return self.change.attempt(core, rows, source, () if self.is_raw else parameters, self.is_raw)
 
-    def apply_many(self, TransactionCore core not None, many, rows=None, attempt=None):
+    def apply_many(self, TransactionCore core not None, many, rows=None):
         if self.is_raw:
             if set(map(len, many)) != {self.fits.count}:
                 return None
         elif (many := self.fits.all(many)) is None:
             return None
-        changed = self.change.attempt(core, rows, self.source(many), (), self.is_raw, attempt)
+        changed = self.change.attempt(core, rows, self.source(many), (), self.is_raw)
         return len(changed) if type(changed) is list else changed
 
     cdef list source(self, tails):
@@ -93,12 +90,13 @@ cdef class KeyChange(Change):
     def __init__(self, RowChange change not None, ParameterTypes fits not None, KeyQuery query not None, shaped):
         self.change, self.fits, self.query, self.shaped = change, fits, query, shaped
 
-    cdef object apply(self, TransactionCore core, parameters, RowsFields rows, attempt):
-        if (values := self.fits.values(parameters)) is None or (source := self.query.read(core, values)) is None:
+    cdef object apply(self, TransactionCore core, parameters, RowsFields rows):
+        if (values := self.fits.values(parameters)) is None:
             return None
+        source = self.query.read(core, values)
         if self.shaped is not None:
             source = list(self.shaped(source, tuple(values)))
-        return self.change.attempt(core, rows, source, values, False, attempt)
+        return self.change.attempt(core, rows, source, values, False)
 
 
 @cython.final
@@ -115,17 +113,16 @@ cdef class ScanChange(Change):
         self.change, self.fits, self.query, self.most_cost = change, fits, query, most_cost
         self.shaped, self.is_streamed = shaped, is_streamed
 
-    cdef object apply(self, TransactionCore core, parameters, RowsFields rows, attempt):
+    cdef object apply(self, TransactionCore core, parameters, RowsFields rows):
         if (values := self.fits.values(parameters)) is None:
             return None
         if self.is_streamed:
-            return self.query.few_rows(core, values, self.most_cost,
-                                       partial(self._consume, core, rows, values, attempt))
+            return self.query.few_rows(core, values, self.most_cost, partial(self._consume, core, rows, values))
         if (source := self.query.few_rows(core, values, self.most_cost)) is None:
             return None
         if self.shaped is not None:
             source = list(self.shaped(source, tuple(values)))
-        return self.change.attempt(core, rows, source, values, False, attempt)
+        return self.change.attempt(core, rows, source, values, False)
 
-    def _consume(self, TransactionCore core not None, rows, values, attempt, source):
-        return self.change.attempt(core, rows, source, values, False, attempt)
+    def _consume(self, TransactionCore core not None, rows, values, source):
+        return self.change.attempt(core, rows, source, values, False)

@@ -40,7 +40,7 @@ class PlanRun:
 
 class PreparedRun:
     """The runs of a PreparedQuery, which has `row_plan(core)`, `for_run(core, parameters)`, `_present(version)`,
-    `_variant(parameters)` and `_give_up()`."""
+    `_variant(parameters)`, `_is_extended()` and `_give_up()`."""
 
     _plan: RowPlan | None
     _changed: ChangeCounts | None  # None: it has no limits
@@ -60,7 +60,8 @@ class PreparedRun:
         check: Callable[[], object] | None = None,
         consume: _Consume | None = None,
     ) -> Any:
-        """The result of RowPlan.run(); None: the vector executor must run it, or it needs `rows`, which are missing."""
+        """The result of RowPlan.run(); None: the vector executor must run it, or it needs `rows`, which are missing.
+        An inline run raises as rows_inline() instead, after 250 rows."""
     def few_rows(
         self,
         core: TransactionCore,
@@ -69,17 +70,8 @@ class PreparedRun:
         consume: _Consume | None = None,
     ) -> Any:
         """rows(), but None if the plan costs more than that."""
-
-class BriefRun:
-    """The runs of a prepared query that end soon, or give up."""
-
-    def __init__(self, prepared: PreparedRun, rows_max: int = ...) -> None: ...
-    def rows(
-        self,
-        core: TransactionCore | None,
-        parameters: Sequence[object],
-        rows: RowTransaction | None = None,
-        version: bytes | None = None,
+    def rows_inline(
+        self, core: TransactionCore | None, parameters: Sequence[object], version: bytes, rows_max: int
     ) -> Any:
-        """As of PreparedRun, but None if the query must be planned first. It is None, too, after `rows_max` rows, at
-        the limit of work_limit.pyx, or when a search has read so many entries that it checks whether to go on."""
+        """rows() as an inline run. Raises WouldBlock if the query must be planned first, after `rows_max` rows, at the
+        limit of work_limit.pyx, or when a search has read so many entries that it checks whether to go on."""

@@ -3,15 +3,15 @@ from libc.math cimport INFINITY
 
 from .change_counts cimport ChangeCounts
 from ..row_operators cimport RowProgram
-from ..work_limit cimport limit_work
+from ..work_limit cimport is_inline, limit_work
 
-from ...values.giving_up import GiveUp as _GiveUp
+from ...values.giving_up import GiveUp as _GiveUp, WouldBlock as _WouldBlock
 from ..row_operators import TooManyRows as _TooManyRows
 from ..row_reader import STALE as _STALE
 
 cdef enum:
     BRIEF_ROWS = 250                 # that may be read while others wait
-    MOST_PASSED = 63                 # brief runs that are not tried after one has given up
+    MOST_PASSED = 63                 # inline runs that are not tried after one has given up
 
 
 def _give_up():
@@ -54,6 +54,7 @@ cdef class PreparedRun:
     cdef public object _confined
     cdef public tuple _limits, _deciding
     cdef public Py_ssize_t _passed, _to_pass
+    cdef int inline_passed, inline_to_pass
 
     def _is_stale(self):
         return self.is_stale()
@@ -78,6 +79,8 @@ cdef class PreparedRun:
                 return _STALE
             if (confined := self.for_run(core, parameters)) is not self:
                 return (<PreparedRun?> confined).result(core, parameters, rows, version, check, consume, most_cost)
+        if is_inline():
+            return self.result_inline(core, parameters, rows, version, consume, most_cost, BRIEF_ROWS)
         if plan is None or self.is_stale():
             plan = self.row_plan(core)
         if self._deciding and (variant := self._variant(parameters)) is not self:
@@ -95,38 +98,30 @@ cdef class PreparedRun:
         self._passed = 0
         return result
 
-
-cdef class BriefRun:
-    """The runs of a prepared query that end soon, or give up. Each time that one gives up, twice as many of the next
-    are not tried."""
-
-    cdef PreparedRun prepared
-    cdef object rows_max
-    cdef int passed, to_pass
-
-    def __init__(self, PreparedRun prepared not None, Py_ssize_t rows_max=BRIEF_ROWS):
-        self.prepared, self.rows_max = prepared, rows_max
-
-    def rows(self, core, parameters, rows=None, version=None):
-        cdef PreparedRun prepared = self.prepared
-        cdef PlanRun plan
-        while prepared._deciding and (variant := prepared._variant(parameters, False)) is not prepared:
-            if variant is None:
-                return None
-            prepared = <PreparedRun?> variant
-        plan = prepared._plan
-        if plan is None or plan.needs_rows or prepared.is_stale():
-            return None
-        if self.to_pass:
-            self.to_pass -= 1
-            return None
+    def rows_inline(self, core, parameters, version, rows_max):
         cdef bint was_limited = limit_work(True)
         try:
-            found = plan.run_within(self.rows_max, core, parameters, rows, version, _give_up, False, None)
-        except (_TooManyRows, _GiveUp):
-            self.to_pass = self.passed = min(2 * self.passed + 1, <int> MOST_PASSED)
-            return None
+            return self.result_inline(core, parameters, None, version, None, INFINITY, rows_max)
         finally:
             limit_work(was_limited)
-        self.passed = 0
+
+    cdef object result_inline(self, core, parameters, rows, version, consume, double most_cost, rows_max):
+        """Each time that a run gives up, twice as many of the next are not tried."""
+        cdef PlanRun plan = self._plan
+        if self._deciding and (variant := self._variant(parameters, False)) is not self:
+            if variant is None:
+                raise _WouldBlock
+            return (<PreparedRun?> variant).result_inline(core, parameters, rows, version, consume, most_cost, rows_max)
+        if plan is None or plan.cost > most_cost or (plan.needs_rows and rows is None) or (
+                self.is_stale() and not self._is_extended()):
+            raise _WouldBlock
+        if self.inline_to_pass:
+            self.inline_to_pass -= 1
+            raise _WouldBlock
+        try:
+            found = plan.run_within(rows_max, core, parameters, rows, version, _give_up, False, consume)
+        except (_TooManyRows, _GiveUp):
+            self.inline_to_pass = self.inline_passed = min(2 * self.inline_passed + 1, <int> MOST_PASSED)
+            raise _WouldBlock from None
+        self.inline_passed = 0
         return found

@@ -1,37 +1,21 @@
-"""The work that each run of a fast statement repeats (core/query/fast/statements.py), without Python's interpreter."""
+"""Runs a prepared statement (core/query/fast/statements.py) that needs no Transaction, without Python's interpreter."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, TypeVar, final
 
 from phantomdb.core._ext.rows.result_fields import TextRuns
 from phantomdb.core._ext.rows.row_expressions import ParameterTypes, RowExpression
 from phantomdb.core._ext.rows.row_reader import RowReader
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-from phantomdb.core.access.values import SessionValues
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.query.fast.attempts import Attempt
 from phantomdb.core.query.fast.prepared import PreparedQuery
-from phantomdb.core.query.fast.statements import FastStatement
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.query.sessions.state import SessionState
 from phantomdb.core.tables.rows import RowTransaction
-from phantomdb.core.values import Type
 
+_T = TypeVar("_T")
 _Row: TypeAlias = tuple[Any, ...]
-
-def set_admin(role: object) -> None:
-    """Names the role whose statements need not follow changes of rights."""
-
-def set_classes(
-    result: type[Result],
-    errors: tuple[type[BaseException], ...],
-    attempt: type[Attempt],
-    enter: Callable[[Any], object],
-    leave: Callable[[Any], None],
-) -> None:
-    """Sets the class of results, the errors after which a run gives up, the class of attempts, and the functions that
-    make one the statement's context."""
 
 class RunCounter:
     """Counts the runs of one statement in pg_stat_statements. `is_sampled`: only some of its brief runs are timed."""
@@ -49,94 +33,46 @@ class RunCounter:
     ) -> Result | None:
         """Calls `run`, and counts that as a run without rows unless it returns None."""
 
-class StatementRun(RunCounter):
-    """The fields of a fast statement."""
-
-    catalog: Catalog
-    tag: str
-    fits: ParameterTypes | None
-    is_exact: bool
-    has_own_run: bool  # its class has a run() in Python
-    stored_version: int  # of `catalog`
-    used: frozenset[int]
-    fences: tuple[bytes, ...]
-    version_row: bytes
-    def run(self, session: SessionState, parameters: Sequence[object]) -> Result | None:
-        """The result, or None: nothing has changed, and the statement needs the general path."""
-    def is_for(self, catalog: Catalog) -> bool: ...
-    def counted(self, session: SessionState, parameters: Sequence[object]) -> Result | None:
-        """run() for a client's statement, which pg_stat_statements counts."""
-
-class ControlRun(StatementRun):
-    """Does what its tag says."""
-
-class ReadRun(StatementRun):
-    """Runs `read`."""
-
-    names: tuple[str, ...]
-    types: tuple[Type, ...]
-    read: Callable[[TransactionCore | None, Sequence[object], bytes | None], Any]
-    parameter_count: int
-    def counted_read(
-        self,
-        session: SessionState,
-        read: Callable[..., object],
-        core: TransactionCore | None,
-        parameters: Sequence[object],
-        version: bytes | None,
-    ) -> object:
-        """counted() for a caller that needs no Result, and brings the `read`."""
-
-class QueryRun(StatementRun):
-    """Runs `prepared`. It checks no time limit, and so runs under one only if it `is_brief`."""
-
-    is_brief: bool
-    names: tuple[str, ...]
-    types: tuple[Type, ...]
-    prepared: PreparedQuery
-    def run_in(self, attempt: Attempt, parameters: Sequence[object]) -> Result | None: ...
-
 class Change:
     """The base of the classes in changes.pyx."""
 
     def __call__(
-        self,
-        core: TransactionCore,
-        parameters: Sequence[object],
-        rows: RowTransaction | None = None,
-        attempt: Attempt | None = None,
+        self, core: TransactionCore, parameters: Sequence[object], rows: RowTransaction | None = None
     ) -> int | list[_Row] | None:
         """Returns the number of changed rows, or the rows of RETURNING; None: it gives up."""
 
-class ChangeRun(StatementRun):
-    """Runs `apply`; with `needs_attempt`, inside an Attempt."""
+@final
+class DirectRun(RunCounter):
+    """Runs one of `read`, `query` and `apply` at a snapshot, in a bare TransactionCore, or in the open transaction. It
+    neither waits nor fails: it gives up without an effect, also after one of `errors`. Results are like `empty`."""
 
-    table: int
-    apply: Callable[..., Any]
-    apply_many: Callable[..., Any] | None
-    names: tuple[str, ...] | None
-    types: tuple[Type, ...]
-    takes_numbers: bool
-    needs_attempt: bool
-    def run_in(self, attempt: Attempt, parameters: Sequence[object]) -> Result | None: ...
-    def _run(self, session: SessionState, apply: Callable[..., Any], parameters: object) -> Any:
-        """The result of `apply`, in the open transaction or in one of its own. None: nothing has changed."""
-    def _attempted(
-        self,
-        session: SessionState,
-        apply: Callable[..., object],
-        core: TransactionCore,
-        parameters: Sequence[object],
-        rows: RowTransaction | None = None,
+    used: frozenset[int]  # the relations that it names
+    fences: tuple[bytes, ...]  # the internal keys of their definitions
+    fits: ParameterTypes | None
+    # (transaction, parameters, version row) -> rows, STALE, or None to give up
+    read: Callable[[TransactionCore | None, Sequence[object], bytes | None], object] | None
+    read_inline: Callable[[TransactionCore | None, Sequence[object], bytes | None], object] | None  # of few rows
+    parameter_count: int  # of `read`
+    query: PreparedQuery | None  # of a change: that for its rows, if it needs estimates
+    table: int  # that it changes
+    apply: Callable[..., int | list[_Row] | None] | None  # as a Change
+    apply_many: Callable[..., int | None] | None  # for rows of parameters
+    takes_numbers: bool  # from sequences, which currval() must know
+    def __init__(
+        self, catalog: Catalog, version_row: bytes, empty: Result, errors: tuple[type[BaseException], ...]
+    ) -> None: ...
+    @property
+    def catalog(self) -> Catalog: ...
+    @property
+    def version_row(self) -> bytes: ...
+    def run(self, session: SessionState, parameters: Sequence[object]) -> Result | None:
+        """Returns the result, which it counts, or None if it gives up. Raises OutOfTime after statement_timeout."""
+    def rows_inline(
+        self, session: SessionState, core: TransactionCore | None, parameters: Sequence[object], version: bytes | None
     ) -> object:
-        """Calls `apply` inside an Attempt."""
-
-class GuardedRun(StatementRun):
-    inner: FastStatement
-    session_values: SessionValues | None
-    run_values: Callable[[SessionState, _Row], _Row] | None
-    count: int
-    width: int
+        """Calls `read_inline`, for a caller outside a transaction that needs no Result."""
+    def change(self, session: SessionState, apply: Callable[..., _T | None], argument: object) -> _T | None:
+        """Calls another `apply` in the open transaction or in one of its own, and counts nothing."""
 
 class KeyRead:
     """The row whose key the expressions `key` take from the parameters. With `other` it is joined with the row of that
@@ -166,8 +102,8 @@ class ParameterOrder:
     def __init__(self, keys: tuple[int | str, ...], count: int) -> None: ...
 
 class KnownTexts(TextRuns):
-    """Finds the fast statement of a text in the dictionary `_fast`, and runs it. Its subclass has `_execute_lifted` and
-    `_execute` for other texts."""
+    """Finds the prepared statement of a text in the dictionary `_fast`, and runs it. Its subclass has `_execute_lifted`
+    and `_execute` for other texts."""
 
     session: Session
     configuration: Any

@@ -1,59 +1,37 @@
-"""The work that each run of a fast statement repeats (core/query/fast/statements.py), without Python's interpreter.
+"""Runs a prepared statement (core/query/fast/statements.py) that needs no Transaction, without Python's interpreter.
 
-    RunCounter                   counts its runs for pg_stat_statements
-    KnownTexts                   from a text to its fast statement
-    ParameterOrder               from named or reordered parameters to those of a plan
-    ReadRun, QueryRun, ChangeRun test the session and its transaction, read or change, make the Result
-    ControlRun                   BEGIN, COMMIT and ROLLBACK
-    Change                       what a ChangeRun applies; changes.pyx has the subclasses
-    GuardedRun                   puts the values that policies need before the parameters of another statement
-    KeyRead, ComparedRead        what a ReadRun reads
+    RunCounter               counts its runs for pg_stat_statements
+    DirectRun                tests the session and its transaction, reads or changes, and makes the Result
+    Change                   what a DirectRun applies; changes.pyx has the subclasses
+    KeyRead, ComparedRead    what it may read without operators
+    KnownTexts               from a text to its prepared statement
+    ParameterOrder           from named or reordered parameters to those of a plan
 """
 cimport cython
 from cpython.list cimport PyList_GET_SIZE
 from libc.stdint cimport uint64_t
 
-from functools import partial
-
 from ...storage.platform cimport load_u64
 from ...storage.transactions.transaction cimport TRANSACTION_OPEN, TransactionCore, is_holding, is_pessimistic
 from ...storage.transactions.write_set cimport write_set_mark
+from ...values.giving_up import OutOfTime
 from ..call_checks cimport give_up_at, watch_request
+from ..call_checks import check_call
 from .change_counts cimport ChangeCount, ChangeCounts
 from ..result_fields cimport ResultFields, TextRuns, are_plain, new_result
-from ..row_expressions cimport RowExpression
+from ..row_expressions cimport ParameterTypes, RowExpression
 from ..row_reader cimport RowReader, is_current
 from ..row_reader import STALE as _STALE
-from ...sessions.session_fields cimport AttemptFields, RowsFields, SessionFields, SettingsFields, TransactionFields
-from ...sessions.session_transactions cimport SessionTransactions
+from ...sessions.session_fields cimport RowsFields, SessionFields, SettingsFields
 from ...sessions.statement_statistics cimport monotonic_s
+from ..work_limit cimport is_inline
 from ..writes import LoneChanges
 
-cdef object _stale = _STALE, _admin = None
-cdef type _result = None
-cdef object _attempt = None, _enter = None, _leave = None
-cdef tuple _refusals = ()
+cdef object _stale = _STALE, _check_call = check_call
 
 # Two readings of the clock would be a noticeable part of a brief read, so the next ones are taken to last as long.
 cdef double BRIEF_S = 10e-6
 cdef int UNTIMED_RUNS = 15
-cdef int PASSED_RUNS = 63            # of a change under a timeout that are not tried after one has outlasted it
-
-
-def set_classes(type result not None, tuple errors not None, attempt, enter, leave):
-    global _result, _refusals, _attempt, _enter, _leave
-    if not issubclass(result, ResultFields):
-        raise TypeError(f"{result} is not a class of results")
-    _result, _refusals, _attempt, _enter, _leave = result, errors, attempt, enter, leave
-
-
-def set_admin(role):
-    global _admin
-    _admin = role
-
-
-cdef tuple refusals():
-    return _refusals
 
 
 cdef inline double start_of_run(RunCounter counter) noexcept:
@@ -65,7 +43,7 @@ cdef inline double start_of_run(RunCounter counter) noexcept:
 
 
 cdef inline int add_run(RunCounter counter, SessionFields session, double began_s, long long rows) except -1:
-    if session.backend.statement is not None:
+    if session.backend.statement is not None or session.call_stack.depth:
         return 0
     if began_s:
         counter.duration_s = monotonic_s() - began_s
@@ -75,6 +53,11 @@ cdef inline int add_run(RunCounter counter, SessionFields session, double began_
 
 cdef class RunCounter:
     """Counts the runs of one statement in pg_stat_statements."""
+
+    cdef public str language, text
+    cdef public bint is_sampled
+    cdef double duration_s           # of the last run that was timed
+    cdef int untimed                 # runs until the next
 
     def __init__(self, str language not None, str text not None, *, bint is_sampled):
         self.language, self.text, self.is_sampled = language, text, is_sampled
@@ -92,34 +75,195 @@ cdef class RunCounter:
         return result
 
 
-cdef class StatementRun(RunCounter):
-    """The fields of a fast statement."""
+cdef class Change:
+    """A change that is called as a function, or directly by a DirectRun."""
 
-    def run(self, SessionFields session not None, parameters):
-        return self.perform(session, parameters)
+    def __call__(self, TransactionCore core not None, parameters, RowsFields rows=None):
+        return self.apply(core, parameters, rows)
 
-    cdef object perform(self, SessionFields session, parameters):
+    cdef object apply(self, TransactionCore core, parameters, RowsFields rows):
         raise NotImplementedError
 
-    def counted(self, SessionFields session not None, parameters):
-        return self.run_counted(session, parameters)
 
-    cdef object run_counted(self, SessionFields session, parameters):
-        cdef unsigned long long count = session.backend.count
+@cython.final
+cdef class DirectRun(RunCounter):
+    """The stub says what the fields mean."""
+
+    cdef readonly object catalog
+    cdef readonly bytes version_row
+    cdef public frozenset used
+    cdef public tuple fences
+    cdef public ParameterTypes fits
+    cdef public object read, read_inline, query, table, apply, apply_many
+    cdef public Py_ssize_t parameter_count
+    cdef public bint takes_numbers
+    cdef object stored_version
+    cdef ResultFields empty
+    cdef tuple errors
+    cdef list described
+    cdef bint is_plain                         # its results need no conversion for programs
+    cdef unsigned long long fenced_epoch       # of the read set to which it has last added the fences
+    cdef ChangeCount changed_rows              # of the table, for the planner
+
+    def __init__(self, catalog, bytes version_row not None, ResultFields empty not None, tuple errors not None):
+        self.catalog, self.stored_version, self.version_row = catalog, catalog.stored_version, version_row
+        self.empty, self.errors, self.language, self.text = empty, errors, "sql", ""
+        self.used, self.fences = frozenset(), ()
+
+    def run(self, SessionFields session not None, parameters):
         cdef double began_s = start_of_run(self)
-        if not self.has_own_run:
-            result = self.perform(session, parameters)
-        elif (result := self.run(session, parameters)) is not None and not isinstance(result, ResultFields):
-            raise TypeError(f"{result!r} is not a result")
-        if result is not None and session.backend.count == count:            # else it has counted itself
-            add_run(self, session, began_s, (<ResultFields> result).row_count)
+        cdef ResultFields result
+        if (found := self.in_time(session, self.apply, parameters)) is None:
+            return None
+        if self.described is None:
+            self.described, self.is_plain = [], are_plain(self.empty.types)
+        result = new_result(type(self.empty))
+        result.names, result.types, result.tag, result._part = self.empty.names, self.empty.types, self.empty.tag, ()
+        result.described, result.is_plain = self.described, self.is_plain
+        if type(found) is int:
+            result._rows, result.row_count = None, found
+        else:
+            result._rows, result.row_count = found, len(found)
+        if self.apply is not None:
+            if self.changed_rows is None:
+                self.changed_rows = (<ChangeCounts?> session.engine.statistics.changed).of(self.table)
+            self.changed_rows.rows += <long long> result.row_count
+        add_run(self, session, began_s, result.row_count)
         return result
 
-    cpdef bint is_for(self, catalog) except -1:
-        return catalog is self.catalog or catalog.version == self.catalog.version
+    def rows_inline(self, SessionFields session not None, core, parameters, version):
+        cdef double began_s = start_of_run(self)
+        if len(parameters) != self.parameter_count or session.must_wait_for(self.used):
+            return None
+        rows = rows_of(self.read_inline, core, parameters, version)
+        if type(rows) is list:
+            add_run(self, session, began_s, len(<list> rows))
+        return rows
+
+    def change(self, SessionFields session not None, apply not None, argument):
+        try:
+            return self.in_time(session, apply, argument)
+        except OutOfTime:
+            return None
+
+    cdef object in_time(self, SessionFields session, apply, parameters):
+        """Reads, or with `apply` changes. It gives up if the request is cancelled, or statement_timeout has passed."""
+        cdef double deadline_s = 0, before_s = 0
+        cdef void *watched = watch_request(<void *> session)
+        if session.settings.statement_timeout_s is not None and not session.call_stack.depth:
+            deadline_s = monotonic_s() + <double> session.settings.statement_timeout_s
+            before_s = give_up_at(deadline_s)
+        try:
+            found = self.found(session, parameters) if apply is None else self.applied(session, apply, parameters)
+        finally:
+            if deadline_s:
+                give_up_at(before_s)
+            watch_request(watched)
+        if self.takes_numbers:
+            session.sequence_values.update(session._tables.sequences.noted())
+        if found is None and deadline_s and monotonic_s() > deadline_s:
+            raise OutOfTime
+        return found
+
+    cdef object found(self, SessionFields session, parameters):
+        cdef RowsFields rows = session.transaction_state.rows
+        if self.query is not None:
+            if (parameters := self.fits.values(parameters)) is None:
+                return None
+        elif len(parameters) != self.parameter_count:
+            return None
+        try:
+            if rows is None:
+                if session.must_wait_for(self.used):
+                    return None
+                found = self.rows_at(None, None, parameters, self.version_row)
+            else:
+                if not may_run_in(self, session, rows, None):
+                    return None
+                found = self.rows_at(rows.core, rows, parameters, None)
+                fence(self, rows, False)
+                if is_holding(rows.core) and not rows.transaction.validate_and_lock():
+                    return None
+        except self.errors:
+            return None
+        if found is None or found is _stale:
+            return None
+        if self.query is not None and rows is not None and not session.call_stack.is_enclosed:
+            rows.awaits_snapshot = False                     # also if it has read no table
+            session.transaction_state.has_queried = True
+        return found
+
+    cdef inline object rows_at(self, TransactionCore core, RowsFields rows, parameters, bytes version):
+        if self.query is not None:
+            return self.query.rows(core, parameters, rows, version, _check_call)
+        return rows_of(self.read_inline if is_inline() else self.read, core, parameters, version)
+
+    cdef object applied(self, SessionFields session, apply, parameters):
+        cdef SettingsFields settings = session.settings
+        cdef RowsFields rows = session.transaction_state.rows
+        cdef object role = settings.values.get("session_replication_role") if settings.values else None
+        if not session.identity.may_write or (role is not None and role == "replica"):
+            return None
+        if rows is not None:
+            return self.applied_within(session, rows, apply, parameters)
+        if session._temporary.at_commit or settings.are_read_only():
+            return None
+        holder, commits = session.advisory_holder, session.commits
+        if holder.term is not None:
+            holder.require_locks()
+        if session.must_wait_for(self.used):
+            return None
+        if commits is not None:
+            commits.begin()
+        changes = session.lone_changes
+        if changes is None:
+            changes = session.lone_changes = LoneChanges(session.engine.store.engine, session.engine.transaction_bytes)
+        return changes.run(settings.default_isolation == "serializable", self.version_row, self.fences, apply,
+                           parameters, self.errors, commits)
+
+    cdef object applied_within(self, SessionFields session, RowsFields rows, apply, parameters):
+        """Applies the change in the open transaction."""
+        cdef object changed = None
+        cdef TransactionCore core = rows.core
+        cdef uint64_t mark
+        if core.state != TRANSACTION_OPEN or session.transaction_state.is_read_only:
+            return None
+        if not may_run_in(self, session, rows, self.table):
+            return None
+        core.require_open()
+        mark, had_read = write_set_mark(core.writes), core.has_read
+        try:
+            fence(self, rows, True)
+            if isinstance(apply, Change):
+                changed = (<Change> apply).apply(core, parameters, rows)
+            else:
+                changed = apply(core, parameters, rows)
+            if changed is not None and is_pessimistic(core) and (holder := core.validate_and_lock()):
+                changed = None
+                if holder > 0:
+                    rows.transaction.holder.note_obstacle(holder)
+                if is_holding(core):
+                    rows.transaction.validate_and_lock()  # drops the record of its reads, since it runs again
+        except self.errors:
+            changed = None
+            if rows.keeps_snapshot:
+                core.has_read = had_read     # in the session it is still the first statement, which may run again
+        except BaseException:                # validate_and_lock() may have to ask other nodes
+            changed = None
+            raise
+        finally:
+            if changed is None and core.state == TRANSACTION_OPEN:
+                core.rollback_to(mark)
+        return changed
 
 
-cdef inline bint may_run_in(StatementRun statement, SessionFields session, RowsFields rows, object written) except -1:
+cdef inline object rows_of(read, TransactionCore core, parameters, bytes version):
+    if type(read) is KeyRead:
+        return (<KeyRead> read).rows(core, parameters, version)
+    return read(core, parameters, version)
+
+
+cdef inline bint may_run_in(DirectRun statement, SessionFields session, RowsFields rows, object written) except -1:
     """Begins a statement in the open transaction, and locks its tables. False: the transaction has failed, is passing a
     lock or sees another catalog, or a lock is not to be had at once."""
     if session.transaction_state.is_failed or not rows.locks_at_once(statement.used, written):
@@ -129,12 +273,12 @@ cdef inline bint may_run_in(StatementRun statement, SessionFields session, RowsF
     if (rows.awaits_snapshot or is_pessimistic(rows.core)) and not session.call_stack.is_enclosed:
         if not renews(statement, session, rows):
             session.transaction_state.renew(rows)
-    if session.identity.role is not _admin and not session.call_stack.depth and may_lack_rights(statement, rows):
+    if not (session.transaction_state.is_admins or session.call_stack.depth) and may_lack_rights(statement, rows):
         session.transaction_state.follow_rights(rows)
-    return rows.catalog is statement.catalog or statement.is_for(rows.catalog)
+    return rows.catalog is statement.catalog or rows.catalog.version == statement.catalog.version
 
 
-cdef bint may_lack_rights(StatementRun statement, RowsFields rows) except -1:
+cdef bint may_lack_rights(DirectRun statement, RowsFields rows) except -1:
     """Whether the snapshot stays, and the store may have a newer catalog than the statement."""
     cdef TransactionCore core = rows.core
     cdef uint64_t visible_ts
@@ -145,7 +289,7 @@ cdef bint may_lack_rights(StatementRun statement, RowsFields rows) except -1:
     return visible_ts > core.snapshot_ts and not is_current(core.engine, visible_ts, statement.version_row)
 
 
-cdef bint renews(StatementRun statement, SessionFields session, RowsFields rows) except -1:
+cdef bint renews(DirectRun statement, SessionFields session, RowsFields rows) except -1:
     """TransactionState.renew() while the store has the catalog of the statement. False: that has more to do."""
     cdef TransactionCore core = rows.core
     cdef object version = session.transaction_state.stored_version
@@ -171,7 +315,7 @@ cdef bint renews(StatementRun statement, SessionFields session, RowsFields rows)
     return has_catalog_of(statement, rows)
 
 
-cdef inline bint has_catalog_of(StatementRun statement, RowsFields rows) except -1:
+cdef inline bint has_catalog_of(DirectRun statement, RowsFields rows) except -1:
     """Whether the store has the statement's catalog at the snapshot. It is asked once for each snapshot."""
     if rows.checked_ts != rows.core.snapshot_ts or rows.checked_version is not statement.stored_version:
         if not is_current(rows.core.engine, rows.core.snapshot_ts, statement.version_row):
@@ -180,300 +324,13 @@ cdef inline bint has_catalog_of(StatementRun statement, RowsFields rows) except 
     return True
 
 
-cdef inline int fence(StatementRun statement, RowsFields rows, bint writes) except -1:
+cdef inline int fence(DirectRun statement, RowsFields rows, bint writes) except -1:
     """Reads the statement's fences, unless it has added them to this very read set."""
     if statement.fenced_epoch != rows.core.reads_epoch:
         rows.fence_at(statement.used, statement.fences, writes)
         if not is_pessimistic(rows.core):
             statement.fenced_epoch = rows.core.reads_epoch
     return 0
-
-
-cdef ResultFields result_of(StatementRun statement, names, types, rows, count):
-    cdef ResultFields result = new_result(_result)
-    if statement.described is None:
-        statement.described, statement.is_plain = [], are_plain(types)
-    result.names, result.types, result._rows, result._part = names, types, rows, ()
-    result.tag, result.row_count, result.described = statement.tag, count, statement.described
-    result.is_plain = statement.is_plain
-    return result
-
-
-cdef class ControlRun(StatementRun):
-    """Does what its tag says."""
-
-    cdef object perform(self, SessionFields session, parameters):
-        cdef SessionTransactions transactions = <SessionTransactions?> session
-        cdef bint begins = self.tag == "BEGIN"
-        cdef TransactionFields state = session.transaction_state
-        if parameters or state.is_failed or session.call_stack.depth or (state.rows is None) != begins:
-            return None
-        if begins:
-            transactions.begin_at(None, None, False)
-        elif self.tag == "COMMIT":
-            transactions.commit_open()
-        else:
-            transactions.roll_back_open()
-        return result_of(self, (), (), None, -1)
-
-
-cdef inline object rows_of(read, TransactionCore core, parameters, bytes version):
-    if type(read) is KeyRead:
-        return (<KeyRead> read).rows(core, parameters, version)
-    return read(core, parameters, version)
-
-
-@cython.auto_pickle(True)            # for copy.copy()
-cdef class ReadRun(StatementRun):
-    """Runs `read`, which takes `parameter_count` parameters."""
-
-    cdef public object names, types, read
-    cdef public Py_ssize_t parameter_count
-
-    def counted_read(self, SessionFields session not None, read not None, core, parameters, version):
-        cdef double began_s = start_of_run(self)
-        if len(parameters) != self.parameter_count or session.must_wait_for(self.used):
-            return None
-        rows = rows_of(read, core, parameters, version)
-        if type(rows) is list:
-            add_run(self, session, began_s, len(<list> rows))
-        return rows
-
-    cdef object perform(self, SessionFields session, parameters):
-        cdef RowsFields rows = session.transaction_state.rows
-        if len(parameters) != self.parameter_count:
-            return None
-        try:
-            if rows is None:
-                if session.must_wait_for(self.used):
-                    return None
-                found = rows_of(self.read, None, parameters, self.version_row)
-            else:
-                if not may_run_in(self, session, rows, None):
-                    return None
-                found = rows_of(self.read, rows.core, parameters, None)
-                fence(self, rows, False)
-                if is_holding(rows.core) and not rows.transaction.validate_and_lock():
-                    return None
-        except _refusals:
-            return None
-        if found is None or found is _stale:
-            return None
-        return result_of(self, self.names, self.types, found, len(found))
-
-
-cdef class QueryRun(StatementRun):
-    """Runs `prepared`. It checks no time limit, and so runs under one only if it `is_brief`."""
-
-    cdef public object names, types, prepared
-    cdef public bint is_brief
-
-    cdef object perform(self, SessionFields session, parameters):
-        cdef RowsFields rows = session.transaction_state.rows
-        values = self.fits.values(parameters)
-        if values is None or session.transaction_state.is_failed:
-            return None
-        if session.settings.statement_timeout_s is not None and not self.is_brief:
-            return None
-        if session.must_wait_for(self.used) if rows is None else not may_run_in(self, session, rows, None):
-            return None
-        cdef void *watched = watch_request(<void *> session)
-        try:
-            if rows is None:
-                found = self.prepared.rows(None, values, None, self.version_row)
-            else:
-                found = self.prepared.rows(rows.core, values, rows)
-                fence(self, rows, False)
-                if is_holding(rows.core) and not rows.transaction.validate_and_lock():
-                    return None
-        except _refusals:
-            return None
-        finally:
-            watch_request(watched)
-        if found is None or found is _stale:
-            return None
-        if rows is not None and not session.call_stack.is_enclosed:
-            rows.awaits_snapshot = False                     # also if it has read no table
-            session.transaction_state.has_queried = True
-        return result_of(self, self.names, self.types, found, len(found))
-
-    def run_in(self, AttemptFields attempt not None, parameters):
-        attempt.use(self.used, self.fences)
-        if (values := self.fits.values(parameters)) is None:
-            return None
-        if attempt.is_of_call:
-            found = self.prepared.rows(attempt.core, values, attempt.open_rows, None, attempt.check)
-        else:
-            found = self.prepared.rows(attempt.core, values)
-        return None if found is None else result_of(self, self.names, self.types, found, len(found))
-
-
-cdef class Change:
-    """A change that is called as a function, or directly by a ChangeRun."""
-
-    def __call__(self, TransactionCore core not None, parameters, RowsFields rows=None, attempt=None):
-        return self.apply(core, parameters, rows, attempt)
-
-    cdef object apply(self, TransactionCore core, parameters, RowsFields rows, attempt):
-        raise NotImplementedError
-
-
-cdef class ChangeRun(StatementRun):
-    """Runs `apply`; with `needs_attempt`, inside an Attempt."""
-
-    cdef public object table, apply, apply_many, names, types
-    cdef public bint takes_numbers, needs_attempt
-    cdef ChangeCount changed_rows    # of the table, for the planner
-    cdef int to_pass
-
-    cdef object perform(self, SessionFields session, parameters):
-        changed = self.applied(session, self.apply, parameters)
-        if self.takes_numbers:
-            session.sequence_values.update(session._tables.sequences.noted())
-        if changed is None:
-            return None
-        return self.noted(session, changed)
-
-    def run_in(self, AttemptFields attempt not None, parameters):
-        attempt.use(self.used, self.fences, self.table)
-        changed = self.apply(attempt.core, parameters, attempt.open_rows, attempt)
-        return None if changed is None else self.noted(attempt.caller, changed)
-
-    cdef ResultFields noted(self, SessionFields session, changed):
-        """Counts the changed rows, and makes their result."""
-        count = changed if self.names is None else len(changed)
-        if self.changed_rows is None:
-            self.changed_rows = (<ChangeCounts?> session.engine.statistics.changed).of(self.table)
-        self.changed_rows.rows += <long long> count
-        if self.names is None:
-            return result_of(self, (), (), None, count)
-        return result_of(self, self.names, self.types, changed, count)
-
-    def _run(self, SessionFields session not None, apply, parameters):
-        return self.applied(session, apply, parameters)
-
-    cdef object applied(self, SessionFields session, apply, parameters):
-        cdef void *watched = watch_request(<void *> session)
-        try:
-            return self.applied_in_time(session, apply, parameters)
-        finally:
-            watch_request(watched)
-
-    cdef object applied_in_time(self, SessionFields session, apply, parameters):
-        """Gives up if its functions outlast statement_timeout, which only the general path can report."""
-        cdef double deadline_s, before_s
-        if session.settings.statement_timeout_s is None:
-            return self.applied_anywhere(session, apply, parameters)
-        if self.to_pass:
-            self.to_pass -= 1
-            return None
-        deadline_s = monotonic_s() + <double> session.settings.statement_timeout_s
-        before_s = give_up_at(deadline_s)
-        try:
-            changed = self.applied_anywhere(session, apply, parameters)
-        finally:
-            give_up_at(before_s)
-        if changed is None and monotonic_s() > deadline_s:
-            self.to_pass = PASSED_RUNS
-        return changed
-
-    cdef object applied_anywhere(self, SessionFields session, apply, parameters):
-        cdef SettingsFields settings = session.settings
-        cdef RowsFields rows = session.transaction_state.rows
-        cdef object role = settings.values.get("session_replication_role") if settings.values else None
-        if not session.identity.may_write or (role is not None and role == "replica"):
-            return None
-        if rows is not None:
-            return self.applied_within(session, rows, apply, parameters)
-        if session._temporary.at_commit or settings.are_read_only():
-            return None
-        holder, commits = session.advisory_holder, session.commits
-        if holder.term is not None:
-            holder.require_locks()
-        if session.must_wait_for(self.used):
-            return None
-        if commits is not None:
-            commits.begin()
-        changes = session.lone_changes
-        if changes is None:
-            changes = session.lone_changes = LoneChanges(session.engine.store.engine, session.engine.transaction_bytes)
-        if self.needs_attempt:
-            apply = partial(self._attempted, session, apply)
-        return changes.run(settings.default_isolation == "serializable", self.version_row, self.fences, apply,
-                           parameters, _refusals, commits)
-
-    cdef object applied_within(self, SessionFields session, RowsFields rows, apply, parameters):
-        """Applies the change in the open transaction."""
-        cdef object changed = None
-        cdef TransactionCore core = rows.core
-        cdef uint64_t mark
-        if core.state != TRANSACTION_OPEN or session.transaction_state.is_read_only:
-            return None
-        if not may_run_in(self, session, rows, self.table):
-            return None
-        core.require_open()
-        mark, had_read = write_set_mark(core.writes), core.has_read
-        try:
-            fence(self, rows, True)
-            if self.needs_attempt:
-                changed = self._attempted(session, apply, core, parameters, rows)
-            elif isinstance(apply, Change):
-                changed = (<Change> apply).apply(core, parameters, rows, None)
-            else:
-                changed = apply(core, parameters, rows)
-            if changed is not None and is_pessimistic(core) and (holder := core.validate_and_lock()):
-                changed = None
-                if holder > 0:
-                    rows.transaction.holder.note_obstacle(holder)
-                if is_holding(core):
-                    rows.transaction.validate_and_lock()  # drops the record of its reads, since it runs again
-        except _refusals:
-            changed = None
-            if rows.keeps_snapshot:
-                core.has_read = had_read     # on the general path it is still the first statement, which may run again
-        except BaseException:                # validate_and_lock() may have to ask other nodes
-            changed = None
-            raise
-        finally:
-            if changed is None and core.state == TRANSACTION_OPEN:
-                core.rollback_to(mark)
-        return changed
-
-    def _attempted(self, SessionFields session not None, apply, core, parameters, rows=None):
-        if session.configuration is not None and session.configuration.chance is not None:
-            return None                                      # after setseed() a second run would draw other numbers
-        attempt = _attempt(session, self.catalog, core, rows)
-        token = _enter(attempt)
-        try:
-            if isinstance(apply, Change):
-                return (<Change> apply).apply(core, parameters, rows, attempt)
-            return apply(core, parameters, rows, attempt)
-        finally:
-            _leave(token)
-
-
-cdef class GuardedRun(StatementRun):
-    """Runs `inner`, which has `width` parameters, with computed values before the `count` given ones."""
-
-    cdef public object inner, session_values, run_values
-    cdef public Py_ssize_t count, width
-
-    cdef object perform(self, SessionFields session, parameters):
-        cdef tuple given, values
-        if len(parameters) != self.count:
-            return None
-        try:
-            if self.fits is not None and (parameters := self.fits.values(parameters)) is None:
-                return None
-            given = tuple(parameters)
-            if self.session_values is not None:
-                values = session.identity.policy_values.get(self.session_values)
-                given = (self.session_values.of(session) if values is None else values) + given
-            if self.run_values is not None:
-                given = self.run_values(session, given)
-        except _refusals:
-            return None
-        return self.inner.run(session, given if len(given) == self.width else given[:self.width])
 
 
 # -------------------------------------------------------------------- reads
@@ -567,7 +424,7 @@ cdef class ParameterOrder:
 
 
 cdef class KnownTexts(TextRuns):
-    """Finds the fast statement of a text, and runs it."""
+    """Finds the prepared statement of a text, and runs it."""
 
     cdef public SessionFields session
     cdef public object configuration, notices, _plans, _scope, _fast, _orders
@@ -600,9 +457,9 @@ cdef class KnownTexts(TextRuns):
 
     @cython.final
     cdef inline object run_known(self, SessionFields session, key, parameters):
-        """The result of the fast statement for a text or a ParameterOrder; None: there is none, or it has given up."""
-        cdef StatementRun fast = (<dict> self._fast).get(key)
-        if fast is not None and (result := fast.run_counted(session, parameters)) is not None:
+        """The result of the prepared statement for a text or a ParameterOrder; None: there is none that fits."""
+        prepared = (<dict> self._fast).get(key)
+        if prepared is not None and (result := prepared.run(session, parameters)) is not None:
             return result
-        fast = (<dict> self._fast).get(tuple([key] + [type(value) for value in parameters]))
-        return None if fast is None else fast.run_counted(session, parameters)
+        prepared = (<dict> self._fast).get(tuple([key] + [type(value) for value in parameters]))
+        return None if prepared is None else prepared.run(session, parameters)

@@ -14,12 +14,6 @@ def lock_ranges(core: TransactionCore, number: int, ranges: list[tuple[bytes, by
 def holds_key(core: TransactionCore, key: bytes) -> bool:
     """Whether it holds the key in any mode, by a lock or by the intent of a write."""
 
-def could_lock(core: TransactionCore, key: bytes, row_mode: int) -> bool:
-    """Whether lock_key() would get the lock now."""
-
-def has_written(core: TransactionCore, key: bytes) -> bool:
-    """Whether it has put or deleted the key."""
-
 def locks_reads(core: TransactionCore) -> bool:
     """Whether its intents stand for all that it has read."""
 

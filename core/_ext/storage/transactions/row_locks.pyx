@@ -9,15 +9,15 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.string cimport memcpy
 
 from .intents cimport (FOR_KEY_SHARE, FOR_NO_KEY_UPDATE, FOR_SHARE, FOR_UPDATE, Intents, intents_cover,
-                       intents_holder_for, intents_lock, intents_modes, intents_new)
-from ..cursors.cursor cimport VersionRef, compare_keys
+                       intents_lock, intents_modes, intents_new)
+from ..cursors.cursor cimport compare_keys
 from ..engine cimport Engine, Validation
 from ..hashing cimport key_hash
 from ..platform cimport load_u64, mutex_lock, mutex_trylock, mutex_unlock
 from .read_set cimport ReadKey, ReadRange, ReadSet, read_set_begin_range, read_set_find, read_set_range
 from ..status cimport CONFLICT, NO_OFFSET, error_detail, raise_status
 from .transaction cimport TransactionCore, is_holding, is_pessimistic
-from .write_set cimport write_set_count, write_set_get, write_set_mark
+from .write_set cimport write_set_count, write_set_mark
 
 cdef size_t EARLY_READS_MAX = 256                           # more are validated only once, by the commit
 cdef dict BITS = {1: FOR_KEY_SHARE, 2: FOR_SHARE, 7: FOR_NO_KEY_UPDATE, 8: FOR_UPDATE}      # by RowMode
@@ -114,25 +114,6 @@ def lock_ranges(TransactionCore core not None, uint64_t number, list ranges not 
 def holds_key(TransactionCore core not None, bytes key not None):
     return core.intents != NULL and intents_modes(core.intents, key, len(key),
                                                   key_hash(<const char *> key, len(key))) != 0
-
-
-def could_lock(TransactionCore core not None, bytes key not None, int row_mode):
-    cdef uint32_t mode = bit_of(row_mode)
-    cdef Engine engine = core.engine
-    core.require_open()
-    if not mutex_trylock(&engine.commit_mutex):
-        engine.lock_commits()
-    try:
-        return intents_holder_for(engine.intents, core.intents, key, len(key), mode) == 0
-    finally:
-        mutex_unlock(&engine.commit_mutex)
-
-
-def has_written(TransactionCore core not None, bytes key not None):
-    cdef VersionRef version
-    core.require_open()
-    cdef int status = write_set_get(core.writes, key, len(key), key_hash(<const char *> key, len(key)), &version)
-    return raise_status(status) if status < 0 else status == 1
 
 
 def locks_reads(TransactionCore core not None):

@@ -14,7 +14,6 @@ from phantomdb.core.catalog.objects import Function, Support, Transition
 from phantomdb.core.catalog.signatures import current_type
 from phantomdb.core.errors.statements import NullValueNotAllowed
 from phantomdb.core.plans.evaluate import Evaluator, compile_expression
-from phantomdb.core.query.fast.attempts import Attempt, NeedsSession
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import TEXT, Type, Value
 from phantomdb.core.values.casts import caster
@@ -102,13 +101,9 @@ class _Folds(Bounded[Hashable, _Fold]):
         super().__init__(CACHED_FOLDS)
 
 
-def fold(
-    sql: BaseSqlSession, function: Function, arguments: Sequence[Any], attempt: Attempt | None
-) -> tuple[_State | None, object]:
+def fold(sql: BaseSqlSession, function: Function, arguments: Sequence[Any]) -> tuple[_State | None, object]:
     """Does one action of the class _Fold of core/functions/routines.py. Returns the new state, and what the action
     gives. Raises the errors of the aggregate's functions."""
-    if attempt is not None:
-        raise NeedsSession
     state, rows, action, is_moving = arguments
     own = _fold_of(sql, function, is_moving)
     state = state or own.start()

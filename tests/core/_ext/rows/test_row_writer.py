@@ -65,7 +65,7 @@ def inserter(house: House, table: int) -> Callable[[Any, list[Any]], Any]:
         change = RowInsert(
             rules.inserting(tuple(range(len(rules.table.columns)))), rows.sequences, conflict=OnConflict(None)
         )
-    return lambda core, source: change.attempt(core, None, source, (), True, None)
+    return lambda core, source: change.attempt(core, None, source, (), True)
 
 
 def version_of(house: House) -> bytes:

@@ -12,7 +12,6 @@ import phantomdb
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.fast import statements as fast_statements
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.query.fast import fill, opened, runs_of
 
@@ -35,7 +34,7 @@ def warmed(db: phantomdb.Database, *statements: tuple[str, Any]) -> list[SqlSess
         fill(sessions[0])
     for text, parameters in statements:
         bound = sessions[0].bind(sessions[0]._plans.statements(text)[0], parameters)
-        assert bound.fast is not None
+        assert bound.prepared is not None
         for sql in sessions:
             sql.execute("SELECT 1")
             sql._learn((text, *map(type, parameters)), bound, parameters)
@@ -138,8 +137,7 @@ def test_a_statement_by_itself_is_run_again(db: phantomdb.Database, monkeypatch:
     fill(sql)
     text = "UPDATE item SET price = ? WHERE id = ?"
     sql.execute(text, (1.0, 1))
-    fast = sql._fast[text]
-    assert isinstance(fast, fast_statements.FastChange)
+    fast = sql._fast[text].direct
     apply, calls = fast.apply, []
 
     def interrupted(core: Any, parameters: Any) -> Any:

@@ -17,7 +17,6 @@ import pytest
 import phantomdb
 from phantomdb.core._ext.values.record import RecordCodec
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.query.fast.attempts import Attempt, NeedsSession, QueryAttempt
 from phantomdb.core.support.shortcuts import SWITCH
 from phantomdb.core.values import Kind
 from phantomdb.frontends.document.calls import fast as fast_documents
@@ -140,7 +139,7 @@ class Prepared:
     ("text", "field"),
     [
         ("SELECT name FROM item WHERE id = ?", "read"),
-        ("SELECT max(name) FROM item WHERE id = ?", "prepared"),
+        ("SELECT max(name) FROM item WHERE id = ?", "query"),
         ("UPDATE item SET grp = 5 WHERE id = ?", "apply"),
         ("UPDATE item SET seen = now() WHERE id = ?", "apply"),
     ],
@@ -151,10 +150,10 @@ def test_a_fault_of_a_fast_statement_is_raised(db: phantomdb.Database, text: str
     if is_inside:
         sql.execute("BEGIN")
     for fault in FAULTS:
-        setattr(sql.cached(text, [1]), field, Prepared(fault) if field == "prepared" else failing(fault))
+        setattr(sql.cached(text, [1]).direct, field, Prepared(fault) if field == "query" else failing(fault))
         with pytest.raises(fault, match="planted"):
             sql.execute(text, [1])
-    setattr(sql.cached(text, [1]), field, Prepared(PhantomError) if field == "prepared" else failing(PhantomError))
+    setattr(sql.cached(text, [1]).direct, field, Prepared(PhantomError) if field == "query" else failing(PhantomError))
     assert sql.execute(text, [1]).row_count == 1
 
 
@@ -179,20 +178,6 @@ def test_a_fault_in_lifting_a_graphql_document_is_raised(
     monkeypatch.setattr(Template, "fixed", failing(fault))
     with pytest.raises(fault, match="planted"):
         db.graphql("{ ware(where: {id: {eq: 2}}) { id } }")
-
-
-def test_an_attempt_gives_up_only_for_names_that_exist(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
-    session = db.session()
-    session.interpreter()
-    attempt: Any = QueryAttempt(session, session.catalog)
-    for name in ("sequences", "notices", "transaction", "binder"):  # of a context, a session, its rows, SQL
-        with pytest.raises(NeedsSession):
-            getattr(attempt, name)
-    with pytest.raises(AttributeError):
-        _ = attempt.notises
-    monkeypatch.setattr(Attempt, "user", property(lambda self: self.caller.usr))
-    with pytest.raises(AttributeError):
-        _ = attempt.user
 
 
 def test_a_refusal_of_a_codec_is_a_type_error_to_clients() -> None:

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
@@ -23,14 +24,11 @@ from phantomdb.core.errors.statements import (
     UniqueViolation,
 )
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.fast.changes import SessionChange
-from phantomdb.core.query.fast.queries import FastQuery
-from phantomdb.core.query.fast.statements import FastChange
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.frontends.sql.plan_cache import BoundStatement, PlanCache
-from tests.support.query.fast import fill, opened, runs_of
+from tests.support.query.fast import direct_of, fill, opened, runs_of
 
 
 @pytest.fixture
@@ -42,13 +40,8 @@ def db() -> Iterator[phantomdb.Database]:
 class UsualWay(SqlSession):
     """Never takes a fast statement."""
 
-    def _learn(self, key: Any, bound: BoundStatement, parameters: Any) -> None:
-        pass
-
-    def bind(self, *given: Any) -> BoundStatement:
-        bound = super().bind(*given)
-        self.session.executor.prepared.first(bound.statement)
-        return bound
+    def _bind(self, *given: Any) -> BoundStatement:
+        return replace(super()._bind(*given), prepared=None)
 
 
 @pytest.fixture
@@ -172,8 +165,8 @@ def test_a_fast_statement_gives_the_result_of_the_general_path(
 @pytest.mark.parametrize("text", NOT_FAST)
 def test_other_statements_take_the_general_path(db: phantomdb.Database, text: str) -> None:
     sql = opened(db)
-    made = sql.bind(sql._plans.statements(text)[0], (1,)).fast
-    assert made is None or isinstance(made, FastQuery | FastChange | SessionChange)  # the row executor's
+    direct = direct_of(sql, text, (1,))
+    assert direct is None or direct.read is None  # the row executor's
 
 
 def test_only_functions_with_effects_need_a_session(db: phantomdb.Database) -> None:
@@ -197,9 +190,9 @@ def test_only_functions_with_effects_need_a_session(db: phantomdb.Database) -> N
         "INSERT INTO moment VALUES (?)",
         "DELETE FROM moment WHERE id = ?",
     ):
-        assert isinstance(sql.bind(sql._plans.statements(text)[0], (1,)).fast, FastChange), text
+        assert direct_of(sql, text, (1,)) is not None, text
     text = "INSERT INTO parent VALUES (?, pg_try_advisory_lock(1)::integer)"
-    assert isinstance(sql.bind(sql._plans.statements(text)[0], (1,)).fast, SessionChange)
+    assert direct_of(sql, text, (1,)) is None
 
 
 # -------------------------------------------------------------------- the same as the general path

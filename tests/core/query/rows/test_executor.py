@@ -17,8 +17,7 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.plans import plan
-from phantomdb.core.query.fast import prepared, statements
-from phantomdb.core.query.fast import queries as fast_queries
+from phantomdb.core.query.fast import prepared
 from phantomdb.core.query.planning import statistics
 from phantomdb.core.query.rows import executor
 from phantomdb.core.values import BOOL, BYTES
@@ -313,7 +312,7 @@ def test_a_row_plan_is_cached_and_gives_right_results_in_concurrent_threads(shop
         "SELECT c.name, count(*) FROM customer c JOIN orders o ON o.customer_id = c.id WHERE c.id = ? GROUP BY c.name"
     )
     bound = shop.bind(shop._plans.statements(query)[0], (5,))
-    assert isinstance(bound.fast, fast_queries.FastQuery)
+    assert bound.prepared.direct.query is not None
     for _ in range(3):
         assert shop.execute(query, (5,)).fetchall() == [("Name 5", 5)]
     kept = shop.session.executor.prepared.of(bound.statement, shop.session.catalog)  # type: ignore[arg-type]
@@ -372,7 +371,7 @@ def test_an_update_changes_the_rows_that_its_query_finds(shop: SqlSession) -> No
         )
         for text, given in ((insert, (1,)), (update, (100, 2)), (delete, (3,))):
             bound = sql.bind(sql._plans.statements(text)[0], given)
-            assert isinstance(bound.fast, statements.FastChange)
+            assert bound.prepared.direct.apply is not None
             sql.execute(text, given)  # learned
         assert sql.execute(insert, (4,)).row_count == 10 and sql.execute(update, (100, 5)).row_count == 10
         assert sql.execute(delete, (6,)).row_count == 10 and sql.execute(delete, (6,)).row_count == 0

@@ -1,4 +1,4 @@
-"""Fast queries that depend on the time, a setting or a user's function (core/query/fast/queries.py)."""
+"""Repeated queries that depend on the time, a setting or a user's function."""
 
 from __future__ import annotations
 
@@ -13,7 +13,6 @@ import pytest
 import phantomdb
 from phantomdb import dbapi
 from phantomdb.core import context
-from phantomdb.core.query.fast.attempts import QueryAttempt
 from phantomdb.core.query.sessions.session import Session
 
 pytestmark = pytest.mark.variants("sharded")
@@ -33,24 +32,11 @@ def thrice(connection: dbapi.Connection, text: str, *values: object) -> list[Any
     return [connection.execute(text, values).fetchall()[0][0] for _ in range(3)]
 
 
-@pytest.mark.parametrize("text", ["SELECT f(?)", "SELECT count(*) + 2 FROM t WHERE id = ? AND at < now()"])
-def test_queries_of_functions_and_time_need_no_session(
-    connection: dbapi.Connection, monkeypatch: pytest.MonkeyPatch, text: str
-) -> None:
-    connection.execute(FUNCTION.format("IF x > 0 THEN x := x + 1; END IF; RETURN x"))
+def test_a_query_of_the_time_needs_no_session(connection: dbapi.Connection, monkeypatch: pytest.MonkeyPatch) -> None:
+    text = "SELECT count(*) + 2 FROM t WHERE id = ? AND at < now()"
     thrice(connection, text, 1)
     monkeypatch.delattr(Session, "run")
     assert thrice(connection, text, 1) == [2, 2, 2]
-
-
-def test_a_function_that_needs_the_session_is_seldom_tried_without(
-    connection: dbapi.Connection, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    connection.execute(FUNCTION.format("RAISE NOTICE 'called'; RETURN x"))
-    tries, call = list[object](), QueryAttempt.call
-    monkeypatch.setattr(QueryAttempt, "call", lambda *given: tries.append(given) or call(*given))
-    assert [connection.execute("SELECT f(?)", [n]).fetchall() for n in range(100)] == [[(n,)] for n in range(100)]
-    assert len(tries) < 20
 
 
 def test_a_replaced_function_is_called(connection: dbapi.Connection) -> None:

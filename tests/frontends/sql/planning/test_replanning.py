@@ -8,7 +8,6 @@ import pytest
 
 import phantomdb
 from phantomdb.core.query.fast.prepared import PreparedQuery
-from phantomdb.core.query.fast.queries import FastQuery
 from phantomdb.core.query.planning import statistics
 from phantomdb.frontends.sql.frontend import SqlSession
 
@@ -28,8 +27,8 @@ def sql() -> Iterator[SqlSession]:
 def prepared(sql: SqlSession, text: str, parameters: tuple[int, ...]) -> PreparedQuery:
     sql.execute(text, parameters)
     fast = sql.cached(text, parameters)
-    assert isinstance(fast, FastQuery)
-    return fast.prepared
+    assert fast and fast.direct and fast.direct.query
+    return fast.direct.query
 
 
 def test_a_query_leaves_the_vector_executor_when_its_table_has_shrunk(sql: SqlSession) -> None:

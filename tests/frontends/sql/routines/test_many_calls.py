@@ -1,4 +1,4 @@
-"""A statement makes its later calls of a function without the session, and they do just what the first ones do."""
+"""The later calls that a statement makes of a function do just what the first one does."""
 
 from __future__ import annotations
 
@@ -8,8 +8,7 @@ from typing import Any
 import pytest
 
 import phantomdb
-from phantomdb.core.query.sessions.routines import SessionRoutines
-from phantomdb.frontends.sql.frontend import SqlSession
+from phantomdb.core.query.sessions.identity import Identity
 from tests.support.spies import calls_of
 
 TABLES = """
@@ -48,20 +47,15 @@ def values(session: Any, query: str = EACH) -> list[Any]:
 @pytest.mark.parametrize("language", BODIES)
 @pytest.mark.parametrize("options", ["STABLE", "VOLATILE", "STABLE SECURITY DEFINER SET search_path = public"])
 @pytest.mark.parametrize("begin", ["", "BEGIN ISOLATION LEVEL READ COMMITTED", "BEGIN ISOLATION LEVEL SERIALIZABLE"])
-def test_only_the_first_calls_need_the_session(
+def test_the_rights_and_settings_of_a_function_are_worked_out_once(
     db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, language: str, options: str, begin: str
 ) -> None:
-    def counted(routines: SessionRoutines, *arguments: Any) -> Any:
-        calls.append(arguments)
-        return run(routines, *arguments)
-
-    calls, run = list[Any](), SessionRoutines.run
-    monkeypatch.setattr(SessionRoutines, "run", counted)
     create(db, BODIES[language].format(f"{OWNER} || current_setting('app.mark')"), options, language)
     with db.session() as session:
         session.sql(f"SET app.mark = '!'; SET statement_timeout = '1h'; {begin}")
+        changes = calls_of(monkeypatch, Identity, "changed_for_call")
         assert values(session) == ["bob!", "ann!"] * 6
-    assert len(calls) == 2
+    assert len(changes) == (2 if "DEFINER" in options else 0)
 
 
 @pytest.mark.slow
@@ -152,12 +146,36 @@ def test_what_a_late_call_has_read_is_validated(db: phantomdb.Database) -> None:
             session.sql("COMMIT")
 
 
-def test_the_interpreter_of_a_plug_in_need_not_offer_attempts(
-    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.delattr(SqlSession, "attempted_calls")
-    create(db, f"BEGIN RETURN {OWNER}; END")
-    assert values(db) == ["bob", "ann"] * 6
+@pytest.mark.parametrize("end", ["COMMIT", "ROLLBACK"])
+def test_a_late_call_that_changes_a_setting_leaves_none_of_its_own(db: phantomdb.Database, end: str) -> None:
+    body = "BEGIN IF $1 = 9 THEN PERFORM set_config('app.n', 'nine', true); END IF; RETURN current_user; END"
+    with db.session(role="bob") as bob, db.session(role="ann") as ann:
+        create(bob, body, "SECURITY DEFINER SET app.also = bob")
+        for _ in range(2):
+            ann.sql("BEGIN")
+            assert values(ann) == ["bob"] * 12
+            assert values(ann, "SELECT current_setting('app.n') || count(*) FROM note") == ["nine6"]
+            ann.sql(end)
+            assert values(ann, "SELECT current_user || count(*) FROM note") == ["ann6"]
+
+
+def test_a_call_leaves_what_the_program_has_set_since_the_last_statement(db: phantomdb.Database) -> None:
+    create(db, "BEGIN RETURN $1; END", "SECURITY DEFINER")
+    with db.session() as session:
+        for seconds in (100, 200):
+            session.settings.statement_timeout_s = seconds
+            values(session)
+            assert session.settings.statement_timeout_s == seconds
+
+
+def test_a_roles_function_cannot_take_another_role_after_calling_a_definer(db: phantomdb.Database) -> None:
+    create(db, "BEGIN RETURN $1; END", "SECURITY DEFINER")
+    with db.session(role="bob") as bob, db.session() as admin:
+        body = "BEGIN PERFORM f($1); RESET ROLE; RETURN current_user; END"
+        bob.sql(f"CREATE FUNCTION g(integer) RETURNS text LANGUAGE plpgsql AS $${body}$$")
+        admin.sql("SET ROLE bob")
+        with pytest.raises(phantomdb.PhantomError, match="cannot set parameter"):
+            values(admin, "SELECT f(i) || g(i) FROM n")
 
 
 CAUGHT = "DECLARE v text; BEGIN {}; RETURN v; EXCEPTION WHEN {} THEN RETURN SQLSTATE; END"
@@ -165,24 +183,20 @@ CAUGHT = "DECLARE v text; BEGIN {}; RETURN v; EXCEPTION WHEN {} THEN RETURN SQLS
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("statement", "sqlstate", "calls_in_session"),
+    ("statement", "sqlstate"),
     [
-        ("v := 1 / ($1 % 2)", "22012", 2),
-        ("SELECT 1 / ($1 % 2) INTO v", "22012", 2),
-        ("SELECT CASE WHEN $1 % 2 = 0 THEN current_setting('app.unset') ELSE '1' END INTO v", "42704", 2),
-        ("v := 1; IF $1 % 2 = 0 THEN RAISE 'even'; END IF", "P0001", 2),
-        ("SELECT 1 INTO STRICT v FROM n WHERE i = $1 % 2", "P0002", 2),
-        ("SELECT 1 / (i % 2) INTO v FROM n WHERE i = $1", "22012", None),
-        ("v := 1; IF $1 % 2 = 0 THEN RAISE SQLSTATE '55000'; END IF", "55000", None),
+        ("v := 1 / ($1 % 2)", "22012"),
+        ("SELECT 1 / ($1 % 2) INTO v", "22012"),
+        ("SELECT CASE WHEN $1 % 2 = 0 THEN current_setting('app.unset') ELSE '1' END INTO v", "42704"),
+        ("v := 1; IF $1 % 2 = 0 THEN RAISE 'even'; END IF", "P0001"),
+        ("SELECT 1 INTO STRICT v FROM n WHERE i = $1 % 2", "P0002"),
+        ("SELECT 1 / (i % 2) INTO v FROM n WHERE i = $1", "22012"),
+        ("v := 1; IF $1 % 2 = 0 THEN RAISE SQLSTATE '55000'; END IF", "55000"),
     ],
 )
-def test_a_late_call_catches_errors_of_values_without_the_session(
-    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, statement: str, sqlstate: str, calls_in_session: int | None
-) -> None:
-    calls = calls_of(monkeypatch, SessionRoutines, "run")
+def test_a_late_call_catches_errors(db: phantomdb.Database, statement: str, sqlstate: str) -> None:
     create(db, CAUGHT.format(statement, "OTHERS"))
     assert values(db) == ["1", sqlstate] * 6
-    assert len(calls) == calls_in_session if calls_in_session else len(calls) > 6
 
 
 def test_a_late_call_passes_on_what_it_does_not_catch(db: phantomdb.Database) -> None:
