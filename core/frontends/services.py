@@ -29,12 +29,14 @@ GROUP = "phantomdb.services"
 
 
 class Interpreter(Protocol):
-    """Runs the bodies of users' functions in one session."""
+    """Runs the bodies of users' functions in one session. `attempt` is of earlier releases, and always None."""
 
-    def call(self, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None) -> Any:
+    def call(
+        self, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None, attempt: None = None
+    ) -> Any:
         """The function's value; with `columns`, the list of its rows."""
 
-    def fire(self, table: Table, trigger: Trigger, operation: str, new: Any, old: Any) -> Any:
+    def fire(self, table: Table, trigger: Trigger, operation: str, new: Any, old: Any, attempt: None = None) -> Any:
         """The row that the trigger's function returns."""
 
 

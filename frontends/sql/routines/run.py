@@ -346,7 +346,13 @@ def _with_rights(function: Function, author: str, session: Session) -> AbstractC
 def call_procedure(sql: BaseSqlSession, procedure: Function, arguments: Sequence[object]) -> Sequence[object]:
     """Runs a procedure as a statement; returns the values of its outputs."""
     columns = [type_ for _, type_ in procedure.columns]
-    (outputs,) = sql.session.run_routine(lambda: sql.session.interpreter().call(procedure, arguments, columns))
+
+    def work() -> list[Row]:
+        entry = sql.session.engine.shared(Programs).of(procedure, sql.session.transaction_state.current()[1].catalog)
+        rows: list[Row] = entry.call(sql, arguments, columns)
+        return rows
+
+    (outputs,) = sql.session.run_routine(work)
     return outputs if columns else ()
 
 
@@ -461,7 +467,9 @@ class Interpreter:
         self._sql: BaseSqlSession = session.frontend("sql")
         self._programs, self._triggers = session.engine.shared(Programs), session.engine.shared(Triggers)
 
-    def call(self, function: Function, arguments: Sequence[object], columns: Sequence[Type] | None) -> Any:
+    def call(
+        self, function: Function, arguments: Sequence[object], columns: Sequence[Type] | None, attempt: None = None
+    ) -> Any:
         """Returns the value of a function; with `columns`, its rows."""
         sql = self._sql
         if function.aggregate is not None:
@@ -472,7 +480,9 @@ class Interpreter:
         assert rows is not None
         return self._programs.of(function, rows.catalog).call(sql, arguments, columns)
 
-    def fire(self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None) -> Row | None:
+    def fire(
+        self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None, attempt: None = None
+    ) -> Row | None:
         """Returns the row that the trigger's function returns, or None for NULL."""
         rows = self._sql.session.transaction_state.rows
         assert rows is not None

@@ -21,7 +21,6 @@ from phantomdb.core.errors.statements import (
     UniqueViolation,
 )
 from phantomdb.core.filesystems import MemoryFileSystem
-from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.tables.agreement import check_tables
 from phantomdb.core.values import Interval
 from phantomdb.frontends.sql.frontend import SqlSession
@@ -217,28 +216,28 @@ def test_estimates_count_the_rows_of_their_own_transaction(sql: SqlSession) -> N
     sql.execute("ROLLBACK")
 
 
-TRIGGER_BODIES = {
-    "NEW.at := now(); NEW.who := current_user": True,
-    "INSERT INTO log (note) VALUES (NEW.n || TG_OP)": True,
-    "IF NEW.n > OLD.n THEN UPDATE total SET n = n + NEW.n - OLD.n WHERE id = 1; END IF": True,
-    "SELECT n INTO v FROM total WHERE id = 1; NEW.who := v": True,
-    "NEW.who := (SELECT count(*) FROM log)": True,
-    "INSERT INTO chain VALUES (NEW.n)": True,
-    "NEW.who := pg_trigger_depth()": True,
-    "INSERT INTO log (note) VALUES (coalesce(v, NEW.n) + 1::bigint)": True,
-    "RAISE NOTICE 'n %', NEW.n": False,
-    "NEW.who := nextval('s')": False,
-    "FOR i IN 1..2 LOOP INSERT INTO log (note) VALUES (i); END LOOP": False,
-    "NEW.who := set_config('my.count', current_setting('my.count') || 'x', false)": False,
-    "BEGIN INSERT INTO total VALUES (1, 0); EXCEPTION WHEN unique_violation THEN NEW.who := 'taken'; END": False,
-}
+TRIGGER_BODIES = [
+    "NEW.at := now(); NEW.who := current_user",
+    "INSERT INTO log (note) VALUES (NEW.n || TG_OP)",
+    "IF NEW.n > OLD.n THEN UPDATE total SET n = n + NEW.n - OLD.n WHERE id = 1; END IF",
+    "SELECT n INTO v FROM total WHERE id = 1; NEW.who := v",
+    "NEW.who := (SELECT count(*) FROM log)",
+    "INSERT INTO chain VALUES (NEW.n)",
+    "NEW.who := pg_trigger_depth()",
+    "INSERT INTO log (note) VALUES (coalesce(v, NEW.n) + 1::bigint)",
+    "RAISE NOTICE 'n %', NEW.n",
+    "NEW.who := nextval('s')",
+    "FOR i IN 1..2 LOOP INSERT INTO log (note) VALUES (i); END LOOP",
+    "NEW.who := set_config('my.count', current_setting('my.count') || 'x', false)",
+    "BEGIN INSERT INTO total VALUES (1, 0); EXCEPTION WHEN unique_violation THEN NEW.who := 'taken'; END",
+]
 
 
 @pytest.mark.slow
 @pytest.mark.heavy
 @pytest.mark.parametrize("is_inside", [False, True])
 @pytest.mark.parametrize("body", TRIGGER_BODIES)
-def test_fast_and_general_triggers_act_alike(body: str, is_inside: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_prepared_and_general_triggers_act_alike(body: str, is_inside: bool) -> None:
     outcomes = []
     for executor in ("auto", "row"):  # the latter takes no fast statement
         with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:
@@ -257,11 +256,7 @@ def test_fast_and_general_triggers_act_alike(body: str, is_inside: bool, monkeyp
                 SET phantomdb.executor = '{executor}'""")
             text, seen = "UPDATE t SET n = n + ? WHERE id = 1 RETURNING n, who, at = now()", []
             sql.execute("BEGIN" if is_inside else "SELECT 1")
-            for _ in range(4):
-                seen.append((rows(sql, text, 1), list(sql.notices)))
-            with monkeypatch.context() as patch:
-                if executor == "auto" and TRIGGER_BODIES[body]:
-                    patch.delattr(Session, "run")
+            for _ in range(5):
                 seen.append((rows(sql, text, 1), list(sql.notices)))
             sql.execute("COMMIT")
             with pytest.raises(CheckViolation):
