@@ -46,11 +46,10 @@ STATEMENT = {
     "core._ext": "plans rows sessions text values",
     "core._ext.plans": "gathering walks",
     "core._ext.rows": """
-        call_checks common_rows counters result_fields row_collectors row_expressions row_operators row_reader runs
-        undecoded work_limit writes""",
+        call_checks common_rows counters result_fields row_collectors row_expressions row_operators row_reader
+        rows_fields runs undecoded work_limit writes""",
     "core._ext.rows.runs": "change_counts plans statements",
-    "core._ext.sessions": """
-        backend_runs session_fields session_runs session_transactions statement_fields statement_statistics""",
+    "core._ext.sessions": "backend_runs statement_statistics",
     "core._ext.text": "deep_calls parse_trees sql_text",
     "core._ext.values": "document field_path giving_up json_order key_tuple key_values objects record scalars",
     "core.activity": "backends history",
@@ -70,7 +69,8 @@ STATEMENT = {
     ),
     "core.query.rows": "ahead common constants executor gates parts",
     "core.query.sessions": """
-        call_stack definitions earlier_view identity routines services session settings state transaction_state""",
+        call_stack definitions earlier_view identity routines runner services session settings state
+        transaction_state""",
     "core.storage.locks": "advisory",
     "core.support": "bounded budgets cancellation encodings interruptible long_calls nesting old_members pattern",
     "core.tables": "collections layout_cache rows subscription temporary",

@@ -185,8 +185,8 @@ class GuardedRows(RowTransaction):
     catalog_space, routines, now, fence_at, skips_last_statement = map(
         _forwarded, ("catalog_space", "routines", "now", "fence_at", "skips_last_statement")
     )
-    begin_locking_tables, use_tables, use_for_writing, write_to, fence_all = map(
-        _forwarded, ("begin_locking_tables", "use_tables", "use_for_writing", "write_to", "fence_all")
+    begin_locking_tables, share_locks, use_tables, use_for_writing, write_to, fence_all = map(
+        _forwarded, ("begin_locking_tables", "share_locks", "use_tables", "use_for_writing", "write_to", "fence_all")
     )
 
     def __setattr__(self, name: str, value: object) -> None:

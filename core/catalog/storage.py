@@ -26,9 +26,9 @@ from collections.abc import Callable, Container, Iterator, Mapping
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Protocol
 
+from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core._ext.sessions.session_fields import CatalogsFields, NewestCatalog
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.catalog.catalog import IMPLIED, Catalog, changed_keys, joined_version
@@ -297,7 +297,15 @@ def _version_of(row: bytes | None) -> int:
 # -------------------------------------------------------------------- in memory
 
 
-class CatalogCache(CatalogsFields):
+class _Newest(Struct, frozen=True):
+    """A version row and its catalog, which is valid from `since_ts` on, as long as the row does not change."""
+
+    row: bytes | None
+    catalog: Catalog
+    since_ts: int
+
+
+class CatalogCache:
     """The catalogs that transactions use. All threads may share the cache."""
 
     def __init__(self, store: LocalStore, new_id: Callable[[], int]) -> None:
@@ -306,11 +314,15 @@ class CatalogCache(CatalogsFields):
         self._decoded: dict[bytes, object] = {}
         self._mutex = threading.Lock()  # guards the fields below
         self._recent: Bounded[int, Catalog] = Bounded(RECENT_COUNT)  # by version
-        self._newest = NewestCatalog(None, Catalog(new_id=new_id), 0)
+        self._newest = _Newest(None, Catalog(new_id=new_id), 0)
 
-    def _other_than_newest(self, transaction: KeyTransaction) -> Catalog:
+    def at(self, transaction: KeyTransaction) -> Catalog:
+        """The catalog as the transaction sees it: as of its snapshot, with its own changes."""
         if transaction._changes_catalog:
             return self._with_own_changes(transaction)
+        newest = self._newest
+        if newest.since_ts <= transaction.core.snapshot_timestamp and self._keys.get(VERSION_KEY) == newest.row:
+            return newest.catalog
         try:
             return self.as_of(transaction.snapshot_timestamp)
         except SnapshotTooOld:
@@ -362,7 +374,7 @@ class CatalogCache(CatalogsFields):
             if row == self._newest.row:
                 timestamp = min(timestamp, self._newest.since_ts)
             if row == now:
-                self._newest = NewestCatalog(row, catalog, timestamp)
+                self._newest = _Newest(row, catalog, timestamp)
         return catalog
 
     def local(self) -> Catalog:

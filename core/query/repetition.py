@@ -7,15 +7,15 @@ does not lose its turn. When the statement ends, it holds what its last attempt 
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Protocol, Self
 
 from phantomdb.core._ext.rows.work_limit import require_thread
-from phantomdb.core._ext.sessions.statement_fields import RepetitionFields
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.call_stack import CallStack
     from phantomdb.core.query.sessions.transaction_state import Cursor
     from phantomdb.core.storage.locks.holder import HeldLock
+    from phantomdb.core.storage.transactions import KeyTransaction
 
 
 class StaleRows(Exception):
@@ -30,11 +30,39 @@ class Repeating(Protocol):
     cursors: dict[str, Cursor]
 
 
-class Repetition(RepetitionFields):
+class Repetition:
     """A context for all attempts of one statement. `transaction`: the one that they share; None: each has its own,
     whose end releases its rows."""
 
-    __slots__ = ()
+    def __init__(self, session: Repeating, transaction: KeyTransaction | None) -> None:
+        self._session, self._transaction, self._outer = session, transaction, session.repetition
+        self.depth = None if transaction is None else session.call_stack.depth  # of those that may raise StaleRows
+        self.count = 0  # of the dropped attempts
+        self.is_stale = False  # this attempt has gone on with a row that may have changed
+        self.has_new_locks = False  # this attempt has locked a row that no earlier one had
+        # As the statement has found them; routines may open, move and close some.
+        self._cursors = [(name, one, one.position) for name, one in session.cursors.items()] if session.cursors else []
+        self._locks: list[HeldLock] = []
+        self._dropped_locks: dict[HeldLock, None] = {}
+        self._taken: list[Callable[[], object]] = []  # each gives back one hold of an advisory lock
+        self._dropped: list[Callable[[], object]] = []
+        self._released: list[Hashable] = []
+        self._released_before: list[Hashable] = []
+
+    def __enter__(self) -> Self:
+        self._session.repetition = self
+        return self
+
+    def __exit__(self, kind: object, error: object, traceback: object) -> None:
+        """Releases the locks that only dropped attempts have taken."""
+        self._session.repetition = self._outer
+        if self._outer is not None:
+            self._outer._taken += self._taken
+            self._outer._released += self._released
+        for give_back in self._dropped:
+            give_back()
+        if self._dropped_locks and self._transaction is not None and self._transaction.is_open:
+            self._transaction.holder.unlock(self._dropped_locks)
 
     def drop(self) -> None:
         """Drops an attempt: the cursors return to where they were, and its locks are kept until the statement ends.

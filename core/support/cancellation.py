@@ -14,7 +14,6 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 
-from phantomdb.core._ext.sessions.statement_fields import CancellationFields
 from phantomdb.core.errors import unless_exiting
 from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
 from phantomdb.core.support.budgets import is_spent, refusal
@@ -28,11 +27,36 @@ def has_deadline() -> bool:
     return isinstance(running, Cancellation) and running.deadline is not None
 
 
-class Cancellation(CancellationFields):
+class Cancellation:
     """The cancellation of one statement. `timeout_s` counts from now; None: no limit. `within`: an outer cancellation,
     which applies until left() is called."""
 
-    __slots__ = ("_is_caught",)  # unset at first: a session makes the object without __init__()
+    __slots__ = ("_callbacks", "_inner", "_is_caught", "_within", "deadline", "is_cancelled")
+
+    def __init__(self, timeout_s: float | None = None, within: Cancellation | None = None) -> None:
+        self._callbacks: list[Callable[[], None]] = []
+        self._inner: list[Cancellation] = []  # those that are within this one
+        self._within, self._is_caught, self.is_cancelled = within, False, False
+        self.deadline = None if timeout_s is None else time.monotonic() + timeout_s
+        if within is not None:
+            if within.deadline is not None:
+                self.deadline = min(within.deadline, self.deadline or within.deadline)
+            within._inner.append(self)  # first: cancel() looks there last, so it is not missed
+            if within.is_cancelled:
+                self.is_cancelled = True
+
+    def left(self) -> None:
+        """Detaches it from the outer cancellation, when the statement has ended."""
+        if self._within is not None:
+            self._within._inner.remove(self)
+
+    def check(self) -> None:
+        """Raises StatementCancelled or StatementTimeout if the statement must stop, and MemoryBudgetExceeded if the
+        calling thread's budget is spent."""
+        if (self.is_cancelled or self.deadline is not None) and (reason := self.reason()) is not None:
+            raise reason
+        if is_spent():
+            raise refusal()
 
     def note_caught(self) -> None:
         """Records that a routine handles the cancellation."""
@@ -40,7 +64,7 @@ class Cancellation(CancellationFields):
 
     def check_unless_caught(self) -> None:
         """check() for work that such a handler may still do."""
-        if not hasattr(self, "_is_caught"):
+        if not self._is_caught:
             self.check()
 
     def cancel(self) -> None:
@@ -67,12 +91,6 @@ class Cancellation(CancellationFields):
         """From any thread: the statement ends with StatementTimeout."""
         self.deadline = time.monotonic()
         self.cancel()
-
-    def _raise_reason(self) -> None:
-        if (reason := self.reason()) is not None:
-            raise reason
-        if is_spent():
-            raise refusal()
 
     def add(self, callback: Callable[[], None]) -> None:
         """Registers `callback`, which the cancelling thread calls, perhaps more than once. A timeout does not call

@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 from msgspec import Struct
 
 from phantomdb.core import context
+from phantomdb.core._ext.rows.rows_fields import RowsFields
 from phantomdb.core._ext.rows.work_limit import require_thread
-from phantomdb.core._ext.sessions.session_fields import RowsFields, TablesFields
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core._ext.values.giving_up import GiveUp
@@ -128,15 +128,19 @@ class _Catalogs(CatalogCache):
             follow_catalog(self._layouts, transaction.core, before, catalog, self._store.allowed_format())
 
 
-class TableStore(TablesFields):
+class TableStore:
     """The state that all transactions of a database share about its tables. All threads may use it."""
 
     def __init__(self, store: LocalStore, clock: Callable[[], datetime.datetime] = utc_now) -> None:
         self.store = store
-        self.clock, self._rows_class = clock, RowTransaction
+        self.clock = clock  # time with a zone, for the expiry of rows
         self.sequences = SequenceStore(store)
         self.layouts = LayoutCache()
-        self.catalogs = _Catalogs(store, self.sequences.new_id, self.layouts)
+        self.catalogs: CatalogCache = _Catalogs(store, self.sequences.new_id, self.layouts)
+
+    def rows(self, transaction: KeyTransaction) -> RowTransaction:
+        """The rows and the catalog as the transaction sees them."""
+        return RowTransaction(transaction, self.catalogs.at(transaction), self.layouts, self.sequences, self.clock)
 
     def committed_keys(self) -> KeySpace:
         """The keys of rows and index entries outside any transaction, for estimates."""

@@ -13,7 +13,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.sessions.session_fields import TemporaryFields
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import (
@@ -36,18 +35,18 @@ if TYPE_CHECKING:
 Objects = tuple[CatalogObject, ...]
 
 
-class TemporaryObjects(TemporaryFields):
+class TemporaryObjects:
     """The temporary objects of one session in the database `name`. `are_used`: whether there have been any.
     `at_commit`: the effect of ON COMMIT, by table id: whether a table is dropped or only loses its rows."""
 
-    __slots__ = ("_committed", "_name", "_seen")
+    __slots__ = ("_committed", "_name", "_seen", "are_used", "at_commit")
 
     def __init__(self, name: str) -> None:
         self._name = name
         self._committed: Objects = ()
         self._seen: tuple[int, Catalog] | None = None  # version of a stored catalog, and the session's view of it
         self.are_used = False
-        self.at_commit = {}
+        self.at_commit: dict[int, bool] = {}
 
     def schema(self, catalog: Catalog) -> Schema | None:
         """The session's schema; no other schema can have its name."""

@@ -33,8 +33,7 @@ def test_the_reference_has_each_published_name() -> None:
 def test_frontends_import_only_the_listed_extensions() -> None:
     """Cython and stubs count, too."""
     extensions = ("rows", "search", "text", "values", "wire", "storage.transactions.transaction")
-    fields = ("sessions.session_fields", "sessions.statement_fields")  # those of a Session, as Cython declares them
-    allowed = tuple(f"phantomdb.core._ext.{name}" for name in (*extensions, *fields))
+    allowed = tuple(f"phantomdb.core._ext.{name}" for name in extensions)
     found = {
         (path.name, module)
         for path in sources("frontends")

@@ -5,6 +5,10 @@ from typing import Any, final
 
 from phantomdb.core._ext.rows.row_expressions import RowExpression
 from phantomdb.core.context import StatementContext
+from phantomdb.core.query.sessions.state import SessionState
+
+def note_functions(session: SessionState) -> None:
+    """Updates the session's scope after a change of the Python functions. Any thread may call this."""
 
 @final
 class Invoker:

@@ -11,10 +11,12 @@ from cpython.sequence cimport PySequence_Fast_ITEMS
 from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE
 
 from .row_expressions cimport RowExpression
+from .rows_fields cimport RowsFields
 from .work_limit cimport require_thread
-from ..sessions.session_fields cimport CallStackFields, RowsFields, SessionFields, TransactionFields
 
 from functools import partial
+
+from msgspec.structs import replace
 
 cdef extern from "Python.h":
     long long PyLong_AsLongLongAndOverflow(object value, int *overflow) except? -1
@@ -23,6 +25,12 @@ cdef extern from "Python.h":
 cdef enum:
     CHECKED_CALLS = 64               # between two checks for cancellation
     SAME_THREAD_DEPTH = 30           # calls that are nested no deeper never need a helper's stack
+
+
+def note_functions(session):
+    # Compiled, so that Python cannot switch to the session's own thread between reading and setting the scope.
+    functions = session.engine.functions
+    session.scope = replace(session.scope, functions_generation=0 if functions is None else functions.generation)
 
 
 @cython.final
@@ -35,7 +43,8 @@ cdef class Invoker:
     cdef object function, plain, convert, translate, check
     cdef tuple takes_null, converters
     cdef bint has_converters
-    cdef SessionFields session       # None: the statement runs in another thread, or without a session
+    cdef object session              # None: the statement runs in another thread, or without a session
+    cdef object state, call_stack    # the session's
     cdef RowsFields rows
     cdef readonly unsigned long long count
 
@@ -47,6 +56,7 @@ cdef class Invoker:
         require_thread()             # the program's code may take any time
         if context.caller is not None and context.thread == <unsigned long> PyThread_get_thread_ident():
             self.session, self.rows = context.caller
+            self.state, self.call_stack = self.session.transaction_state, self.session.call_stack
 
     def __call__(self, *arguments):
         return self.invoke(PySequence_Fast_ITEMS(arguments), PyTuple_GET_SIZE(arguments))
@@ -74,8 +84,8 @@ cdef class Invoker:
         for i in range(count):
             if <object> arguments[i] is None and not <object> PyTuple_GET_ITEM(self.takes_null, i):
                 return None
-        if self.session is not None and self.session.call_stack.depth:
-            self.session.call_stack.require_depth()
+        if self.session is not None and self.call_stack.depth:
+            self.call_stack.require_depth()
         try:
             if self.session is None:
                 result = PyObject_Vectorcall(self.function, arguments, count, NULL)
@@ -95,21 +105,19 @@ cdef class Invoker:
     cdef object nested(self, PyObject **arguments, Py_ssize_t count):
         """Session.nested() for a call that may only read: statements that the function runs in the calling session
         are part of the running statement."""
-        cdef TransactionFields state = self.session.transaction_state
-        cdef CallStackFields call_stack = self.session.call_stack
-        cdef object transaction = state.transaction
-        cdef RowsFields rows = state.rows
-        cdef bint is_owned = state.is_owned, is_read_only = state.is_read_only, is_enclosed = call_stack.is_enclosed
+        state, call_stack = self.state, self.call_stack
+        transaction, rows, depth = state.transaction, state.rows, call_stack.depth
+        is_owned, is_read_only, is_enclosed = state.is_owned, state.is_read_only, call_stack.is_enclosed
         state.transaction, state.rows = self.rows.transaction, self.rows
         state.is_owned, state.is_read_only, call_stack.is_enclosed = False, True, True
-        call_stack.depth += 1
+        call_stack.depth = depth + 1
         try:
-            if call_stack.depth > SAME_THREAD_DEPTH:
+            if depth >= SAME_THREAD_DEPTH:
                 values = [<object> arguments[i] for i in range(count)]
                 return self.session._with_free_stack(partial(self.function, *values))
             return PyObject_Vectorcall(self.function, arguments, count, NULL)
         finally:
-            call_stack.depth -= 1
+            call_stack.depth = depth
             state.transaction, state.rows = transaction, rows
             state.is_owned, state.is_read_only, call_stack.is_enclosed = is_owned, is_read_only, is_enclosed
 

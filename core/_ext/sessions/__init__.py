@@ -1,1 +1,1 @@
-"""The state of a session that each statement reads, and what the session does around a statement."""
+"""What each statement adds to the statistics of its session."""

@@ -119,7 +119,7 @@ cdef bint _is_installed = False
 cdef tuple _LOCKING = (
     "logging", "threading", "importlib", "phantomdb.core.catalog.sequences", "phantomdb.core.query.copies.reading",
     "phantomdb.core.storage.background", "phantomdb.core.storage.locks", "phantomdb.core.support.interruptible",
-    "phantomdb.core.support.long_calls", "phantomdb.server.watched_files",
+    "phantomdb.core.support.long_calls", "phantomdb.core.query.sessions.runner", "phantomdb.server.watched_files",
 )
 
 

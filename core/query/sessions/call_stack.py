@@ -6,7 +6,6 @@ from collections.abc import Hashable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.sessions.session_fields import CallStackFields
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import StatementTooComplex
 
@@ -17,25 +16,31 @@ if TYPE_CHECKING:
 MAX_DEPTH = 1024  # of calls and triggers inside each other
 
 
-class CallStack(CallStackFields):
+class CallStack:
     """The routines that are running, one inside another. Its `depth` is 0 while there is none."""
 
     __slots__ = (
         "_locks",
+        "depth",
         "earlier_view",
         "ending_depth",
         "has_committed",
         "is_behind_lock",
         "is_call_read_only",
+        "is_enclosed",
         "isolation",
         "read_relations",
         "statement_start",
         "transition",
+        "trigger_depth",
         "volatile_steps",
         "writing_depth",
     )
 
     def __init__(self) -> None:
+        self.depth = 0
+        self.trigger_depth = 0  # how many of the running routines are triggers
+        self.is_enclosed = False  # the snapshot of a running statement must not move
         self.volatile_steps = 0  # see context.Routines
         self.is_call_read_only = False  # the transaction is read-only just for the time of a function
         self.writing_depth = 0  # how many of the running routines may change rows

@@ -7,7 +7,6 @@ from contextlib import nullcontext, suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.sessions.session_runs import SessionRuns
 from phantomdb.core.catalog.objects import Owned, Table, View
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.errors import PhantomError
@@ -19,7 +18,7 @@ from phantomdb.core.tables.temporary import mark
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.work import BuildIndex, Change
+    from phantomdb.core.catalog.work import Change
     from phantomdb.core.tables.rows import RowTransaction
 
 
@@ -50,237 +49,246 @@ def _require_calls(catalog: Catalog, table: Table) -> None:
     require_calls_of_writes(catalog, table)
 
 
-class DefiningSession(SessionState, SessionRuns):
-    """The part of Session (session.py) that definitions use."""
+def define(
+    session: SessionState, rows: RowTransaction, apply: Callable[[Catalog], Change], *, least: Role = Role.ADMIN
+) -> Change:
+    """Changes the catalog in the transaction of `rows`, and does the resulting work on rows. The reads of that work
+    are validated at every isolation level. Raises InsufficientPrivilege if the session's role is below `least`, the
+    change affects more than its temporary objects, and it is none that the role may make as an owner."""
+    from phantomdb.core.indexes.formats import with_key_formats
 
-    def define(self, rows: RowTransaction, apply: Callable[[Catalog], Change], *, least: Role = Role.ADMIN) -> Change:
-        """Changes the catalog in the transaction of `rows`, and does the resulting work on rows. The reads of that work
-        are validated at every isolation level. Raises InsufficientPrivilege if the session's role is below `least`, the
-        change affects more than its temporary objects, and it is none that the role may make as an owner."""
-        from phantomdb.core.indexes.formats import with_key_formats
+    _ = session.engine.upkeep  # upkeep starts with the first definition
+    rows = rows.unguarded
+    if least is not Role.READER:
+        require_defining(session)
+    change = with_key_formats(rows.catalog, apply(rows.catalog), session.engine.store.allowed_format())
+    change, needed = _with_owners(session, rows.catalog, change, least)
+    if any(isinstance(item, Table) and item.spread_by for item in _changed(rows.catalog, change.catalog)):
+        from phantomdb.core.tables.tenants.marks import with_marks
 
-        _ = self.engine.upkeep  # upkeep starts with the first definition
-        rows = rows.unguarded
-        if least is not Role.READER:
-            self.require_defining()
-        change = with_key_formats(rows.catalog, apply(rows.catalog), self.engine.store.allowed_format())
-        change, needed = self._with_owners(rows.catalog, change, least)
-        if any(isinstance(item, Table) and item.spread_by for item in _changed(rows.catalog, change.catalog)):
-            from phantomdb.core.tables.tenants.marks import with_marks
+        change = with_marks(rows.catalog, change)  # after the check of rights: it may read the tables of others
+    rows.require_no_deferred_triggers(partial(_is_reshaped, rows.catalog, change.catalog))
+    _note_private(session, rows.catalog, change.catalog)
+    database = change.catalog.database(session.name)
+    if database is not None and database.default_grants:
+        from phantomdb.core.access.grants import with_defaults_applied
 
-            change = with_marks(rows.catalog, change)  # after the check of rights: it may read the tables of others
-        rows.require_no_deferred_triggers(partial(_is_reshaped, rows.catalog, change.catalog))
-        self._note_private(rows.catalog, change.catalog)
-        database = change.catalog.database(self.name)
-        if database is not None and database.default_grants:
-            from phantomdb.core.access.grants import with_defaults_applied
+        change = change._replace(catalog=with_defaults_applied(rows.catalog, change.catalog))
+    if change.work:
+        change = _define_with_work(session, rows, change, needed)
+    else:
+        set_catalog(session, rows, change.catalog, needed)
+    if isinstance(session.identity.role, str):
+        session.identity.follow_user_schema(rows.catalog)
+    return change
 
-            change = change._replace(catalog=with_defaults_applied(rows.catalog, change.catalog))
-        if change.work:
-            change = self._define_with_work(rows, change, needed)
-        else:
-            self._set_catalog(rows, change.catalog, needed)
-        if isinstance(self.identity.role, str):
-            self.identity.follow_user_schema(rows.catalog)
-        return change
 
-    def require_defining(self) -> None:
-        """Raises InsufficientPrivilege for the user of an application, who has come with claims, whatever the user's
-        role owns."""
-        if isinstance(self.identity.role, str) and self.backend.is_user:
-            self.identity.require(Role.WRITER, "change definitions")
+def require_defining(session: SessionState) -> None:
+    """Raises InsufficientPrivilege for the user of an application, who has come with claims, whatever the user's
+    role owns."""
+    if isinstance(session.identity.role, str) and session.backend.is_user:
+        session.identity.require(Role.WRITER, "change definitions")
 
-    def _with_owners(self, before: Catalog, change: Change, least: Role) -> tuple[Change, Role | None]:
-        """Returns the change with the owners of its objects, and the least role that may save it. That role is None if
-        the change has passed the check for a role of CREATE ROLE."""
-        identity = self.identity
-        numbers = list(change.catalog.objects.differences(before.objects))
-        if identity.is_restricted:
-            temporary = {item.id for item in self._temporary.inside(change.catalog)}
-            if not temporary.isdisjoint(numbers):
-                identity.require_unrestricted("define temporary objects")
-        creator = (
-            identity.role if isinstance(identity.role, str) and not self._is_writers(before, change, least) else ""
+
+def _with_owners(session: SessionState, before: Catalog, change: Change, least: Role) -> tuple[Change, Role | None]:
+    """Returns the change with the owners of its objects, and the least role that may save it. That role is None if
+    the change has passed the check for a role of CREATE ROLE."""
+    identity = session.identity
+    numbers = list(change.catalog.objects.differences(before.objects))
+    if identity.is_restricted:
+        temporary = {item.id for item in session.temporary.inside(change.catalog)}
+        if not temporary.isdisjoint(numbers):
+            identity.require_unrestricted("define temporary objects")
+    creator = (
+        identity.role if isinstance(identity.role, str) and not _is_writers(session, before, change, least) else ""
+    )
+    if creator or before.has_roles:
+        from phantomdb.core.access.owners import with_owners
+
+        change = change._replace(catalog=with_owners(before, change.catalog, creator))
+    if not creator:
+        if any(_owner(change.catalog, number) not in ("", _owner(before, number)) for number in numbers):
+            identity.require(Role.ADMIN, "give objects to a role")  # not even temporary ones
+        return change, least
+    from phantomdb.core.access.definitions import DefinitionCheck
+
+    rights = identity.limited_rights(before)
+    assert rights is not None
+    may_call_python = partial(_may_call_python, session, before)
+    DefinitionCheck(
+        rights, before, change, session.search_path, may_call_python, session.engine.store.key_names
+    ).require()
+    return change, None
+
+
+def _is_writers(session: SessionState, before: Catalog, change: Change, least: Role) -> bool:
+    """Whether a role of CREATE ROLE needs no ownership for the change: any session tidies up its temporary
+    objects, and a member of writer does what a writer may."""
+    if least is Role.READER:
+        return True
+    rights = session.identity.limited_rights(before)
+    if rights is None or rights.level is not Role.WRITER:
+        return False
+    temporary = {item.id for catalog in (before, change.catalog) for item in session.temporary.inside(catalog)}
+    numbers = set(change.catalog.objects.differences(before.objects))
+    return least is Role.WRITER or (bool(numbers) and numbers <= temporary)
+
+
+def _may_call_python(session: SessionState, catalog: Catalog, call: plan.AnyCall) -> bool:
+    functions = session.engine.functions
+    function = None if functions is None else functions.find(plan.shown_name(call), len(call.arguments))
+    return function is not None and function.allows(session.identity.role, catalog)
+
+
+def lock_for_emptying(
+    session: SessionState, rows: RowTransaction, tables: Sequence[int], *, has_readers: bool = False
+) -> None:
+    """Takes the locks of TRUNCATE. `has_readers`: transactions that only read the tables may go on."""
+    if (
+        rights := session.identity.limited_rights(rows.catalog)
+    ) is not None:  # or anybody could hold up the users of any table
+        for table in map(rows.catalog.table, tables):
+            rights.require_use(table)
+            rights.require("truncate", table)
+    mode = Mode.EXCLUSIVE if has_readers else Mode.ACCESS_EXCLUSIVE
+    _lock_definitions(session, rows, [(("relation", table), mode) for table in tables])
+
+
+def _lock_definitions(session: SessionState, rows: RowTransaction, locks: Sequence[tuple[Target, Mode]]) -> None:
+    from phantomdb.core.query.sessions.table_locks import lock_for_definition
+
+    lock_for_definition(session, rows, locks)
+
+
+def _define_with_work(session: SessionState, rows: RowTransaction, change: Change, least: Role | None) -> Change:
+    from phantomdb.core.catalog.keys import id_range
+    from phantomdb.core.catalog.work import DropRange, EndAtCommit, TransferRows, relations_of
+    from phantomdb.core.tables import work as row_work
+    from phantomdb.core.tables.rows import cover_validated
+
+    session.has_row_work = True
+    # Two that each empty a partition would both hold the whole table's range, and deadlock when they write.
+    emptied = [item.table for item in change.work if isinstance(item, TransferRows)]
+    if emptied and change.catalog is rows.catalog and rows.transaction.holder.locks_tables:
+        _lock_definitions(session, rows, [(("relation", table), Mode.SHARE_ROW_EXCLUSIVE) for table in emptied])
+    if rows.transaction.isolation != "serializable":
+        unguarded = [item for item in change.work if not row_work.is_enforced(rows.catalog, item)]
+        for table in {item.table for item in unguarded if hasattr(item, "table")}:
+            cover_validated(rows.space, *id_range(table))
+    own = {item.id for item in session.temporary.inside(change.catalog)}
+    change, later = row_work.put_off_builds(rows, change, own)
+    set_catalog(session, rows, change.catalog, least)
+    for item in change.work:
+        table = next(filter(None, map(rows.catalog.get, relations_of(item))), None)
+        if isinstance(table, Table) and isinstance(session.identity.role, str) and not isinstance(item, DropRange):
+            _require_calls(rows.catalog, table)
+        with session.identity.as_owner(table) if isinstance(table, Table) else nullcontext():
+            row_work.execute(rows, (item,))
+    after = rows.catalog
+    if after is not change.catalog:
+        rows.catalog = change.catalog  # execute() has set a catalog that is not saved yet
+        set_catalog(session, rows, after)
+    session.transaction_state.pending_builds += later
+    for item in change.work:
+        if isinstance(item, EndAtCommit):
+            session.temporary.at_commit[item.table] = item.is_dropped
+    return change
+
+
+def set_catalog(session: SessionState, rows: RowTransaction, catalog: Catalog, least: Role | None = None) -> None:
+    """Sets the catalog that the transaction sees, and saves it unless the store has it, as after a rollback to a
+    savepoint. Raises InsufficientPrivilege if it must be saved, and the session's role is below `least`."""
+    if catalog.version == rows.catalog.version:
+        return
+    if (unsaved := session.transaction_state.unsaved(rows, catalog)) is not None:
+        from phantomdb.core.catalog.locks import locks_for
+
+        if least is not None:
+            session.identity.require(least, "change definitions")
+        stored = session.engine.tables.catalogs.at(rows.transaction)
+        _lock_definitions(session, rows, locks_for(stored, unsaved, has_groups=session.engine.store.engine.has_rules))
+        session.engine.tables.catalogs.change(rows.transaction, unsaved, session.private_objects)
+        if session.backend.statement is not None:
+            session.backend.statement.changes_definitions = True
+    if session.temporary.are_used or session.temporary.schema(catalog) is not None:
+        before, now = session.temporary.inside(rows.catalog), session.temporary.inside(catalog)
+        mark(rows, before, now, session.engine.store.worker_number)
+        session.temporary.are_used = True
+        session.search_path = session.settings.search_path
+    rows.catalog = catalog
+
+
+def _note_private(session: SessionState, before: Catalog, after: Catalog) -> None:
+    """Notes the objects of a definition that no other session has seen, which are the new and the temporary ones,
+    and the sequences that the definition restarts."""
+    temporary = {item.id for item in session.temporary.inside(before)}
+    for number in after.objects.differences(before.objects):
+        old, new = before.get(number), after.get(number)
+        is_restarted = (
+            isinstance(old, SequenceObject)
+            and isinstance(new, SequenceObject)
+            and old.restart_counter != new.restart_counter
         )
-        if creator or before.has_roles:
-            from phantomdb.core.access.owners import with_owners
+        if old is None or number in temporary or is_restarted:
+            session.private_objects.add(number)
 
-            change = change._replace(catalog=with_owners(before, change.catalog, creator))
-        if not creator:
-            if any(_owner(change.catalog, number) not in ("", _owner(before, number)) for number in numbers):
-                identity.require(Role.ADMIN, "give objects to a role")  # not even temporary ones
-            return change, least
-        from phantomdb.core.access.definitions import DefinitionCheck
 
-        rights = identity.limited_rights(before)
-        assert rights is not None
-        may_call_python = partial(self._may_call_python, before)
-        DefinitionCheck(
-            rights, before, change, self.search_path, may_call_python, self.engine.store.key_names
-        ).require()
-        return change, None
+def forget_private(session: SessionState, last: Catalog) -> None:
+    """Tidies up after a transaction whose last catalog was `last`. It deletes the counters of the private objects
+    that are gone, whether the transaction has committed or not, and merges the counters of RESTART. A failure
+    leaves a few bytes, as a rollback does."""
+    private, session.private_objects = session.private_objects, set()
+    with suppress(PhantomError):
+        if gone := [number for number in private if last.get(number) is None and session.catalog.get(number) is None]:
+            session.engine.tables.sequences.forget(gone)
+        for number in private:
+            if isinstance(last.get(number), SequenceObject) and (sequence := _restarted(session, number)) is not None:
+                session.engine.tables.sequences.merge(sequence)
 
-    def _is_writers(self, before: Catalog, change: Change, least: Role) -> bool:
-        """Whether a role of CREATE ROLE needs no ownership for the change: any session tidies up its temporary
-        objects, and a member of writer does what a writer may."""
-        if least is Role.READER:
-            return True
-        rights = self.identity.limited_rights(before)
-        if rights is None or rights.level is not Role.WRITER:
-            return False
-        temporary = {item.id for catalog in (before, change.catalog) for item in self._temporary.inside(catalog)}
-        numbers = set(change.catalog.objects.differences(before.objects))
-        return least is Role.WRITER or (bool(numbers) and numbers <= temporary)
 
-    def _may_call_python(self, catalog: Catalog, call: plan.AnyCall) -> bool:
-        functions = self.engine.functions
-        function = None if functions is None else functions.find(plan.shown_name(call), len(call.arguments))
-        return function is not None and function.allows(self.identity.role, catalog)
+def _restarted(session: SessionState, number: int) -> SequenceObject | None:
+    sequence = session.catalog.get(number)
+    return sequence if isinstance(sequence, SequenceObject) and sequence.restart_counter else None
 
-    def lock_for_emptying(self, rows: RowTransaction, tables: Sequence[int], *, has_readers: bool = False) -> None:
-        """Takes the locks of TRUNCATE. `has_readers`: transactions that only read the tables may go on."""
-        if (
-            rights := self.identity.limited_rights(rows.catalog)
-        ) is not None:  # or anybody could hold up the users of any table
-            for table in map(rows.catalog.table, tables):
-                rights.require_use(table)
-                rights.require("truncate", table)
-        mode = Mode.EXCLUSIVE if has_readers else Mode.ACCESS_EXCLUSIVE
-        self._lock_definitions(rows, [(("relation", table), mode) for table in tables])
 
-    def _lock_definitions(self, rows: RowTransaction, locks: Sequence[tuple[Target, Mode]]) -> None:
-        from phantomdb.core.query.sessions.table_locks import lock_for_definition
+# ---------------------------------------------------------------- temporary objects
 
-        lock_for_definition(self, rows, locks)
 
-    def _define_with_work(self, rows: RowTransaction, change: Change, least: Role | None) -> Change:
-        from phantomdb.core.catalog.keys import id_range
-        from phantomdb.core.catalog.work import DropRange, EndAtCommit, TransferRows, relations_of
-        from phantomdb.core.tables import work as row_work
-        from phantomdb.core.tables.rows import cover_validated
+def end_temporary(session: SessionState, catalog: Catalog, *, is_committed: bool) -> None:
+    """Keeps or forgets the temporary objects of `catalog`, whose transaction has ended. Names may then resolve
+    differently, and outside a transaction a direct run tests only the stored catalog. So the scope changes."""
+    temporary = session.temporary
+    if temporary.are_used and (temporary.keep(catalog) if is_committed else temporary.differ_in(catalog)):
+        session.note_scope()
 
-        self.has_row_work = True
-        # Two that each empty a partition would both hold the whole table's range, and deadlock when they write.
-        emptied = [item.table for item in change.work if isinstance(item, TransferRows)]
-        if emptied and change.catalog is rows.catalog and rows.transaction.holder.locks_tables:
-            self._lock_definitions(rows, [(("relation", table), Mode.SHARE_ROW_EXCLUSIVE) for table in emptied])
-        if rows.transaction.isolation != "serializable":
-            unguarded = [item for item in change.work if not row_work.is_enforced(rows.catalog, item)]
-            for table in {item.table for item in unguarded if hasattr(item, "table")}:
-                cover_validated(rows.space, *id_range(table))
-        own = {item.id for item in self._temporary.inside(change.catalog)}
-        change, later = row_work.put_off_builds(rows, change, own)
-        self._set_catalog(rows, change.catalog, least)
-        for item in change.work:
-            table = next(filter(None, map(rows.catalog.get, relations_of(item))), None)
-            if isinstance(table, Table) and isinstance(self.identity.role, str) and not isinstance(item, DropRange):
-                _require_calls(rows.catalog, table)
-            with self.identity.as_owner(table) if isinstance(table, Table) else nullcontext():
-                row_work.execute(rows, (item,))
-        after = rows.catalog
-        if after is not change.catalog:
-            rows.catalog = change.catalog  # execute() has set a catalog that is not saved yet
-            self._set_catalog(rows, after)
-        self.transaction_state.pending_builds += later
-        for item in change.work:
-            if isinstance(item, EndAtCommit):
-                self._temporary.at_commit[item.table] = item.is_dropped
-        return change
 
-    def _set_catalog(self, rows: RowTransaction, catalog: Catalog, least: Role | None = None) -> None:
-        """Sets the catalog that the transaction sees, and saves it unless the store has it, as after a rollback to a
-        savepoint. Raises InsufficientPrivilege if it must be saved, and the session's role is below `least`."""
-        if catalog.version == rows.catalog.version:
-            return
-        if (unsaved := self.transaction_state.unsaved(rows, catalog)) is not None:
-            from phantomdb.core.catalog.locks import locks_for
+def drop_temporary(session: SessionState, rows: RowTransaction) -> None:
+    _drop(session, rows, [item.id for item in session.temporary.inside(rows.catalog)[1:]])
 
-            if least is not None:
-                self.identity.require(least, "change definitions")
-            stored = self.engine.tables.catalogs.at(rows.transaction)
-            self._lock_definitions(rows, locks_for(stored, unsaved, has_groups=self.engine.store.engine.has_rules))
-            self.engine.tables.catalogs.change(rows.transaction, unsaved, self._private)
-            if self.backend.statement is not None:
-                self.backend.statement.changes_definitions = True
-        if self._temporary.are_used or self._temporary.schema(catalog) is not None:
-            before, now = self._temporary.inside(rows.catalog), self._temporary.inside(catalog)
-            mark(rows, before, now, self.engine.store.worker_number)
-            self._temporary.are_used = True
-            self.search_path = self.settings.search_path
-        rows.catalog = catalog
 
-    def _note_private(self, before: Catalog, after: Catalog) -> None:
-        """Notes the objects of a definition that no other session has seen, which are the new and the temporary ones,
-        and the sequences that the definition restarts."""
-        temporary = {item.id for item in self._temporary.inside(before)}
-        for number in after.objects.differences(before.objects):
-            old, new = before.get(number), after.get(number)
-            is_restarted = (
-                isinstance(old, SequenceObject)
-                and isinstance(new, SequenceObject)
-                and old.restart_counter != new.restart_counter
+def _drop(session: SessionState, rows: RowTransaction, ids: Sequence[int]) -> None:
+    from phantomdb.core.catalog.kinds.dropping import drop_objects
+
+    if ids:
+        define(session, rows, lambda catalog: drop_objects(catalog, ids, cascade=True), least=Role.READER)
+
+
+def apply_on_commit(session: SessionState, rows: RowTransaction) -> None:
+    """Applies the ON COMMIT clauses of temporary tables."""
+    rows = rows.unguarded
+    for number, is_dropped in list(session.temporary.at_commit.items()):
+        if rows.catalog.get(number) is None:  # dropped, or never committed
+            continue
+        if isinstance(rows.catalog.get(number), View):
+            from phantomdb.core.catalog.partitions.definition import drop, emptied
+
+            define(
+                session,
+                rows,
+                partial(drop, number=number, cascade=True) if is_dropped else partial(emptied, number=number),
+                least=Role.READER,
             )
-            if old is None or number in temporary or is_restarted:
-                self._private.add(number)
-
-    def _forget_private(self, last: Catalog) -> None:
-        """Tidies up after a transaction whose last catalog was `last`. It deletes the counters of the private objects
-        that are gone, whether the transaction has committed or not, and merges the counters of RESTART. A failure
-        leaves a few bytes, as a rollback does."""
-        private, self._private = self._private, set()
-        with suppress(PhantomError):
-            if gone := [number for number in private if last.get(number) is None and self.catalog.get(number) is None]:
-                self.engine.tables.sequences.forget(gone)
-            for number in private:
-                if isinstance(last.get(number), SequenceObject) and (sequence := self._restarted(number)) is not None:
-                    self.engine.tables.sequences.merge(sequence)
-
-    def _restarted(self, number: int) -> SequenceObject | None:
-        sequence = self.catalog.get(number)
-        return sequence if isinstance(sequence, SequenceObject) and sequence.restart_counter else None
-
-    def build(self, builds: Sequence[BuildIndex]) -> None:
-        """Completes indexes whose definition is committed."""
-        for item in builds:
-            self.engine.upkeep.build(item)
-
-    # ---------------------------------------------------------------- temporary objects
-
-    def _keep_temporary(self, catalog: Catalog) -> None:
-        """Keeps the temporary objects of `catalog`, whose transaction has committed."""
-        if self._temporary.are_used and self._temporary.keep(catalog):
-            self.note_scope()  # names may resolve differently now
-
-    def _undo_temporary(self, catalog: Catalog) -> None:
-        """Called when the transaction that saw `catalog` is rolled back. Outside a transaction, a fast statement tests
-        only the stored catalog, so those that were made for the undone objects must go with their scope."""
-        if self._temporary.differ_in(catalog):
-            self.note_scope()
-
-    def _drop_temporary(self, rows: RowTransaction) -> None:
-        self._drop(rows, [item.id for item in self._temporary.inside(rows.catalog)[1:]])
-
-    def _drop(self, rows: RowTransaction, ids: Sequence[int]) -> None:
-        from phantomdb.core.catalog.kinds.dropping import drop_objects
-
-        if ids:
-            self.define(rows, lambda catalog: drop_objects(catalog, ids, cascade=True), least=Role.READER)
-
-    def _end_temporary(self, rows: RowTransaction) -> None:
-        """Applies the ON COMMIT clauses of temporary tables."""
-        rows = rows.unguarded
-        for number, is_dropped in list(self._temporary.at_commit.items()):
-            if rows.catalog.get(number) is None:  # dropped, or never committed
-                continue
-            if isinstance(rows.catalog.get(number), View):
-                from phantomdb.core.catalog.partitions.definition import drop, emptied
-
-                self.define(
-                    rows,
-                    partial(drop, number=number, cascade=True) if is_dropped else partial(emptied, number=number),
-                    least=Role.READER,
-                )
-            elif is_dropped:
-                self._drop(rows, [number])
-            else:
-                rows.clear(rows.layout(number))
+        elif is_dropped:
+            _drop(session, rows, [number])
+        else:
+            rows.clear(rows.layout(number))

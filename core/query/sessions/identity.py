@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol
 from msgspec.structs import replace
 
 from phantomdb.core import context
-from phantomdb.core._ext.sessions.session_fields import IdentityFields
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, TEMPORARY_SCHEMA, USER_SCHEMA
 from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidParameterValue
 from phantomdb.core.roles import BUILT_IN, OWNER, AnyRole, Role
@@ -90,7 +89,7 @@ def _user_named(name: str) -> tuple[str, AnyRole]:
     return name, Role.ADMIN if name == OWNER else BUILT_IN.get(name, name)
 
 
-class Identity(IdentityFields):
+class Identity:
     """The user and the role of one session."""
 
     __slots__ = (
@@ -101,6 +100,9 @@ class Identity(IdentityFields):
         "definer",
         "exposed_schemas",
         "login",
+        "may_write",
+        "policy_values",
+        "role",
         "role_ids",
         "session_user",
         "user",
@@ -110,10 +112,10 @@ class Identity(IdentityFields):
         self._session, self._tables = session, tables
         self.login = user, role
         self.session_user, self.user, self.role = user, user, role
-        self.may_write = role is not Role.READER
+        self.may_write = role is not Role.READER  # False: a reader, even while a routine runs with other rights
         self.definer: Definer | None = None
         self.role_ids: dict[str, int] = {}  # by name: the roles that the session has taken, as they were then
-        self.policy_values = {}
+        self.policy_values: dict[object, tuple[object, ...]] = {}  # computed by core/access from settings and role
         self._calls: Bounded[Hashable, _ChangeForCall] = Bounded(KEPT_CALLS)
         # The only schemas whose objects GraphQL and documents offer by name; None: all. A server sets it for its users.
         self.exposed_schemas: frozenset[str] | None = None

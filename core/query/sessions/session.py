@@ -5,54 +5,51 @@
                                                       further ones until rollback, as in PostgreSQL
 
 A session belongs to one thread at a time. Frontends pass it plans, definitions and parameters, and know nothing of
-executors. What is done around each statement and each transaction is compiled (core/_ext/sessions/).
+executors.
 """
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, suppress
 from functools import cache, partial
 from importlib import import_module
+from threading import get_ident
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 from weakref import ref
 
 from phantomdb.core import context as statement_context
 from phantomdb.core._ext.rows.call_checks import set_context
 from phantomdb.core._ext.rows.work_limit import limited, require_thread
-from phantomdb.core._ext.sessions import session_runs, session_transactions
-from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.activity.backends import code_of
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import (
     ExclusionViolation,
     FeatureNotSupported,
-    IntegrityViolation,
     InvalidTransactionState,
     QueryError,
-    ReadOnlyTransaction,
     UniqueViolation,
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import MODIFIES, SCANS, WRITES, facts
 from phantomdb.core.query.execution import Executor
 from phantomdb.core.query.fast.prepared import PreparedQueries
-from phantomdb.core.query.repetition import Repetition, StaleRows
-from phantomdb.core.query.sessions.definitions import DefiningSession
+from phantomdb.core.query.repetition import Repetition
+from phantomdb.core.query.sessions import definitions
 from phantomdb.core.query.sessions.earlier_view import as_statement
 from phantomdb.core.query.sessions.routines import SessionRoutines, SettingsOnDemand
+from phantomdb.core.query.sessions.runner import RETRY_TIMEOUT_S, StalePlan, StatementRunner
 from phantomdb.core.query.sessions.services import SessionLocks, SessionSequences
-from phantomdb.core.query.sessions.state import OpenDatabase
+from phantomdb.core.query.sessions.state import OpenDatabase, SessionState
 from phantomdb.core.query.sessions.transaction_state import EndedTransaction, Savepoint
 from phantomdb.core.roles import CLAIMS, OWNER, AnyRole, Role
 from phantomdb.core.storage.locks.holder import LockAwaited
-from phantomdb.core.storage.transactions import Isolation, KeyTransaction, Tries
-from phantomdb.core.support.budgets import explained
-from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.core.storage.transactions import Isolation, KeyTransaction
+from phantomdb.core.support.budgets import charged_to
 from phantomdb.core.support.long_calls import cancel_fast
 from phantomdb.core.support.nesting import with_free_stack
-from phantomdb.core.support.stopping import thread
 
 if TYPE_CHECKING:
     from phantomdb.core.access.guard import Guarded
@@ -66,34 +63,24 @@ if TYPE_CHECKING:
     from phantomdb.core.query.rows.paused import LazyRows
     from phantomdb.core.tables.rows import RowTransaction
 
+__all__ = ["RETRY_TIMEOUT_S", "Session", "StalePlan"]
 T = TypeVar("T")
 S = TypeVar("S", bound=plan.Statement)
-RETRY_TIMEOUT_S = 10.0  # of a statement in a transaction of its own
 _ADMIN = Role.ADMIN  # members of enums are slow to look up
 
 
-class StalePlan(Exception):
-    """The catalog has changed since the statement was bound. Nothing was done; bind it again."""
-
-
 set_context(statement_context.running)
-session_transactions.set_classes(InvalidTransactionState, Role.ADMIN, code_of)
-session_runs.set_classes(
-    parts=(Cancellation, Repetition),
-    services=(SessionSequences, SessionLocks, SessionRoutines),
-    errors=(IntegrityViolation, LockAwaited, QueryError, ReadOnlyTransaction, RetryableConflict, StaleRows),
-    rebinding=(StalePlan, FieldMismatch),
-    context=statement_context,
-    hooks=thread,
-    explain=explained,
-)
 
 
-class Session(DefiningSession):
+class Session(SessionState):
     """Made by Database.session()."""
 
     is_implicit = False  # Database has made it for a thread, so to the program its frontends are the database's
     outlives_joined = False  # it keeps its settings, temporary objects and locks after a transaction of join()
+
+    define = definitions.define
+    require_defining = definitions.require_defining
+    lock_for_emptying = definitions.lock_for_emptying
 
     def __init__(
         self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
@@ -104,7 +91,7 @@ class Session(DefiningSession):
         if role is not Role.ADMIN:
             self._choose_executor()
         self._make_routines = partial(SessionRoutines, ref(self))
-        self._private = set()
+        self._runner = StatementRunner(self, self._context, self._run_deferred)
         self._frontends: dict[str, Any] = {}
         self._interpreter: Interpreter | None = None
 
@@ -286,6 +273,98 @@ class Session(DefiningSession):
 
     # ---------------------------------------------------------------- transactions
 
+    def begin(
+        self, isolation: Isolation | None = None, *, read_only: bool | None = None, is_optimistic: bool = False
+    ) -> None:
+        """Begins a transaction as SQL's BEGIN does, by default at the session's level. `is_optimistic`: as
+        Database.transaction() does instead, with a snapshot of now and no locks on tables. Raises
+        InvalidTransactionState if a transaction is open."""
+        state = self.transaction_state
+        if state.transaction is not None:
+            self._refuse("there is already a transaction in progress")
+        if self.commits is not None:
+            self.commits.begin()
+        is_read_only = state.is_declared_read_only if read_only is None else read_only
+        self._open(isolation or self._settings.default_isolation, is_optimistic)
+        state.is_read_only, state.has_queried = is_read_only, False
+
+    def commit(self) -> None:
+        """Commits; a failed transaction is rolled back instead, as in PostgreSQL. Raises InvalidTransactionState if
+        none is open."""
+        state = self.transaction_state
+        transaction, rows = state.current()
+        if not state.is_owned:
+            self._refuse("this transaction is committed by the program that opened it")
+        if state.is_failed:
+            self.rollback()
+            return
+        later, state.pending_builds, is_committed = state.pending_builds, [], False
+        try:
+            self._prepare_commit(rows)
+            if self.commits is not None:
+                self.commits.take(transaction, is_all=False)
+            with charged_to(None):  # a commit must not fail halfway
+                transaction.commit()
+            is_committed = True
+        except BaseException as error:
+            transaction.rollback()
+            self.backend.note_failure(self, "sql", "COMMIT", code_of(error))
+            raise
+        finally:
+            self._end(is_committed)
+        if self.private_objects:
+            definitions.forget_private(self, rows.catalog)
+        if later:
+            self.build(later)
+
+    def rollback(self) -> None:
+        """Undoes everything since begin(); without a transaction it does nothing."""
+        state = self.transaction_state
+        if state.transaction is None:
+            return
+        if not state.is_owned:
+            self._refuse("this transaction is rolled back by the program that opened it")
+        state.transaction.rollback()
+        self._end(False)
+
+    def _refuse(self, why: str) -> NoReturn:
+        self.transaction_state.require_open()
+        raise InvalidTransactionState(why)
+
+    def _open(self, isolation: Isolation, is_optimistic: bool) -> None:
+        """Makes a new transaction the open one."""
+        transaction = KeyTransaction(self._tables.store, None, isolation)
+        if not is_optimistic and self.identity.may_write:  # a reader holds up nobody
+            transaction.begin_waiting()
+        holder = transaction.holder
+        transaction.is_programs, holder.thread = is_optimistic, get_ident()
+        rows = self._start(transaction)
+        if not is_optimistic:  # now() is the time of BEGIN; else that of its first use
+            rows.now = self._tables.clock()
+            rows.awaits_snapshot = not transaction.renews
+        if holder.locks_tables:  # no lock keeps a role's rights
+            rows.trusts_locks = self.identity.role is _ADMIN and not holder.has_older_nodes
+
+    def _start(self, transaction: KeyTransaction) -> RowTransaction:
+        """Makes this transaction the open one."""
+        rows, state = self.own_rows_of(transaction), self.transaction_state  # if that fails, the session is as it was
+        rows.share_locks()
+        state.transaction, state.rows, state.is_owned, state.is_failed = transaction, rows, True, False
+        state.savepoints.clear()
+        self.backend.transaction_started_s = time.time()
+        return rows
+
+    def _end(self, is_committed: bool) -> None:
+        """Called after the commit or rollback: ends what lasts as long as a transaction."""
+        state = self.transaction_state
+        if state.rows is not None and self.temporary.are_used:
+            definitions.end_temporary(self, state.rows.catalog, is_committed=is_committed)
+        self.end_transaction(is_committed)
+        state.transaction = state.rows = None
+        state.is_failed = state.is_read_only = False
+        state.savepoints.clear()
+        state.pending_builds.clear()
+
     def set_isolation(self, isolation: Isolation) -> None:
         """Sets the level of the open transaction, which must not have read or written yet. May raise
         InvalidTransactionState."""
@@ -319,8 +398,8 @@ class Session(DefiningSession):
         self.backend.require_alive()
         if (rows := self.transaction_state.rows) is not None:
             self._check_deferred(rows)
-            if self._temporary.are_used:
-                (self._end_temporary if self.outlives_joined else self._drop_temporary)(rows)
+            if self.temporary.are_used:
+                (definitions.apply_on_commit if self.outlives_joined else definitions.drop_temporary)(self, rows)
             if (transaction := rows.transaction).holder.for_commit:
                 transaction.holder.lock_for_commit(waits=transaction.isolation == "read committed")
 
@@ -329,8 +408,8 @@ class Session(DefiningSession):
         state = self.transaction_state
         later, rows = list(state.pending_builds), state.rows
         self._end(is_committed and self.outlives_joined)
-        if self._private and rows is not None:
-            self._forget_private(rows.catalog)
+        if self.private_objects and rows is not None:
+            definitions.forget_private(self, rows.catalog)
         if not self.outlives_joined:
             self.release_locks()
         return later
@@ -340,8 +419,8 @@ class Session(DefiningSession):
         transaction = rows.transaction
         self.backend.require_alive()
         self._check_deferred(rows)
-        if self._temporary.at_commit and transaction.core.write_count:
-            self._end_temporary(rows)
+        if self.temporary.at_commit and transaction.core.write_count:
+            definitions.apply_on_commit(self, rows)
         if transaction._draft_key or transaction.holder.for_commit:
             self.run(self._end_definitions, writes=False, uses_rows=False, is_query=False)
 
@@ -349,9 +428,6 @@ class Session(DefiningSession):
         rows.transaction.holder.lock_for_commit(waits=True)
         if rows.transaction._draft_key:
             self.engine.tables.catalogs.publish(rows.transaction)
-
-    def _end_cursors(self, is_committed: bool) -> None:
-        self.cursors = {name: cursor for name, cursor in self.cursors.items() if cursor.outlives(is_committed)}
 
     def savepoint(self, name: str) -> None:
         """Sets a savepoint in the open transaction, for rollback_to() and release()."""
@@ -397,7 +473,7 @@ class Session(DefiningSession):
         rows.undo(savepoint.mark if written is None else written)
         transaction.release_since(savepoint.locks)
         rows.constraint_modes, state.is_read_only = savepoint.constraint_modes, savepoint.is_read_only
-        self._set_catalog(rows, state.catalog_after_undo(rows, savepoint.catalog))
+        definitions.set_catalog(self, rows, state.catalog_after_undo(rows, savepoint.catalog))
         self.settings.return_to(savepoint.settings)
         self.cursors = {key: cursor for key, cursor in self.cursors.items() if savepoint.cursors.get(key) is cursor}
         state.is_failed = False
@@ -426,11 +502,11 @@ class Session(DefiningSession):
                 with self.failing():
                     identity.require_writing("change rows")
             function = partial(self._run_change, function)
-            if target is not None and self._temporary.are_used and self.transaction_state.is_declared_read_only:
+            if target is not None and self.temporary.are_used and self.transaction_state.is_declared_read_only:
                 writes = not self._is_temporary_change(target)
         if identity.role is not _ADMIN:
             function = partial(self._run_guarded, function)
-        return self._run(function, writes, uses_rows, is_query)
+        return self._runner.run(function, writes, uses_rows, is_query)
 
     def _run_change(self, function: Callable[[RowTransaction], T], rows: RowTransaction) -> T:
         """Calls `function`, and keeps for currval() the numbers that its rows get. Writers note them by thread, where
@@ -449,7 +525,7 @@ class Session(DefiningSession):
     def _is_temporary_change(self, target: plan.Statement | int) -> bool:
         """Whether only temporary objects are changed, and no running function forbids all changes."""
         call_stack = self.call_stack
-        return call_stack.writing_depth == call_stack.depth and self._temporary.include_changed(self.catalog, target)
+        return call_stack.writing_depth == call_stack.depth and self.temporary.include_changed(self.catalog, target)
 
     def attempts(self) -> Repetition:
         """A context for a caller that runs whole transactions again. It calls drop() between two attempts, so that the
@@ -494,35 +570,25 @@ class Session(DefiningSession):
 
     def _check_deferred(self, rows: RowTransaction) -> None:
         """Raises IntegrityViolation if a deferred constraint does not hold."""
-        if not self._temporary.are_used and rows.skips_last_statement():
+        if not self.temporary.are_used and rows.skips_last_statement():
             return
         if rows.has_deferred_triggers:  # as a statement, which can be cancelled
             self.run(lambda _rows: rows.pending.fire_triggers(), writes=False)
         if rows.transaction.is_pessimistic:
             self.transaction_state.renew(rows)
-            self._run_pessimistic(self._run_deferred, rows.transaction, rows)
+            self._runner.run_pessimistic(self._run_deferred, rows)
         else:
             self._run_deferred(rows)
 
-    def _tries(self) -> Tries:
-        return Tries(RETRY_TIMEOUT_S, self.settings.lock_timeout_s)
-
-    def _follow_commit(self, catalog: Catalog) -> None:
-        """Called after the commit of a statement's own transaction, if that may have had definitions."""
-        if self._temporary.are_used:
-            self._keep_temporary(catalog)
-        if self._private:
-            self._forget_private(catalog)
-        if later := self.transaction_state.pending_builds:
-            self.transaction_state.pending_builds = []
-            self.build(later)
-
-    def _run_holding(self, function: Callable[[RowTransaction], T], rows: RowTransaction) -> T:
-        """Runs a definition while it keeps writers out. A definition reads whole tables, so under steady writes it
-        succeeds only if the writers wait."""
-        rows.transaction._begin_holding()
-        rows.transaction.holder.age = 0  # a deadlock then ends the writer, who has less to repeat
-        return self._run_pessimistic(function, rows.transaction, rows)
+    def _context(self, rows: RowTransaction) -> statement_context.StatementContext:
+        identity, engine, scope = self.identity, self.engine, self.scope
+        return statement_context.StatementContext(  # by position: twenty names would take three times as long
+            rows.now, None, scope.timezone, identity.user, identity.session_user, identity.role, self.name,
+            scope.search_path, self.backend.number, self.configuration or self._configuration(),
+            SessionSequences(self, rows), SessionLocks(self, rows), SessionRoutines(ref(self), ref(rows)), rows.catalog,
+            engine.statistics.size_of, self.cancellation, (self, rows), engine.functions, engine.has_older_nodes,
+            get_ident(), scope.styles,
+        )  # fmt: skip
 
     def context(self, rows: RowTransaction) -> AbstractContextManager[None]:
         """now(), current_user and the like, for the duration of a statement."""
@@ -571,7 +637,7 @@ class Session(DefiningSession):
         state, store = self.transaction_state, self.engine.store
         return (
             (state.transaction or store).term.leads
-            and not (state.is_failed or self._temporary.are_used or store.is_attached or store.engine.has_rules)
+            and not (state.is_failed or self.temporary.are_used or store.is_attached or store.engine.has_rules)
             and ((routing := store.engine.routing) is None or not routing.router.has_older_nodes())
         )
 
@@ -733,8 +799,10 @@ class Session(DefiningSession):
 
     def discard_temporary(self) -> None:
         """Drops all temporary tables, views, sequences and functions."""
-        if self._temporary.are_used:
-            self.run(self._drop_temporary, writes=False)  # a transaction that only reads may do it, too
+        if self.temporary.are_used:
+            self.run(
+                partial(definitions.drop_temporary, self), writes=False
+            )  # a transaction that only reads may do it, too
 
     def close(self) -> None:
         """Rolls back the open transaction, releases advisory locks and drops temporary objects. In a forked child it

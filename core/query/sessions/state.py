@@ -13,10 +13,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import contextmanager
+from operator import attrgetter
 from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core._ext.rows.work_limit import require_thread
-from phantomdb.core._ext.sessions.session_fields import SessionFields
 from phantomdb.core.activity.backends import Backend, Backends
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.context import WITHOUT_TRANSACTION, Configuration, StatementContext
@@ -33,15 +33,21 @@ from phantomdb.core.support.old_members import old_members
 from phantomdb.core.tables.temporary import TemporaryObjects
 
 if TYPE_CHECKING:
+    from weakref import ref
+
+    from phantomdb.core._ext.rows.writes import LoneChanges
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Sequence as SequenceObject
     from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.catalog.work import BuildIndex
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.planning.known_fields import KnownFields
     from phantomdb.core.query.repetition import Repetition
+    from phantomdb.core.query.sessions.transaction_state import Cursor
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.support.cancellation import Cancellation
+    from phantomdb.core.tables.row_triggers import Routines
     from phantomdb.core.tables.rows import RowTransaction
 
 NAMED_SEQUENCES = 64  # that a session finds again without the catalog
@@ -67,16 +73,13 @@ class OpenDatabase(Protocol):
     def store(self) -> LocalStore: ...
 
 
-_SETTINGS = vars(SessionFields)["settings"]
-
-
 def _assign_settings(session: SessionState, settings: Settings | dict[str, str]) -> None:
     """Programs of 0.2.0 assign a dict."""
     if isinstance(settings, dict):
         session.settings.set_values(settings)
         session.note_scope()
     else:
-        _SETTINGS.__set__(session, settings)
+        session._settings = settings
 
 
 @old_members(
@@ -110,16 +113,22 @@ def _assign_settings(session: SessionState, settings: Settings | dict[str, str])
     require_open="transaction_state.require_open",
     all_rows="transaction_state.rows",
 )
-class SessionState(SessionFields):
+class SessionState:
     """What a statement may ask of its session, and change in it. Session (session.py) adds running statements."""
+
+    # Direct runs read these (_ext/rows/runs/statements.pyx), and find a slot sooner.
+    __slots__ = ("__dict__", "__weakref__", "_settings", "backend", "call_stack", "scope", "transaction_state")
 
     # The client expects conflicts where PostgreSQL reports them: a statement fails if the commit is sure to, and one
     # that calls functions with effects fails instead of running again.
     reports_conflicts_early = False
     is_borrowed = False  # a client runs single statements of other sessions in it, and keeps their `sequence_values`
     defines_concurrently = False  # the running definition says CONCURRENTLY
+    is_repeated = False  # `commits` makes the call again, after a conflict
+    has_row_work = False  # the last attempt had a definition that works on rows
+    settings: Settings
     if not TYPE_CHECKING:
-        settings = property(_SETTINGS.__get__, _assign_settings)
+        settings = property(attrgetter("_settings"), _assign_settings)
 
     def __init__(
         self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
@@ -135,10 +144,15 @@ class SessionState(SessionFields):
         # With the version of the catalog and the scope in which each was found.
         self.sequences_by_name: Bounded[str, tuple[int, object, SequenceObject]] = Bounded(NAMED_SEQUENCES)
         self.running_changes = 0  # whose rows may have taken later ones
-        self.cursors = {}
-        self._temporary = temporary = TemporaryObjects(name)
+        self.cursors: dict[str, Cursor] = {}
+        self.configuration: Configuration | None = None  # the frontend sets it
+        self.commits: Commits | None = None
+        self.lone_changes: LoneChanges | None = None  # made by the first direct change outside a transaction
+        self.private_objects: set[int] = set()  # those of the open transaction that no other session has seen
+        self._make_routines: Callable[[ref[RowTransaction]], Routines] | None = None
+        self.temporary = temporary = TemporaryObjects(name)
         self.advisory_holder = holder = AdvisoryHolder()
-        self.settings = settings = Settings(holder.owner, self._follow_settings)
+        self._settings = settings = Settings(holder.owner, self._follow_settings)
         self.notices: list[str] = Notices(settings)  # since the frontend has last cleared them
         self.call_stack = call_stack = CallStack()
         self.transaction_state = TransactionState(engine.tables, temporary, settings, call_stack)
@@ -157,7 +171,7 @@ class SessionState(SessionFields):
 
     @search_path.setter
     def search_path(self, path: tuple[str, ...]) -> None:
-        is_implied = self._temporary.are_used and TEMPORARY_SCHEMA not in path
+        is_implied = self.temporary.are_used and TEMPORARY_SCHEMA not in path
         self.settings.search_path = (TEMPORARY_SCHEMA, *path) if is_implied else path
         self.note_scope()
 
@@ -185,6 +199,12 @@ class SessionState(SessionFields):
         )
         if self.engine.functions is not functions:  # another thread has changed them meanwhile
             self.note_functions()
+
+    def note_functions(self) -> None:
+        """Updates `scope` after a change of the Python functions. Any thread may call this."""
+        from phantomdb.core._ext.rows.python_calls import note_functions
+
+        note_functions(self)
 
     def note_role(self) -> None:
         """Called by `identity` when the role may have changed."""
@@ -252,20 +272,53 @@ class SessionState(SessionFields):
     # ---------------------------------------------------------------- the transaction
 
     @property
+    def in_transaction(self) -> bool:
+        """Whether begin() was called and neither commit() nor rollback() yet."""
+        return self.transaction_state.transaction is not None
+
+    @property
+    def ends_at_once(self) -> bool:
+        """Whether a transaction is open whose commit leaves the session as its rollback would."""
+        state, backend = self.transaction_state, self.backend
+        if (rows := state.rows) is None or rows._pending is not None or state.is_failed or self.commit_leaves_state:
+            return False
+        has_definitions = rows.transaction._changes_catalog or rows.transaction.holder.for_commit
+        return not (self.commits or backend.listener or backend.is_terminated or has_definitions)
+
+    @property
     def holds_state(self) -> bool:
         """Whether the session has temporary objects, advisory locks or cursors, so that a new one cannot replace it."""
-        return bool(self.cursors or self._temporary.are_used or self.advisory_holder.holds_any)
+        return bool(self.cursors or self.temporary.are_used or self.advisory_holder.holds_any)
 
     @property
     def commit_leaves_state(self) -> bool:
         """Whether the open transaction may leave temporary objects, cursors or changed settings when it commits."""
-        return bool(self.cursors or self._temporary.are_used or self.settings.has_changes_to_commit)
+        return bool(self.cursors or self.temporary.are_used or self.settings.has_changes_to_commit)
 
     @property
     def isolation(self) -> Isolation:
         """The level of the open transaction, or else the default."""
         transaction = self.transaction_state.transaction
         return self.settings.default_isolation if transaction is None else transaction.isolation
+
+    def own_rows_of(self, transaction: KeyTransaction) -> RowTransaction:
+        """All rows of a transaction in which this session is going to run statements."""
+        rows, holder = self._all_rows_of(transaction), transaction.holder
+        holder.pid, holder.session = self.backend.number, self.advisory_holder.owner
+        self.transaction_state.stored_version = rows.catalog.stored_version
+        return rows
+
+    def end_transaction(self, is_committed: bool) -> None:
+        """Ends the settings and the cursors that last as long as a transaction."""
+        if self._settings.after_rollback is not None:
+            self._settings.end_transaction(is_committed)
+        if self.cursors:
+            self.cursors = {name: cursor for name, cursor in self.cursors.items() if cursor.outlives(is_committed)}
+
+    def build(self, builds: Sequence[BuildIndex]) -> None:
+        """Completes indexes whose definition is committed."""
+        for item in builds:
+            self.engine.upkeep.build(item)
 
     def probe(self) -> KeyTransaction:
         """Begins a separate transaction that sees what is committed by now. The caller must roll it back."""
@@ -321,13 +374,13 @@ class SessionState(SessionFields):
                 raise TransactionClosed
             return rows.catalog
         catalog = self.permanent_catalog()
-        return self._temporary.seen_with(catalog) if self._temporary.are_used else catalog
+        return self.temporary.seen_with(catalog) if self.temporary.are_used else catalog
 
     def permanent_catalog(self, rows: RowTransaction | None = None) -> Catalog:
         """The catalog of `rows` or of the next statement, without temporary objects, for caches that sessions share."""
         rows = rows or self.transaction_state.rows
         if rows is not None:
-            return self.engine.tables.catalogs.at(rows.transaction) if self._temporary.are_used else rows.catalog
+            return self.engine.tables.catalogs.at(rows.transaction) if self.temporary.are_used else rows.catalog
         if self.commits is not None:
             self.commits.begin()
         if (catalog := self.engine.tables.catalogs.unchanged()) is not None:
@@ -341,6 +394,17 @@ class SessionState(SessionFields):
     def rows_of(self, transaction: KeyTransaction) -> RowTransaction:
         """The rows as the transaction sees them. A Session gives those that its role may use."""
         return self._all_rows_of(transaction)
+
+    def _all_rows_of(self, transaction: KeyTransaction) -> RowTransaction:
+        """All rows as the transaction sees them, with the temporary tables of this session. Raises NotLeader if the
+        session has lost advisory locks."""
+        if self.advisory_holder.term is not None:
+            self.advisory_holder.require_locks()
+        rows = self._tables.rows(transaction)
+        rows.make_routines = self._make_routines
+        if self.temporary.are_used:
+            rows.catalog = self.temporary.seen_with(rows.catalog)
+        return rows
 
     def known_fields(self, table: Table) -> KnownFields:
         """The fields of a table. Inferred fields reveal something about the documents, so a role gets them only if it

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, NoReturn, Protocol
 
 from msgspec import Struct
 
-from phantomdb.core._ext.sessions.session_fields import TransactionFields
 from phantomdb.core.catalog.objects import Sequence
 from phantomdb.core.errors import RetryableConflict, SnapshotTooOld, TransactionClosed
 from phantomdb.core.errors.statements import (
@@ -23,6 +22,7 @@ from phantomdb.core.storage.transactions import KeyTransaction
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.catalog.work import BuildIndex
     from phantomdb.core.query.sessions.call_stack import CallStack
     from phantomdb.core.storage.locks.holder import LockMark
     from phantomdb.core.tables.rows import ConstraintModes, RowTransaction, TableStore
@@ -64,16 +64,49 @@ class EndedTransaction:
             self.transaction.rollback()
 
 
-class TransactionState(TransactionFields):
+class TransactionState:
     """A session has the same object for all its transactions. `transaction` and `rows` are None between them, and also
     during a statement in autocommit, except while one of its routines runs."""
 
-    __slots__ = ("_call_stack", "_followed", "_settings", "_tables", "_temporary", "open_reads")
+    __slots__ = (
+        "_call_stack",
+        "_followed",
+        "_settings",
+        "_tables",
+        "_temporary",
+        "has_ended",
+        "has_queried",
+        "is_admins",
+        "is_autocommit",
+        "is_failed",
+        "is_owned",
+        "is_read_only",
+        "open_reads",
+        "pending_builds",
+        "rows",
+        "savepoints",
+        "store",
+        "stored_version",
+        "transaction",
+    )
 
     def __init__(
         self, tables: TableStore, temporary: TemporaryObjects, settings: Settings, call_stack: CallStack
     ) -> None:
         self._tables, self._temporary, self._settings, self._call_stack = tables, temporary, settings, call_stack
+        self.store = tables.store
+        self.transaction: KeyTransaction | None = None
+        self.rows: RowTransaction | None = None  # all rows, whatever the role may see
+        self.stored_version = 0  # of the catalog in the store that the transaction sees
+        self.savepoints: list[Savepoint] = []
+        self.pending_builds: list[BuildIndex] = []  # the indexes to be built after the commit
+        self.is_owned = True  # False: a program, or the statement around a routine, ends the transaction
+        self.is_autocommit = False  # a statement is running in a transaction of its own
+        self.is_read_only = False
+        self.is_failed = False  # a statement has failed: only a rollback is possible
+        self.has_queried = False  # since BEGIN, even if no table was read
+        self.is_admins = True  # the session has the admin's role, which need not follow changes of rights
+        self.has_ended = False  # the session was made for one transaction, which is over
         self.open_reads: list[RowTransaction] = []  # an entry for each read that goes on between statements
         self._followed = 0, 0  # the versions of a catalog, and of the newest one whose rights it has
 
@@ -88,6 +121,11 @@ class TransactionState(TransactionFields):
     def has_begun(self) -> bool:
         """Whether the open transaction is one of SQL's BEGIN, and the running statement is not part of another."""
         return self.transaction is not None and self.is_owned and not self.transaction.is_programs
+
+    @property
+    def takes_lasting_snapshot(self) -> bool:
+        """Whether the next statement takes the snapshot that the rest of the transaction keeps."""
+        return (rows := self.rows) is not None and rows.awaits_snapshot and rows.transaction.core.may_refresh
 
     def is_untouched(self) -> bool:
         """Whether the session's own transaction has neither read, written nor set a savepoint yet."""
@@ -197,7 +235,7 @@ class TransactionState(TransactionFields):
     def _with_newest_rights(self, rows: RowTransaction, catalog: Catalog) -> Catalog:
         catalogs, transaction = self._tables.catalogs, rows.transaction
         # This asks no other node: a follower has caught up before the statement.
-        newest = catalogs.unchanged() or catalogs.as_of(self._tables.store.engine.visible_timestamp)
+        newest = catalogs.unchanged() or catalogs.as_of(self.store.engine.visible_timestamp)
         if newest.version == catalog.stored_version or self._followed == (catalog.version, newest.version):
             return catalog
         from phantomdb.core.access.newer_rights import with_newer_rights
@@ -239,7 +277,7 @@ class TransactionState(TransactionFields):
         sequences since the snapshot, whose rows may then have the numbers that the sequence gives out again."""
         if not sequences or rows.transaction.renews:
             return
-        probe = KeyTransaction(self._tables.store, None, "snapshot")
+        probe = KeyTransaction(self.store, None, "snapshot")
         try:
             newest = self._tables.catalogs.at(probe)
         finally:
@@ -271,7 +309,7 @@ class TransactionState(TransactionFields):
 
     def may_be_behind(self, rows: RowTransaction) -> bool:
         """Whether the snapshot may lack a commit. A follower cannot rule that out, nor can a node with groups."""
-        transaction, store = rows.transaction, self._tables.store
+        transaction, store = rows.transaction, self.store
         return transaction.term.is_remote or store.engine.has_rules or transaction.snapshot_timestamp < store.now()
 
     # ---------------------------------------------------------------- the catalog

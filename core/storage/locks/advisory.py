@@ -5,7 +5,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.sessions.session_fields import AdvisoryFields
 from phantomdb.core._ext.storage.transactions.lock_owners import Owner
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.locks.modes import Mode, Target
@@ -14,15 +13,15 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.term import Term
 
 
-class AdvisoryHolder(AdvisoryFields):
+class AdvisoryHolder:
     """A session as a holder of locks, with the functions and triggers that run in it. The locks are released when the
     holder is garbage collected. `term` is the term that has granted them, or None if it holds none."""
 
-    __slots__ = ("_counts",)
+    __slots__ = ("_counts", "owner", "term")
 
     def __init__(self) -> None:
         self.owner = Owner()
-        self.term = None
+        self.term: Term | None = None
         self._counts: dict[tuple[Target, Mode], int] = {}
 
     @property

@@ -2,7 +2,6 @@
 cimport cython
 
 from phantomdb.core._ext.rows.result_fields cimport ResultFields
-from phantomdb.core._ext.sessions.session_fields cimport SessionFields
 
 from .fields cimport Bind, RowWriter, ValueReader
 
@@ -36,7 +35,7 @@ cdef class Request:
     cdef readonly str text
 
 cdef class FastQueries:
-    cdef SessionFields session
+    cdef object session
     cdef object sql, prepared_class, lift, convert, commit_after, send_part
     cdef dict named, portals
     cdef tuple refusals

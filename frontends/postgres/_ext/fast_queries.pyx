@@ -77,7 +77,7 @@ cdef inline Request request_for(Known known, str text, bytes begun):
     return request
 
 
-cdef inline bint is_inside(SessionFields session) noexcept:
+cdef inline bint is_inside(session) except -1:
     return session.transaction_state.transaction is not None
 
 

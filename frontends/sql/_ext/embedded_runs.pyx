@@ -3,7 +3,6 @@
 Each run looks for the plan that fits its catalog, its scope and the present types of its variables.
 """
 from phantomdb.core._ext.rows.work_limit cimport is_inline, require_thread
-from phantomdb.core._ext.sessions.session_fields cimport SessionFields
 
 
 cdef class PlanFields:
@@ -38,8 +37,8 @@ cdef class StatementRuns:
 
     cpdef tuple _run(self, FrameFields frame, PlanFields planned):
         cdef dict mismatches = None
-        cdef SessionFields session = frame.session
-        call_stack = <object> session.call_stack
+        session = frame.session
+        call_stack = session.call_stack
         while True:
             bound, arguments = planned.bound, planned.arguments.value(frame.values)
             if planned.is_volatile:

@@ -1,15 +1,14 @@
 # The server as a plug-in's conversation sees it; see hosts.pyx.
-from phantomdb.core._ext.sessions.session_fields cimport RowsFields, SessionFields
-from phantomdb.core._ext.sessions.statement_fields cimport CancellationFields
+from phantomdb.core._ext.rows.rows_fields cimport RowsFields
 from phantomdb.core._ext.storage.replicas.replication cimport Replica
 from .admitting cimport ClientFields
 
 cdef class HostFields:
     cdef public object ending, _keys, _has_leases, _term
     cdef public Replica _replica
-    cdef public SessionFields _session
+    cdef public object _session
     cdef public ClientFields _client
-    cdef readonly CancellationFields _running
+    cdef readonly object _running
     cdef public set _working
     cdef public Py_ssize_t _generation
     cdef public bint _has_term, _has_request, _is_cancelled

@@ -19,7 +19,7 @@ cdef class HostFields:
         if self._session is None or self._has_leases is None:
             return False
         # A snapshot that lasts needs a grant, since later statements may read any group.
-        if not has_grant and self._session.transaction_state.next_snapshot_lasts():
+        if not has_grant and self._session.transaction_state.takes_lasting_snapshot:
             return False
         return self._has_leases(self._term, self.rows() is not None, has_grant)
 
@@ -27,14 +27,14 @@ cdef class HostFields:
         return self.may_answer(has_grant)
 
     def run(self, route, work, kind="statement"):
-        cdef SessionFields session = <SessionFields?> self._session
+        session = self._session
         cdef Py_ssize_t generation = self._keys.generation
-        cdef CancellationFields running = self._new_cancellation()
+        running = self._new_cancellation()
 
         def admitted():
             self._generation = generation
             self._require_node()
-            running.require_running()
+            running.check()
             self._working.add(self)
             try:
                 result = work()

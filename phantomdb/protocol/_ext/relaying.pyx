@@ -10,7 +10,7 @@ from cpython.bytearray cimport PyByteArray_GET_SIZE
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stddef cimport size_t
 
-from phantomdb.core._ext.sessions.session_fields cimport RowsFields
+from phantomdb.core._ext.rows.rows_fields cimport RowsFields
 from phantomdb.core._ext.storage.status cimport checked
 from phantomdb.core._ext.values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
 from .answering cimport Answering

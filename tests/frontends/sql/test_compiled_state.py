@@ -10,7 +10,7 @@ import pytest
 
 import phantomdb
 import phantomdb.dbapi
-from phantomdb.core._ext.sessions.session_fields import RowsFields
+from phantomdb.core._ext.rows.rows_fields import RowsFields
 from phantomdb.core.access.rows import GuardedRows
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.errors.statements import UndefinedColumn
@@ -35,6 +35,7 @@ def test_rows_whose_fields_are_empty_refuse_to_lock() -> None:
     empty = RowsFields.__new__(RowsFields)
     for lock in (
         empty.begin_locking_tables,
+        empty.share_locks,
         lambda: empty.use_tables([1]),
         lambda: empty.use_for_writing(1),
         lambda: empty.write_to(1, [1]),

@@ -8,7 +8,7 @@ cimport cython
 
 from functools import partial
 
-from ...sessions.session_fields cimport RowsFields
+from ..rows_fields cimport RowsFields
 from ...storage.transactions.transaction cimport TransactionCore
 from ..row_changes cimport RowChange
 from ..row_expressions cimport ParameterTypes, RowExpression, computed

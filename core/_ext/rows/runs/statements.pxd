@@ -1,5 +1,5 @@
 # The direct runs of prepared statements; see statements.pyx.
-from ...sessions.session_fields cimport RowsFields
+from ..rows_fields cimport RowsFields
 from ...storage.transactions.transaction cimport TransactionCore
 
 cdef class Change:

@@ -22,8 +22,8 @@ from ..result_fields cimport ResultFields, TextRuns, are_plain, new_result
 from ..row_expressions cimport ParameterTypes, RowExpression
 from ..row_reader cimport RowReader, is_current
 from ..row_reader import STALE as _STALE
-from ...sessions.session_fields cimport RowsFields, SessionFields, SettingsFields
-from ...sessions.statement_statistics cimport monotonic_s
+from ..rows_fields cimport RowsFields
+from ...sessions.statement_statistics cimport BackendFields, monotonic_s
 from ..work_limit cimport is_inline
 from ..writes import LoneChanges
 
@@ -42,13 +42,14 @@ cdef inline double start_of_run(RunCounter counter) noexcept:
     return monotonic_s()
 
 
-cdef inline int add_run(RunCounter counter, SessionFields session, double began_s, long long rows) except -1:
-    if session.backend.statement is not None or session.call_stack.depth:
+cdef inline int add_run(RunCounter counter, session, double began_s, long long rows) except -1:
+    cdef BackendFields backend = <BackendFields?> session.backend
+    if backend.statement is not None or session.call_stack.depth:
         return 0
     if began_s:
         counter.duration_s = monotonic_s() - began_s
         counter.untimed = UNTIMED_RUNS if counter.is_sampled and counter.duration_s < BRIEF_S else 0
-    return session.backend.note_fast(session, session.scope, counter.language, counter.text, counter.duration_s, rows)
+    return backend.note_fast(session, session.scope, counter.language, counter.text, counter.duration_s, rows)
 
 
 cdef class RunCounter:
@@ -65,10 +66,10 @@ cdef class RunCounter:
     def start_clock(self):
         return start_of_run(self)
 
-    def note(self, SessionFields session not None, double began_s, long long rows):
+    def note(self, session, double began_s, long long rows):
         add_run(self, session, began_s, rows)
 
-    def counting(self, run, SessionFields session not None, values):
+    def counting(self, run, session, values):
         cdef double began_s = start_of_run(self)
         if (result := run(session, values)) is not None:
             add_run(self, session, began_s, 0)
@@ -110,7 +111,7 @@ cdef class DirectRun(RunCounter):
         self.empty, self.errors, self.language, self.text = empty, errors, "sql", ""
         self.used, self.fences = frozenset(), ()
 
-    def run(self, SessionFields session not None, parameters):
+    def run(self, session, parameters):
         cdef double began_s = start_of_run(self)
         cdef ResultFields result
         if (found := self.in_time(session, self.apply, parameters)) is None:
@@ -131,27 +132,27 @@ cdef class DirectRun(RunCounter):
         add_run(self, session, began_s, result.row_count)
         return result
 
-    def rows_inline(self, SessionFields session not None, core, parameters, version):
+    def rows_inline(self, session, core, parameters, version):
         cdef double began_s = start_of_run(self)
-        if len(parameters) != self.parameter_count or session.must_wait_for(self.used):
+        if len(parameters) != self.parameter_count or must_wait_for(session, self.used):
             return None
         rows = rows_of(self.read_inline, core, parameters, version)
         if type(rows) is list:
             add_run(self, session, began_s, len(<list> rows))
         return rows
 
-    def change(self, SessionFields session not None, apply not None, argument):
+    def change(self, session, apply not None, argument):
         try:
             return self.in_time(session, apply, argument)
         except OutOfTime:
             return None
 
-    cdef object in_time(self, SessionFields session, apply, parameters):
+    cdef object in_time(self, session, apply, parameters):
         """Reads, or with `apply` changes. It gives up if the request is cancelled, or statement_timeout has passed."""
         cdef double deadline_s = 0, before_s = 0
         cdef void *watched = watch_request(<void *> session)
-        if session.settings.statement_timeout_s is not None and not session.call_stack.depth:
-            deadline_s = monotonic_s() + <double> session.settings.statement_timeout_s
+        if (timeout_s := session._settings.statement_timeout_s) is not None and not session.call_stack.depth:
+            deadline_s = monotonic_s() + <double> timeout_s
             before_s = give_up_at(deadline_s)
         try:
             found = self.found(session, parameters) if apply is None else self.applied(session, apply, parameters)
@@ -160,12 +161,12 @@ cdef class DirectRun(RunCounter):
                 give_up_at(before_s)
             watch_request(watched)
         if self.takes_numbers:
-            session.sequence_values.update(session._tables.sequences.noted())
+            session.sequence_values.update(session.engine.tables.sequences.noted())
         if found is None and deadline_s and monotonic_s() > deadline_s:
             raise OutOfTime
         return found
 
-    cdef object found(self, SessionFields session, parameters):
+    cdef object found(self, session, parameters):
         cdef RowsFields rows = session.transaction_state.rows
         if self.query is not None:
             if (parameters := self.fits.values(parameters)) is None:
@@ -174,7 +175,7 @@ cdef class DirectRun(RunCounter):
             return None
         try:
             if rows is None:
-                if session.must_wait_for(self.used):
+                if must_wait_for(session, self.used):
                     return None
                 found = self.rows_at(None, None, parameters, self.version_row)
             else:
@@ -198,20 +199,21 @@ cdef class DirectRun(RunCounter):
             return self.query.rows(core, parameters, rows, version, _check_call)
         return rows_of(self.read_inline if is_inline() else self.read, core, parameters, version)
 
-    cdef object applied(self, SessionFields session, apply, parameters):
-        cdef SettingsFields settings = session.settings
+    cdef object applied(self, session, apply, parameters):
         cdef RowsFields rows = session.transaction_state.rows
-        cdef object role = settings.values.get("session_replication_role") if settings.values else None
+        settings = session._settings
+        values = settings.values
+        role = values.get("session_replication_role") if values else None
         if not session.identity.may_write or (role is not None and role == "replica"):
             return None
         if rows is not None:
             return self.applied_within(session, rows, apply, parameters)
-        if session._temporary.at_commit or settings.are_read_only():
+        if session.temporary.at_commit or (values and session.transaction_state.is_declared_read_only):
             return None
         holder, commits = session.advisory_holder, session.commits
         if holder.term is not None:
             holder.require_locks()
-        if session.must_wait_for(self.used):
+        if must_wait_for(session, self.used):
             return None
         if commits is not None:
             commits.begin()
@@ -221,7 +223,7 @@ cdef class DirectRun(RunCounter):
         return changes.run(settings.default_isolation == "serializable", self.version_row, self.fences, apply,
                            parameters, self.errors, commits)
 
-    cdef object applied_within(self, SessionFields session, RowsFields rows, apply, parameters):
+    cdef object applied_within(self, session, RowsFields rows, apply, parameters):
         """Applies the change in the open transaction."""
         cdef object changed = None
         cdef TransactionCore core = rows.core
@@ -257,24 +259,33 @@ cdef class DirectRun(RunCounter):
         return changed
 
 
+cdef inline bint must_wait_for(session, frozenset used) except -1:
+    """Whether a statement outside a transaction may have to wait for a lock on one of the relations."""
+    if session._settings.default_isolation == "serializable":
+        return False
+    cdef dict strong = session.transaction_state.store.term.locks.strong
+    return strong and not strong.keys().isdisjoint(used)
+
+
 cdef inline object rows_of(read, TransactionCore core, parameters, bytes version):
     if type(read) is KeyRead:
         return (<KeyRead> read).rows(core, parameters, version)
     return read(core, parameters, version)
 
 
-cdef inline bint may_run_in(DirectRun statement, SessionFields session, RowsFields rows, object written) except -1:
+cdef inline bint may_run_in(DirectRun statement, session, RowsFields rows, object written) except -1:
     """Begins a statement in the open transaction, and locks its tables. False: the transaction has failed, is passing a
     lock or sees another catalog, or a lock is not to be had at once."""
-    if session.transaction_state.is_failed or not rows.locks_at_once(statement.used, written):
+    state = session.transaction_state
+    if state.is_failed or not rows.locks_at_once(statement.used, written):
         return False
     if rows.core.intents != NULL and not is_pessimistic(rows.core) and rows.transaction.is_passing:
         return False
     if (rows.awaits_snapshot or is_pessimistic(rows.core)) and not session.call_stack.is_enclosed:
-        if not renews(statement, session, rows):
-            session.transaction_state.renew(rows)
-    if not (session.transaction_state.is_admins or session.call_stack.depth) and may_lack_rights(statement, rows):
-        session.transaction_state.follow_rights(rows)
+        if not renews(statement, state.stored_version, rows):
+            state.renew(rows)
+    if not (state.is_admins or session.call_stack.depth) and may_lack_rights(statement, rows):
+        state.follow_rights(rows)
     return rows.catalog is statement.catalog or rows.catalog.version == statement.catalog.version
 
 
@@ -289,10 +300,10 @@ cdef bint may_lack_rights(DirectRun statement, RowsFields rows) except -1:
     return visible_ts > core.snapshot_ts and not is_current(core.engine, visible_ts, statement.version_row)
 
 
-cdef bint renews(DirectRun statement, SessionFields session, RowsFields rows) except -1:
-    """TransactionState.renew() while the store has the catalog of the statement. False: that has more to do."""
+cdef bint renews(DirectRun statement, version, RowsFields rows) except -1:
+    """TransactionState.renew() while the store has the catalog of the statement. False: that has more to do.
+    `version`: of the stored catalog that the transaction sees."""
     cdef TransactionCore core = rows.core
-    cdef object version = session.transaction_state.stored_version
     if is_holding(core) or rows.catalog is not statement.catalog or (
             version is not statement.stored_version and version != statement.stored_version):
         return False
@@ -426,24 +437,23 @@ cdef class ParameterOrder:
 cdef class KnownTexts(TextRuns):
     """Finds the prepared statement of a text, and runs it."""
 
-    cdef public SessionFields session
-    cdef public object configuration, notices, _plans, _scope, _fast, _orders
+    cdef public object session, configuration, notices, _plans, _scope, _fast, _orders
 
     def execute_stored(self, text, parameters=()):
         """Runs the statements of a text; gives the result of the last, with its values as they are stored."""
         return self.run_text(text, parameters)
 
     cdef object run_text(self, text, parameters):
-        cdef SessionFields session = <SessionFields?> self.session
+        cdef object session = self.session
         cdef ParameterOrder order
         cdef bint is_named = type(parameters) is dict
         if self.notices is not None and PyList_GET_SIZE(self.notices):
             self.notices.clear()
         if session.scope is not self._scope:
             self._fast, self._scope = self._plans.fast(session), session.scope
-        if session.settings.only_executor is None and (
+        if session._settings.only_executor is None and (
                 is_named or type(parameters) is tuple or type(parameters) is list):
-            session.backend.query_text = text
+            (<BackendFields?> session.backend).query_text = text
             if not (len(<tuple> parameters) if type(parameters) is tuple else len(parameters)):
                 if (result := self.run_known(session, text, ())) is None:
                     result = self._execute_lifted(text)
@@ -456,7 +466,7 @@ cdef class KnownTexts(TextRuns):
         return self._execute(text, parameters)
 
     @cython.final
-    cdef inline object run_known(self, SessionFields session, key, parameters):
+    cdef inline object run_known(self, session, key, parameters):
         """The result of the prepared statement for a text or a ParameterOrder; None: there is none that fits."""
         prepared = (<dict> self._fast).get(key)
         if prepared is not None and (result := prepared.run(session, parameters)) is not None:
