@@ -284,21 +284,25 @@ def name_of(function: Callable[..., object]) -> str:
 def run(begin: Callable[[int | None], X], function: Callable[[X], T], *, timeout_s: float) -> T:
     """Runs `function` in a transaction and commits, and repeats this while the error is retryable and time is left.
     From the second attempt on, other transactions wait for this one, unless it takes long."""
-    tries = Tries(timeout_s)
-    age: int | None = None
-    holds = False
-    while True:
-        transaction, started = begin(age), time.monotonic()
-        age = transaction.age  # keeps its rank, so that it gets its turn eventually
-        try:
-            with transaction:
-                if holds:
-                    transaction._begin_holding(function)
-                result = function(transaction)
-            return result
-        except RetryableConflict as conflict:
-            holds = time.monotonic() - started < HOLD_MAX_S
-            tries.wait(conflict, transaction)
+    last: X | None = None
+    age: int | None = None  # the first attempt's: it keeps its rank, so that it gets its turn eventually
+    started_s, holds = 0.0, False
+
+    def attempt() -> T:
+        nonlocal last, age, started_s
+        last = transaction = begin(age)
+        age, started_s = transaction.age, time.monotonic()
+        with transaction:
+            if holds:
+                transaction._begin_holding(function)
+            return function(transaction)
+
+    def undo(_conflict: RetryableConflict) -> X | None:
+        nonlocal holds
+        holds = time.monotonic() - started_s < HOLD_MAX_S
+        return last
+
+    return Tries(timeout_s).repeat(attempt, undo)
 
 
 class Tries:
@@ -308,6 +312,25 @@ class Tries:
     def __init__(self, timeout_s: float, lock_timeout_s: float | None = None) -> None:
         self._lock_timeout_s, self._first_timeout_s = lock_timeout_s, None if lock_timeout_s is None else timeout_s
         self._deadline, self._pause_s = time.monotonic() + timeout_s, FIRST_PAUSE_S
+
+    def repeat(
+        self,
+        attempt: Callable[[], T],
+        undo: Callable[[RetryableConflict], KeyTransaction | None] = lambda _: None,
+        *,
+        after: RetryableConflict | None = None,
+    ) -> T:
+        """Calls `attempt` until it ends without a conflict, and raises the last conflict when no time is left.
+
+        `undo` runs after each conflict. It clears what the attempt has left and returns the transaction for wait(), or
+        raises if the work must not run again. `after`: the conflict of an attempt that the caller has made itself."""
+        if after is not None:
+            self.wait(after, undo(after))
+        while True:
+            try:
+                return attempt()
+            except RetryableConflict as conflict:
+                self.wait(conflict, undo(conflict))
 
     def wait(self, conflict: RetryableConflict, transaction: KeyTransaction | None = None) -> None:
         """Waits before the next attempt: for the end of the conflicting transaction if `transaction` can identify it,

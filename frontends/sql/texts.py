@@ -9,14 +9,13 @@ A statement that cannot run inside a transaction, such as VACUUM, ends the one b
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
-from phantomdb.core.errors import PhantomError, RetryableConflict, WriteSetFull
+from phantomdb.core.errors import PhantomError, WriteSetFull
 from phantomdb.core.errors.statements import NoActiveTransaction
+from phantomdb.core.query.implicit import run_implicit
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.partial_commits import note_partial_commit
-from phantomdb.core.query.sessions.session import RETRY_TIMEOUT_S
-from phantomdb.core.storage.transactions import Tries
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters
 from phantomdb.frontends.sql.settings import set_modes
@@ -93,63 +92,43 @@ def run_together(
 ) -> Result:
     """Runs all statements or none; tries again after a conflict, as for a single statement. `is_kept`: BEGIN comes
     next, and continues the transaction. `is_undone`: ROLLBACK comes next."""
-    with sql.session.attempts() as attempts:
-        return _run_until_done(sql, statements, parameters, attempts.drop, is_kept=is_kept, is_undone=is_undone)
+    session, notices, holds = sql.session, list(sql.notices), False
 
-
-def _run_until_done(
-    sql: BaseSqlSession,
-    statements: Sequence[Statement],
-    parameters: Parameters,
-    drop_attempt: Callable[[], None],
-    *,
-    is_kept: bool,
-    is_undone: bool,
-) -> Result:
-    session, notices = sql.session, list(sql.notices)
-    tries = Tries(RETRY_TIMEOUT_S, session.settings.lock_timeout_s)
-    session.has_row_work = False
-    while True:
+    def begin() -> None:
+        nonlocal holds
         holds = session.has_row_work and not is_kept  # as for a single definition, the writers then wait
         session.begin("serializable" if holds else None)
-        assert session.transaction_state.rows is not None
-        transaction = session.transaction_state.rows.transaction
+
+    def work() -> Result:
+        transaction, result = session.transaction_state.current()[0], Result()
         transaction.holder.is_implicit = not is_kept
+        if holds:
+            transaction._begin_holding()
+            transaction.holder.age = 0
+        for statement in statements:
+            if _kind_of(statement):
+                raise NoActiveTransaction(f"{statement.word} can only be used in transaction blocks")
+            result = sql.run(statement, parameters) if parameters else sql.run_part(statement)
+        if is_undone:
+            session.rollback()
+        elif not is_kept:
+            session.commit()
+        return result
+
+    session.has_row_work = False
+    with session.attempts() as attempts:
         try:
-            if holds:
-                transaction._begin_holding()
-                transaction.holder.age = 0
-            result = Result()
-            for statement in statements:
-                if _kind_of(statement):
-                    raise NoActiveTransaction(f"{statement.word} can only be used in transaction blocks")
-                result = sql.run(statement, parameters) if parameters else sql.run_part(statement)
-            if is_undone:
-                session.rollback()
-            elif not is_kept:
-                session.commit()
-            return result
-        except RetryableConflict as conflict:
-            session.rollback()
-            if session.call_stack.has_committed:
-                raise
-            drop_attempt()
-            tries.wait(conflict, transaction)
-            sql.notices[:] = notices
+            return run_implicit(session, attempts, begin, work)
         except WriteSetFull:
-            session.rollback()
             if is_kept or is_undone or len(statements) == 1:
                 raise
-            drop_attempt()
-            sql.notices[:] = [*notices, _ONE_BY_ONE]
-            result = sql.run_part(statements[0])
-            try:
-                for statement in statements[1:]:
-                    result = sql.run_part(statement)
-            except PhantomError as error:
-                note_partial_commit(error, session.isolation)
-                raise
-            return result
-        except BaseException:
-            session.rollback()
+            attempts.drop()
+        sql.notices[:] = [*notices, _ONE_BY_ONE]
+        result = sql.run_part(statements[0])
+        try:
+            for statement in statements[1:]:
+                result = sql.run_part(statement)
+        except PhantomError as error:
+            note_partial_commit(error, session.isolation)
             raise
+        return result

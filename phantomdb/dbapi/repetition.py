@@ -72,24 +72,27 @@ class History(KeptCalls):
 
     def _again(self, last: Callable[[], T], conflict: RetryableConflict) -> T:
         """Replay all statements, then call `last`. Raises RetryableConflict if a result differs or the time is up."""
-        tries = Tries(TIMEOUT_S)
-        while True:
-            self._session.rollback()
-            tries.wait(conflict)
+        has_changed = False
+
+        def replay() -> T:
+            nonlocal has_changed
             self._session.begin()
             try:
-                for execute, operation, parameters, before in self.calls or ():
-                    if not _is_same(execute(operation, parameters), before):
-                        break
-                else:
+                if all(_is_same(execute(text, values), before) for execute, text, values, before in self.calls or ()):
                     return last()
-            except RetryableConflict as another:
-                conflict = another
-                continue
+            except RetryableConflict:
+                raise
             except PhantomError:
                 pass  # it did not raise before
-            self._session.rollback()
+            has_changed = True
             raise conflict
+
+        def undo(latest: RetryableConflict) -> None:
+            self._session.rollback()
+            if has_changed:
+                raise latest
+
+        return Tries(TIMEOUT_S).repeat(replay, undo, after=conflict)
 
 
 def _stays_inside(text: str) -> bool:

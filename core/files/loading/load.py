@@ -46,10 +46,9 @@ from phantomdb.core.files.names import Name, as_collection, find_table, name_of
 from phantomdb.core.files.values import Batch, RowInErrors, column_type, values_or_errors
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.indexes.keys import ByteRange, Row
+from phantomdb.core.query.implicit import run_implicit
 from phantomdb.core.query.sessions.earlier_view import as_statement
-from phantomdb.core.query.sessions.session import RETRY_TIMEOUT_S
 from phantomdb.core.storage.locks import Mode
-from phantomdb.core.storage.transactions import Tries
 from phantomdb.core.support.stopping import check
 from phantomdb.core.tables import violations
 from phantomdb.core.tables.constraints import Reference
@@ -205,20 +204,14 @@ def _commit_insert(session: Session, number: int, columns: Sequence[Column], bat
 
 def _commit(session: Session, number: int, insert: Callable[[RowTransaction], int]) -> int:
     """Inserts in a transaction of its own, and tries again after a conflict, as a single statement does."""
-    tries = Tries(RETRY_TIMEOUT_S, session.settings.lock_timeout_s)
+
+    def work() -> int:
+        count = session.run(insert, target=number)
+        session.commit()
+        return count
+
     with session.attempts() as attempts:
-        while True:
-            transaction = None
-            try:
-                with _transaction(session):
-                    transaction = session.transaction_state.current()[0]
-                    transaction.holder.is_implicit = True
-                    return session.run(insert, target=number)
-            except RetryableConflict as conflict:
-                if transaction is None:  # of an earlier statement of the same call, whose commit was deferred
-                    raise
-                attempts.drop()
-                tries.wait(conflict, transaction)
+        return run_implicit(session, attempts, partial(session.begin, "snapshot", is_optimistic=True), work)
 
 
 def _load_instead(

@@ -285,13 +285,15 @@ class Routing:
     def commit_blindly(self, batch: bytes) -> int:
         """Commits writes outside any transaction, and returns their timestamp. Returns 0 if this engine has to commit
         them by itself."""
-        batch, tries = loaded(self._engine, batch), Tries(BLIND_TIMEOUT_S)
-        while True:
-            snapshot = self.present() if self._engine.has_rules else self.rules.newest()
-            work = blind_work(self._division(snapshot), snapshot, batch)
-            if work.written == (ROOT,) and leads(self._engine):
-                return 0
-            try:
-                return self.router.commit(work)
-            except (RetryableConflict, HashSlotsMoved) as error:  # a prepared transaction has one of the keys
-                tries.wait(error if isinstance(error, RetryableConflict) else RetryableConflict())
+        return Tries(BLIND_TIMEOUT_S).repeat(partial(self._try_blindly, loaded(self._engine, batch)))
+
+    def _try_blindly(self, batch: bytes) -> int:
+        """Raises RetryableConflict if a prepared transaction has one of the keys, or a group has been split."""
+        snapshot = self.present() if self._engine.has_rules else self.rules.newest()
+        work = blind_work(self._division(snapshot), snapshot, batch)
+        if work.written == (ROOT,) and leads(self._engine):
+            return 0
+        try:
+            return self.router.commit(work)
+        except HashSlotsMoved as error:
+            raise RetryableConflict from error

@@ -153,3 +153,17 @@ def test_two_jobs_of_a_restore_each_empty_and_fill_a_partition(db: phantomdb.Dat
         first.sql("INSERT INTO one VALUES (1); COMMIT")
         job.result(PATIENCE_S)
     assert db.sql("SELECT n FROM whole ORDER BY n").fetchall() == [(1,), (2,)]
+
+
+def test_a_load_gives_only_the_notices_of_its_last_attempt(db: phantomdb.Database) -> None:
+    db.sql("""CREATE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql
+                  AS $$BEGIN RAISE NOTICE 'loading'; RETURN NULL; END$$;
+              CREATE TRIGGER tell BEFORE INSERT ON child EXECUTE FUNCTION tell()""")
+    notices: list[str] = []
+
+    def work(session: Session) -> int:
+        count = LOADS["csv"](session)
+        notices.extend(session.notices)
+        return count
+
+    assert (behind(db, LOCK_PARENT, "SELECT", work).result(), notices) == (ROWS, ["loading"])

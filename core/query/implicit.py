@@ -1,0 +1,49 @@
+"""Implicit transactions: those that a load, a text of several statements, DO and CALL open for themselves.
+
+Their client has begun no transaction, so it expects no conflict. They run again after one, as a single statement does.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, TypeVar
+
+from phantomdb.core.query.sessions.session import RETRY_TIMEOUT_S
+from phantomdb.core.storage.transactions import Tries
+
+if TYPE_CHECKING:
+    from phantomdb.core.errors import RetryableConflict
+    from phantomdb.core.query.repetition import Repetition
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.storage.transactions import KeyTransaction
+
+T = TypeVar("T")
+
+
+def run_implicit(session: Session, attempts: Repetition, begin: Callable[[], object], work: Callable[[], T]) -> T:
+    """Calls `begin`, which opens the session's transaction, and then `work`, which may end it. After an error it rolls
+    back, and after a conflict it calls both again. `attempts`: the caller's `session.attempts()`."""
+    notices = list(session.notices)
+    transaction: KeyTransaction | None = None
+
+    def attempt() -> T:
+        nonlocal transaction
+        transaction = None
+        begin()
+        transaction = session.transaction_state.current()[0]
+        transaction.holder.is_implicit = True
+        try:
+            return work()
+        except BaseException:
+            session.rollback()
+            raise
+
+    def undo(conflict: RetryableConflict) -> KeyTransaction:
+        # A conflict in begin() is that of an earlier statement of the same call, whose commit was deferred.
+        if transaction is None or session.call_stack.has_committed:
+            raise conflict
+        attempts.drop()
+        session.notices[:] = notices
+        return transaction
+
+    return Tries(RETRY_TIMEOUT_S, session.settings.lock_timeout_s).repeat(attempt, undo)
