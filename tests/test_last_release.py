@@ -54,6 +54,7 @@ CORRECTED = {
 }
 # These use parts of the source that no release has offered to programs.
 INTERNAL = [
+    "client/test_calls_once.py::test_old_receipts_are_removed",
     "client/test_lost_sessions.py",
     "frontends/postgres/test_values.py::test_a_binary_numeric_has_the_scale_of_its_column",
     (

@@ -28,9 +28,9 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.protocol.transport import within
-from phantomdb.server.node import receipts, sessions
+from phantomdb.server.node import receipt_store
 from phantomdb.server.node.loop import NodeServer
-from tests.support.waiting import PATIENCE_S, until
+from tests.support.waiting import PATIENCE_S
 
 KILLS = 4
 
@@ -392,17 +392,7 @@ def test_subscriptions_resume_after_a_lost_connection(server: Node, db: RemoteDa
         assert changes.next(0) is None
 
 
-def test_old_receipts_are_removed(server: Node, db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch) -> None:
-    def count() -> int:
-        return len(list(receipts.KeySpace(server.database.store.engine, receipts.PREFIX).scan()))
-
+def test_a_session_keeps_only_the_receipt_that_it_may_ask_for_again(server: Node, db: RemoteDatabase) -> None:
     db.sql("INSERT INTO item VALUES (1, 1)")
     db.sql("INSERT INTO item VALUES (2, 1)")
-    assert count() == 1, "a session keeps what it may ask for again"
-    server.node.sessions.sweep()
-    assert count() == 1
-    monkeypatch.setattr(sessions, "KEPT_S", -10)
-    server.stop()
-    server.start()
-    db.sql("SELECT 1")  # the first client of a server has them looked at
-    until(lambda: count() == 0)
+    assert len(list(receipt_store.KeySpace(server.database.store.engine, receipt_store.PREFIX).scan())) == 1

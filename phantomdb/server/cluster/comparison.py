@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError, FileMissing, InvalidArgument, NotLeader, PhantomError
 from phantomdb.server.cluster.digest import slice_digest, sync_point_of
-from phantomdb.server.node.receipts import PREFIX as RECEIPTS_PREFIX
+from phantomdb.server.node.receipt_store import PREFIX as RECEIPTS_PREFIX
 
 if TYPE_CHECKING:
     from phantomdb.cluster.identity import Identity

@@ -9,7 +9,8 @@
     gate.py    the server's key, for encrypted connections
     peer.py    one connection: its session, its transaction, its requests
     placement.py whether its calls may run at this node
-    sessions.py  the sessions that outlive connections, and their receipts (receipts.py)
+    sessions.py  the sessions that outlive connections
+    receipts.py  ... and how their calls take effect once; receipt_store.py has the receipts of all protocols
     unreadable.py  its messages that are damaged or too large
     mongo/     a connection that speaks MongoDB's protocol instead, or a plug-in's (plugins.py)
     hosting.py the server as such a plug-in sees it

@@ -53,7 +53,8 @@ from phantomdb.server.node import routes, unreadable
 from phantomdb.server.node.fast_calls import FastCalls, FastPeer
 from phantomdb.server.node.paging import paged
 from phantomdb.server.node.placement import Placement
-from phantomdb.server.node.receipts import Receipts
+from phantomdb.server.node.receipt_store import ReceiptStore
+from phantomdb.server.node.receipts import Receipts, require_identity
 from phantomdb.server.node.session_calls import SessionCalls
 from phantomdb.server.node.sessions import Holder
 from phantomdb.server.node.streams import Stream, opened
@@ -306,9 +307,8 @@ class Calls(SessionCalls):
             # Clients up to 0.3.0 deny that they resume if they take the unanswered query for a read.
             self._may_get_query_again = has_fence and bool(greeting.get("resends_query", not resumes))
             is_due = has_fence and resumes and not self._may_get_query_again and self.placement.may_write
-            self._take_receipts(self._server.sessions.fence(identity) if is_due else None)
-            if self._server.sessions.is_sweep_due:
-                self._server.submit(self._server.sessions.sweep)
+            self._take_receipts(self._fence(identity) if is_due else None)
+            ReceiptStore.of(session.engine).sweep_if_due(self._server.submit)
         self._peer.admit()
         self._version = min(greeting["version"], VERSION)
         about = {"version": self._version, "server": f"PhantomDB {__version__}", "role": str(role)}
@@ -344,16 +344,20 @@ class Calls(SessionCalls):
                 is_needed = name in ("script", "export") and not self.in_transaction
         try:
             if is_needed:
-                self._take_receipts(self._server.sessions.fence(self._identity))
+                self._take_receipts(self._fence(self._identity))
         except NotLeader:
             raise
         except PhantomError as error:
             raise CommitUnknown(f"it is unknown whether this call has run before: {error}") from error
         self._may_get_query_again = False
 
+    def _fence(self, identity: bytes) -> bytes | None:
+        require_identity(identity)
+        return ReceiptStore.of(self.session.engine).fence(identity)
+
     def _take_receipts(self, fence: bytes | None) -> None:
         assert self._identity is not None
-        self.receipts = Receipts(self.database, self.session, self._identity, self._window, fence=fence)
+        self.receipts = Receipts(self.session, self._identity, self._window, fence=fence)
         self.receipts.term = self.placement.bound_term
 
     def _configure(self, settings: dict[str, str]) -> None:
@@ -364,13 +368,13 @@ class Calls(SessionCalls):
 
     def call_outcome(self, session: bytes, number: int) -> Answer:
         """The commit timestamp of a call, also of a session whose connection was lost; nil if it was not committed."""
-        _ = self.session
-        sessions = self._server.sessions
-        timestamp = sessions.outcome(session, number, self._peer)
-        if timestamp is None and (fence := sessions.fence(session)) is not None:  # it may run at another node
+        store, sessions = ReceiptStore.of(self.session.engine), self._server.sessions
+        sessions.end_other(session, self._peer)
+        timestamp = store.outcome(session, number)
+        if timestamp is None and (fence := self._fence(session)) is not None:  # it may run at another node
             if session == self._identity:
                 self._take_receipts(fence)
-            timestamp = sessions.outcome(session, number, self._peer)
+            timestamp = store.outcome(session, number)
         return Done(timestamp)
 
     def call_cluster(self, key: str, what: str, *arguments: object) -> Answer:

@@ -22,7 +22,7 @@ from phantomdb.protocol.answers import Done, Failure, Message, Rows, Wire
 from phantomdb.protocol.errors import described
 from phantomdb.protocol.values import codec
 from phantomdb.server.node.changes import run_deferred
-from phantomdb.server.node.receipts import PREFIX as RECEIPTS_PREFIX
+from phantomdb.server.node.receipt_store import PREFIX as RECEIPTS_PREFIX
 from phantomdb.server.node.receipts import Receipts
 
 if TYPE_CHECKING:

@@ -1,92 +1,117 @@
 """Receipts make a call take effect once, however often a client has to send it.
 
-    call 7 of session S --> its transaction: rows, and the receipt  r|S -> [7, when, answer]      one commit
+    call 7 of session S --> its transaction: rows, and the receipt  [7, when, answer]      one commit
 
-A receipt exists if and only if the call's writes do, even after kill -9. A client whose connection was lost reconnects
-with the same session and resends its unanswered calls; a call that has a receipt is answered from it.
+A receipt exists if and only if the call's writes do, even after kill -9. A client whose connection was lost resends its
+unanswered calls in the same session; a call that has a receipt (receipt_store.py) is answered from it.
 
     deferred     most calls make one transaction; it is committed once the answer is known, together with it
     immediate    a call that makes several, or begins or ends one itself, leaves receipts without an answer
 
-A transaction that writes only to sharded tables puts its receipt beside one of its rows, so that it needs no further
-group:  s|S|hash slot.
+With several nodes or workers, two copies of a call may run at the same time. The commit of one of them must fail:
+
+    a fence         A session of `connect` has one connection at a time. A new one replaces the fence, which each commit
+                    validates. So a receipt may lie anywhere, and lies beside the call's rows if they are all sharded.
+    a fixed place   A session of MongoDB's drivers has no connection. All copies of a call write and validate the same
+                    key: in the root, or in the hash slot that the command names.
+
+That hash slot follows from the command and the session's *shard key note*, not from the catalog: the note keeps its
+fields if the collection gets another shard key. The session's first write of a collection makes the note, and has its
+receipt in the root.
 """
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, NamedTuple
 
-from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.errors import CommitUnknown, InvalidArgument, NotLeader, RetryableConflict
-from phantomdb.core.storage.transactions import Tries
+from phantomdb.core.query.sessions.session import RETRY_TIMEOUT_S
+from phantomdb.core.storage.transactions import KeyTransaction, Tries
 from phantomdb.core.support import clock
 from phantomdb.core.support.stopping import thread
 from phantomdb.protocol.answers import Documents, Rows, State, Wire
 from phantomdb.protocol.errors import STATE_LOST, AnswerLost
-from phantomdb.protocol.values import codec, packed, unpacked
+from phantomdb.protocol.values import packed, unpacked
+from phantomdb.server.node.receipt_store import (
+    NO_ANSWER,
+    SESSION_BYTES,
+    ReceiptStore,
+    fence_key,
+    head,
+    note_key,
+    receipt_key,
+)
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.database import Database
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
-    from phantomdb.core.storage.transactions import KeyTransaction
 
-PREFIX = 0x72  # b"r", of their keys in the store
-SHARDED_PREFIX = 0x73  # b"s", of those in groups
-SESSION_BYTES = 16
 WINDOW_MAX = 100  # unanswered calls that a client may have to repeat
 ANSWER_BYTES_MAX = 1 << 16  # a longer one is not kept
-RETRY_TIMEOUT_S = 10.0  # the same as for a single statement
+NOTE_RENEWED_S = 3600  # an older note is written again, so that it is not swept while it is in use
 
 
-def _has_peers(database: Database) -> bool:
-    """Whether a session may go on in another process, which cannot end its connection here."""
-    return database.store.replica is not None or database.store.is_attached
+class ShardKey(NamedTuple):
+    """How a write names a hash slot."""
+
+    name: bytes  # of its collection's note
+    fields: Callable[[], list[str]]  # the collection's shard key as it is now, for a new note
+    hash_slot: Callable[[list[str]], int | None]  # of the write's values in these fields, if it has them all
+
+
+class Superseded(Exception):
+    """A later call of the session has been committed, so this copy comes too late."""
 
 
 class Receipts:
-    """The receipts of one client session, whose calls run one after the other. While a call runs, this object commits
-    for the database's session. `fence`: its new fence (sessions.py), if calls of an earlier connection may come
-    again."""
+    """Runs the calls of one client session, one after the other, and commits for the database's session meanwhile.
 
-    answer_bytes_max = ANSWER_BYTES_MAX
+    `fence`: the session's new fence, if calls of an earlier connection may come again. `has_connection` false: its
+    receipts have fixed places instead, and `shard_key` may choose one outside the root."""
 
     def __init__(
-        self, database: Database, session: Session, identity: bytes, window: int = 1, *, fence: bytes | None = None
+        self,
+        session: Session,
+        identity: bytes,
+        window: int = 1,
+        *,
+        fence: bytes | None = None,
+        has_connection: bool = True,
+        shard_key: ShardKey | None = None,
+        answer_bytes_max: int = ANSWER_BYTES_MAX,
     ) -> None:
         require_identity(identity)
         if not 0 < window <= WINDOW_MAX:
             raise InvalidArgument(f"a session has a window of 1 to {WINDOW_MAX} calls")
-        self._database, self._session, self._identity, self._window = database, session, identity, window
-        root, *sharded = keyspaces(database)
-        self._fence_key = fence_key(identity) if _has_peers(database) else None
-        self._fence = fence or (self._fence_key and root.get(self._fence_key))
-        rows = [root.get(self._key(slot)) for slot in range(window)]
-        rows += [row for keys in sharded if fence for _, row in keys.scan(identity, fence_key(identity))]
+        self._session, self._identity, self._window = session, identity, window
+        self._has_connection, self._shard_key, self._answer_bytes_max = has_connection, shard_key, answer_bytes_max
+        store = self._store = ReceiptStore.of(session.engine)
+        self._fence_key = fence_key(identity) if has_connection and store.has_peers else None
+        self._fence = fence or (self._fence_key and store.get(self._fence_key))
+        rows = (
+            [row for _, row in store.all_of(identity)]
+            if fence
+            else [store.get(receipt_key(identity, place)) for place in range(window)]
+        )
         self._answers: dict[int, Wire | None] = {
             number: answer if answer is None else tuple(answer)
-            for row in rows
-            if row is not None
-            for number, _, answer in [unpacked(row)]
+            for number, _, answer in map(unpacked, filter(None, rows))
         }
         self.term: Term | None = None  # with which the session ends
         self._number = 0  # of the call that runs
         self._pending: KeyTransaction | TransactionCore | None = None
         self._is_split = False  # the call has made several transactions
         self._conflict: RetryableConflict | None = None  # nothing of the call is committed: it may run again
+        self._own_rows: set[bytes] = set()  # that the attempt has put in fixed places; their times tell them apart
 
     @property
     def newest(self) -> int:
         """The highest number that has a receipt, or -1."""
         return max(self._answers, default=-1)
-
-    def _key(self, number: int) -> bytes:
-        return self._identity + bytes((number % self._window,))
 
     def has(self, number: object) -> bool:
         """Whether an earlier connection has made this call."""
@@ -101,53 +126,67 @@ class Receipts:
         """Whether this call, which has just run, has ended a transaction with writes before its own end."""
         return number == self._number and self._is_split
 
+    @property
+    def session_state(self) -> tuple[bytes, int, dict[int, Wire | None], bytes | None, bytes | None]:
+        """Returns what FastChanges needs to write receipts itself."""
+        return self._identity, self._window, self._answers, self._fence_key and self._fence_key[1:], self._fence
+
     def run(self, number: int, work: Callable[[], Wire], failed: Callable[[BaseException], Wire]) -> Wire:
-        """Run a call, or return its stored answer; `failed` turns an error into an answer. Raises the errors of `work`
-        if nothing was committed, and AnswerLost if the call was done but its answer is not stored."""
+        """Runs a call, or returns its stored answer; `failed` turns an error into an answer. Raises Superseded, the
+        errors of `work` if nothing was committed, and AnswerLost if the call was done but its answer is not stored."""
         if number in self._answers:
             return _repeated(self._answers.pop(number))
-        session, count = self._session, self._session.backend.count
-        self._number, session.commits = number, self
+        self._number = number
+        if self._has_connection or not self._store.has_peers:
+            return self._run(work, failed)
+        # A look into another node's group would cost a trip. So the call runs first, and fetches the receipt together
+        # with its rows. It may fail, or find nothing to write, just because another copy has been committed.
+        routing = self._session.engine.store.engine.routing
+        if routing is not None:
+            routing.fetching.expected = self._key_in_group()
+        try:
+            answer = self._run(work, failed)
+        except Exception:
+            if (earlier := self._answer_of_another()) is None:
+                raise
+            return earlier
+        finally:
+            if routing is not None:
+                routing.fetching.expected = None
+        return self._answer_of_another() or answer
+
+    def _run(self, work: Callable[[], Wire], failed: Callable[[BaseException], Wire]) -> Wire:
+        """Runs the call, and again while its deferred commit meets a conflict."""
+        session, count, check = self._session, self._session.backend.count, thread.check
+        attempt = partial(self._attempt, work, failed)
+        session.commits = self
         with session.attempts() as attempts:
             try:
-                return self._once(work, failed)
+                return attempt()
             except RetryableConflict as conflict:
                 if conflict is not self._conflict:
                     raise
-                again = partial(self._repeat, conflict, work, failed, attempts.drop)
+                if check is None and session.within is not None:  # between attempts no statement would set it
+                    thread.check = session.within.check
+                tries, session.is_repeated = Tries(RETRY_TIMEOUT_S, session.settings.lock_timeout_s), True
+                again = partial(tries.repeat, attempt, partial(self._undo, attempts.drop), after=conflict)
                 return session.backend.repeat(session, count, again)
             finally:
-                session.commits, session.is_repeated = None, False
+                session.commits, session.is_repeated, thread.check = None, False, check
 
-    def _repeat(
-        self,
-        conflict: RetryableConflict,
-        work: Callable[[], Wire],
-        failed: Callable[[BaseException], Wire],
-        drop_attempt: Callable[[], None],
-    ) -> Wire:
-        session = self._session
-        tries, session.is_repeated = Tries(RETRY_TIMEOUT_S, session.settings.lock_timeout_s), True
-        while True:
-            drop_attempt()
-            with self._database.transaction(isolation="snapshot") as probe:
-                probe.holder.pid, probe.holder.session = session.backend.number, session.advisory_holder.owner
-                check = thread.check
-                if check is None and session.within is not None:  # no statement runs that would set it
-                    thread.check = session.within.check
-                try:
-                    tries.wait(conflict, probe)
-                finally:
-                    thread.check = check
-            try:
-                return self._once(work, failed)
-            except RetryableConflict as error:
-                if error is not self._conflict:
-                    raise
-                conflict = error
+    def _undo(self, drop_attempt: Callable[[], None], conflict: RetryableConflict) -> KeyTransaction:
+        """Returns an ended transaction that waits in the session's name, since that of a direct run has no holder."""
+        if conflict is not self._conflict:
+            raise conflict
+        drop_attempt()
+        probe = self._session.probe()
+        probe.holder.pid, probe.holder.session = self._session.backend.number, self._session.advisory_holder.owner
+        probe.rollback()
+        return probe
 
-    def _once(self, work: Callable[[], Wire], failed: Callable[[BaseException], Wire]) -> Wire:
+    def _attempt(self, work: Callable[[], Wire], failed: Callable[[BaseException], Wire]) -> Wire:
         self._is_split, self._conflict = False, None
+        self._own_rows.clear()
         try:
             answer = work()
         except BaseException as error:
@@ -155,16 +194,11 @@ class Receipts:
                 raise
             answer = failed(error)  # some of its writes took effect all the same
         if self._pending is not None:
-            try:
-                data = packed(answer)
-            except BaseException:
-                self._pending.rollback()
-                raise
-            self._commit(data)
+            self._commit(answer)
         return answer
 
-    def _commit(self, answer: bytes | None) -> None:
-        """Commit the deferred transaction. After RetryableConflict the call may run again."""
+    def _commit(self, answer: Wire | None) -> None:
+        """Commits the deferred transaction. After RetryableConflict the call may run again."""
         transaction, self._pending = self._pending, None
         assert transaction is not None
         try:
@@ -177,31 +211,69 @@ class Receipts:
             transaction.rollback()
             raise
 
-    def _write(self, transaction: KeyTransaction | TransactionCore, answer: bytes | None) -> None:
-        if answer is None or len(answer) > self.answer_bytes_max:
-            answer = b"\xc0"  # MessagePack's nil
-        self._put(transaction, answer)
-
-    def _put(self, transaction: KeyTransaction | TransactionCore, answer: bytes) -> None:
-        core = _core(transaction)
-        root = TransactionKeySpace(core, PREFIX)
+    def _write(self, transaction: KeyTransaction | TransactionCore, answer: Wire | None) -> None:
+        """Adds the receipt to a transaction, whose commit then fails if another copy of the call may commit."""
+        core, store = core_of(transaction), self._store
         if self.term is not None and self.term.is_over:  # the transaction may have begun in the next
             raise NotLeader
-        if self._fence_key is not None:
-            if root.get_validated(self._fence_key) not in (None, self._fence):  # an old one may have been swept
+        if answer is None or len(data := packed(answer)) > self._answer_bytes_max:
+            data = NO_ANSWER
+        if not self._has_connection:
+            self._own_rows.update([store.put(core, key, self._number, data) for key in self._claim_places(core)])
+            return
+        if (key := self._fence_key) is not None:
+            if store.get(key, core) not in (None, self._fence):  # an old one may have been swept
                 raise NotLeader("this session has gone on at another node")
             if getattr(transaction, "is_pessimistic", False):  # an intent on a read key only forbids deleting it
-                root.cover(self._fence_key, self._fence_key + b"\0", True)
-        key, row = self._key(self._number), _row(self._number, int(clock.unix_s()), answer)
-        if (hash_slot := core.written_hash_slot()) < 0:
-            root.put(key, row)
-        else:
-            TransactionKeySpace(core, SHARDED_PREFIX).put(key + bytes((hash_slot,)), row)
+                TransactionKeySpace(core, key[0]).cover(key[1:], key[1:] + b"\0", True)
+        place = self._number % self._window
+        store.put(core, receipt_key(self._identity, place, core.written_hash_slot()), self._number, data)
 
-    @property
-    def session_state(self) -> tuple[bytes, int, dict[int, Wire | None], bytes | None, bytes | None]:
-        """Returns what FastChanges needs to write receipts itself."""
-        return self._identity, self._window, self._answers, self._fence_key, self._fence
+    # ---------------------------------------------------------------- fixed places
+
+    def _claim_places(self, core: TransactionCore) -> list[bytes]:
+        """Returns the keys for the call's receipt. Raises CommitUnknown if another copy has left one."""
+        root, store = receipt_key(self._identity), self._store
+        if not store.has_peers:
+            return [root]
+        in_group = self._key_in_group(core)
+        if self._row_of_another(in_group, core) is not None:
+            raise CommitUnknown("another node has run this write meanwhile")
+        if in_group is None:
+            return [root]
+        return [in_group, root] if core.engine.routing.router.has_older_nodes() else [in_group]  # they look in the root
+
+    def _key_in_group(self, core: TransactionCore | None = None) -> bytes | None:
+        """The key in the hash slot that the call names by its note, if any. With `core`, the note is validated in that
+        transaction, and written if it is missing or old."""
+        shard_key = self._shard_key
+        if shard_key is None or not self._session.engine.store.is_sharded:
+            return None
+        key = note_key(self._identity, shard_key.name)
+        note = self._store.get(key, core)
+        _, when, fields = (0, 0, []) if note is None else unpacked(note)
+        is_due = when < clock.unix_s() - NOTE_RENEWED_S
+        if core is not None and is_due and (noted := fields or shard_key.fields()):
+            self._store.put(core, key, value=packed(noted))
+        hash_slot = None if note is None else shard_key.hash_slot(fields)
+        return None if hash_slot is None else receipt_key(self._identity, 0, hash_slot)
+
+    def _row_of_another(self, in_group: bytes | None, core: TransactionCore | None = None) -> bytes | None:
+        """The receipt of another copy of the call, or of a later call."""
+        for key in filter(None, (receipt_key(self._identity), in_group)):
+            row = self._store.get(key, core)
+            if row is not None and row not in self._own_rows and head(row)[0] >= self._number:
+                return row
+        return None
+
+    def _answer_of_another(self) -> Wire | None:
+        """The answer of another copy of the call, unless this one has found the places free."""
+        if self._own_rows or (row := self._row_of_another(self._key_in_group())) is None:
+            return None
+        number, _, answer = unpacked(row)
+        if number > self._number:
+            raise Superseded(number)
+        return _repeated(answer and tuple(answer))
 
     # ---------------------------------------------------------------- for the session
 
@@ -212,69 +284,13 @@ class Receipts:
 
     def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool, answer: Wire | None = None) -> bool:
         """Pass `answer` if it is already known."""
-        if not _core(transaction).write_count:
+        if not core_of(transaction).write_count:
             return False
         if is_all and not self._is_split:
             self._pending = transaction
             return True
         self._is_split = True
-        self._write(transaction, None if answer is None else packed(answer))
-        return False
-
-
-class DriverReceipts(Receipts):
-    """The receipts of a session that has no connection of its own, as with MongoDB's drivers. Such a session cannot be
-    fenced when it comes to another node. Instead its receipt has a fixed place, and each commit validates that nobody
-    else has made its call. That place is the root, except for the writes of mongo/receipts.py."""
-
-    def __init__(self, database: Database, session: Session, identity: bytes, answer_bytes_max: int) -> None:
-        super().__init__(database, session, identity)
-        self.answer_bytes_max = answer_bytes_max
-        self._written: set[bytes] = set()  # a call may make several transactions
-
-    def _put(self, transaction: KeyTransaction | TransactionCore, answer: bytes) -> None:
-        core = _core(transaction)
-        if _has_peers(self._database):
-            self._require_first(TransactionKeySpace(core, PREFIX), self._key(self._number))
-        row = _row(self._number, clock.unix_s(), answer)  # the fraction tells it from another node's
-        self._written.add(row)
-        self._put_row(core, row)
-
-    def _put_row(self, core: TransactionCore, row: bytes) -> None:
-        TransactionKeySpace(core, PREFIX).put(self._key(self._number), row)
-
-    def _require_first(self, keys: TransactionKeySpace, key: bytes) -> None:
-        if (row := keys.get_validated(key)) is not None and self._is_of_another(row):
-            raise CommitUnknown("another node has run this write meanwhile")
-
-    def _is_of_another(self, row: bytes) -> bool:
-        """Whether this is the receipt of another copy of the call, or of a later call."""
-        return row not in self._written and head(row)[0] >= self._number
-
-
-class TokenReceipt:
-    """The receipt of an HTTP transaction, by its token. It tells a client that lost the answer whether the commit
-    happened. `session` has the transaction, which may be committed by a route or by SQL."""
-
-    def __init__(self, token: str, session: Session | None = None) -> None:
-        self._key = hashlib.sha256(token.encode()).digest()[:SESSION_BYTES] + b"\0"
-        self._session = session
-        self.is_taken = self.is_written = False  # its commit has begun; and has the receipt in it
-
-    def is_there(self, database: Database) -> bool:
-        return KeySpace(database.store.engine, PREFIX).get(self._key) is not None
-
-    def begin(self) -> None:
-        """The transactions of statements after its end are not the token's."""
-        if self._session is not None and not self._session.in_transaction:
-            self._session.commits = None
-
-    def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool, answer: Wire | None = None) -> bool:
-        """Called before the commit. Returns False, so the caller commits."""
-        self.is_taken = True
-        if _core(transaction).write_count:
-            self.is_written = True
-            TransactionKeySpace(_core(transaction), PREFIX).put(self._key, packed([0, int(clock.unix_s()), None]))
+        self._write(transaction, answer)
         return False
 
 
@@ -302,28 +318,5 @@ def require_identity(identity: bytes) -> None:
         raise InvalidArgument(f"a session is {SESSION_BYTES} bytes")
 
 
-def keyspaces(database: Database) -> list[KeySpace]:
-    """Where receipts are, the root's first."""
-    store = database.store
-    return [KeySpace(store.engine, prefix) for prefix in ((PREFIX, SHARDED_PREFIX) if store.is_sharded else (PREFIX,))]
-
-
-def fence_key(identity: bytes) -> bytes:
-    """Returns the key of a session's fence. The key follows the session's receipts, and its row has their format, so
-    that it is swept like them."""
-    return identity + b"\xff"
-
-
-def _row(number: int, when: float, answer: bytes) -> bytes:
-    return b"\x93" + packed([number, when])[1:] + answer
-
-
-def head(row: bytes) -> tuple[int, float]:
-    """The call's number and time, without decoding the answer, which may need PyMongo."""
-    number, when = codec.head(row, 2)
-    return number, when
-
-
-def _core(transaction: KeyTransaction | TransactionCore) -> TransactionCore:
-    core: Any = getattr(transaction, "core", transaction)
-    return core  # type: ignore[no-any-return]
+def core_of(transaction: KeyTransaction | TransactionCore) -> TransactionCore:
+    return transaction.core if isinstance(transaction, KeyTransaction) else transaction

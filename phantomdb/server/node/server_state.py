@@ -51,7 +51,7 @@ class ServerState:
     ) -> None:
         self.host = host  # set if the server may join a cluster
         self.secret = secret  # for encrypted connections; without it there are none
-        self.database, self.admission, self.sessions = database, admission, Sessions(database)
+        self.database, self.admission, self.sessions = database, admission, Sessions()
         database.store.key_names = admission.keys.names
         self.pool = Workers("phantomdb-call")
         self.submit = self.pool.submit

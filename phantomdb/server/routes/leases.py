@@ -6,6 +6,7 @@ How each has ended is remembered for a while, so that a commit or rollback whose
 from __future__ import annotations
 
 import asyncio
+import hashlib
 import secrets
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
@@ -18,12 +19,15 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.server.callers import ADDRESS
 from phantomdb.server.failures import NotFound, RequestError
-from phantomdb.server.node.receipts import TokenReceipt
+from phantomdb.server.node.receipt_store import SESSION_BYTES, ReceiptStore, receipt_key
+from phantomdb.server.node.receipts import core_of
 from phantomdb.server.routes.databases import TARGET, prefix_of
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
+    from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.admission.quotas import Place, Quota
     from phantomdb.server.callers import Callers
@@ -40,9 +44,15 @@ class TransactionBusy(RequestError):
     advice = "another request uses this transaction; it serves one at a time"
 
 
+def receipt_key_of(token: str) -> bytes:
+    """A transaction is the only call of a session that its token names."""
+    return receipt_key(hashlib.sha256(token.encode()).digest()[:SESSION_BYTES])
+
+
 @dataclass(slots=True, eq=False)
 class Lease:
-    """`timer` rolls it back, and is None while a request uses it. `forget` ends its watches."""
+    """`timer` rolls it back, and is None while a request uses it. `forget` ends its watches. It is also its session's
+    commit hooks, since SQL may end the transaction as well as a route."""
 
     caller: Caller
     session: Session
@@ -50,10 +60,22 @@ class Lease:
     place: Place
     forget: Callable[[], None]
     token: str
-    receipt: TokenReceipt
     term: Term  # it is lost with this
-    failure: PhantomError | None = None  # of its commit
+    outcome: Outcome = "rolled_back"  # if the transaction were over now
     timer: asyncio.TimerHandle | None = None
+
+    def begin(self) -> None:
+        """The transactions of statements after its end are not the token's."""
+        if not self.session.in_transaction:
+            self.session.commits = None
+
+    def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool) -> bool:
+        """Adds a receipt to a transaction that has written. Returns False, so the caller commits."""
+        core = core_of(transaction)
+        self.outcome = None if core.write_count else "committed"
+        if core.write_count:
+            ReceiptStore.of(self.session.engine).put(core, receipt_key_of(self.token))
+        return False
 
 
 class Leases:
@@ -70,7 +92,6 @@ class Leases:
     def open(self, caller: Caller, session: Session, duration_s: float, place: Place, prefix: str = "") -> Lease:
         """`place` is the transaction's in the quota, and `prefix` begins its token."""
         token = prefix + secrets.token_urlsafe(24)
-        session.commits = receipt = TokenReceipt(token, session)
         assert session.transaction_state.rows is not None
         loop, term = asyncio.get_running_loop(), session.transaction_state.rows.transaction.term
 
@@ -79,7 +100,7 @@ class Leases:
                 loop.call_soon_threadsafe(self._revoke, lease)
 
         watches = ExitStack()
-        lease = Lease(caller, session, duration_s, place, watches.close, token, receipt, term)
+        lease = session.commits = Lease(caller, session, duration_s, place, watches.close, token, term)
         watches.callback(self._callers.watch(caller, lambda: self._revoke(lease)))
         watches.callback(term.watch(lose))
         session.backend.connect("http", ADDRESS.get(), lambda _: lose())
@@ -121,12 +142,7 @@ class Leases:
             if lease.term.is_over or not self._callers.knows(lease.caller):
                 self._revoke(lease)
         else:
-            receipt = lease.receipt
-            self._end(
-                lease,
-                lease.failure
-                or ("rolled_back" if not receipt.is_taken else None if receipt.is_written else "committed"),
-            )
+            self._end(lease, lease.outcome)
 
     def _begin(self, lease: Lease) -> None:
         lease.timer = asyncio.get_running_loop().call_later(lease.duration_s, self._expire, lease)

@@ -20,7 +20,8 @@ from phantomdb.core.errors.statements import QueryError, TransactionAborted
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.server import failures
 from phantomdb.server.failures import NotFound
-from phantomdb.server.node.receipts import TokenReceipt
+from phantomdb.server.node.receipt_store import ReceiptStore
+from phantomdb.server.routes.leases import receipt_key_of
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 from phantomdb.server.service import left
 
@@ -70,6 +71,7 @@ async def begin(call: Call[Begin]) -> Response:
     except BaseException:
         place.release()
         raise
+    ReceiptStore.of(session.engine).sweep_if_due(service.pool.submit)
     return json_response(Begun(lease.token, duration_s), 201)
 
 
@@ -78,15 +80,15 @@ async def commit(call: Call[None]) -> Response:
 
     def work(lease: Lease) -> None:
         session = lease.session
-        session.commits = lease.receipt = TokenReceipt(lease.token, session)
+        session.commits, lease.outcome = lease, "rolled_back"
         try:
             if session.transaction_state.is_failed:
                 session.rollback()
                 raise TransactionAborted("a statement of the transaction had failed; it has been rolled back")
             session.commit()
         except (RetryableConflict, QueryError) as error:
-            if isinstance(error, RetryableConflict) or not lease.receipt.is_taken:  # otherwise it may be committed
-                lease.failure = error
+            if isinstance(error, RetryableConflict) or lease.outcome == "rolled_back":  # or it may be committed
+                lease.outcome = error
             raise
 
     outcome = await _end(call, work) or "committed"
@@ -100,7 +102,7 @@ async def commit(call: Call[None]) -> Response:
 async def rollback(call: Call[None]) -> Response:
     def work(lease: Lease) -> None:
         lease.session.rollback()
-        lease.receipt = TokenReceipt(lease.token)
+        lease.outcome = "rolled_back"
 
     if await _end(call, work) == "committed":
         raise NotFound("there is no such transaction: it has been committed")
@@ -118,7 +120,7 @@ async def _end(call: Call[None], work: Callable[[Lease], None]) -> Outcome:
         if (outcome := service.leases.outcome(token, caller)) is not None:
             return outcome
         await asyncio.to_thread(service.require)  # the leader may have the receipt, which is kept for a day
-        if not TokenReceipt(token).is_there(service.database):
+        if ReceiptStore.of(service.database.queries).get(receipt_key_of(token)) is None:
             raise
         return "committed"
     await service.run_for(caller, lambda _: work(lease), lambda: left(call.request), lease, needs_turn=False)

@@ -23,7 +23,7 @@ from phantomdb.protocol.servers import host_of
 from phantomdb.protocol.transport import Transport
 from phantomdb.server.cluster.member import Member
 from phantomdb.server.node.calls import Calls
-from phantomdb.server.node.receipts import fence_key, keyspaces
+from phantomdb.server.node.receipt_store import ReceiptStore, fence_key
 from tests.support.cluster.raw_calls import Raw
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread, status
 from tests.support.waiting import lock_waiters
@@ -270,7 +270,7 @@ def test_a_query_that_writes_takes_effect_once_whatever_its_client_believes(
         assert one(at[0], "SELECT balance FROM account WHERE id = -1") == count
     identity = os.urandom(16)
     assert Raw(cluster[0], session=identity, unreachable=[], **greeting).call(1, "sql", "TABLE account", [])
-    assert keyspaces(cluster[0].host.database)[0].get(fence_key(identity)) is None, "a read costs no commit"
+    assert ReceiptStore.of(cluster[0].host.database.queries).get(fence_key(identity)) is None, "a read costs no commit"
 
 
 @pytest.mark.parametrize("call", [("kv", "put", b"late", b""), ("run", 0, [])])
@@ -305,7 +305,7 @@ def test_a_client_of_an_older_version_connects_without_a_commit_until_tables_are
     lead(cluster, 1)
     identity, database = os.urandom(16), cluster[0].host.database
     assert Raw(cluster[0], session=identity).is_welcome
-    assert (keyspaces(database)[0].get(fence_key(identity)) is not None) == database.store.is_sharded
+    assert (ReceiptStore.of(database.queries).get(fence_key(identity)) is not None) == database.store.is_sharded
 
 
 def test_a_call_that_was_held_up_commits_nothing_in_a_later_term(

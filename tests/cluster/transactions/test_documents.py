@@ -17,7 +17,7 @@ from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.requests import Requests
 from phantomdb.frontends.document.sharding import hash_slot_in
 from phantomdb.server.cluster.relay import Relay
-from phantomdb.server.node.mongo import receipts
+from phantomdb.server.node import receipts
 from phantomdb.server.node.mongo.home import Home
 from tests.support.cluster.lock_clients import lead_root
 from tests.support.cluster.servers import eventually, spread

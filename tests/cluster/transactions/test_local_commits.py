@@ -25,7 +25,7 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import GroupUnavailable, NotLeader, PhantomError, RetryableConflict
 from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.server.node.peer import Peer
-from phantomdb.server.node.receipts import SHARDED_PREFIX
+from phantomdb.server.node.receipt_store import SHARDED_PREFIX
 from tests.support.cluster.raw_calls import Raw
 from tests.support.cluster.servers import Nearby, Server, are_equal, eventually, groups_are_whole, spread, status
 from tests.support.cluster.sharded_nodes import Cluster

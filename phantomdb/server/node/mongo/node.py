@@ -5,22 +5,27 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from functools import partial
 from hashlib import blake2b
 from typing import TYPE_CHECKING
 
 import bson
 
 from phantomdb.core.errors import CommitUnknown
+from phantomdb.frontends.document.sharding import hash_slot_in, shard_fields
+from phantomdb.frontends.document.storage.names import schemas
 from phantomdb.frontends.document.storage.sizes import OPTIONS
+from phantomdb.frontends.document.wire.failures import TransactionTooOld
 from phantomdb.frontends.document.wire.messages import MESSAGE_BYTES_MAX
 from phantomdb.frontends.document.wire.node import Topology
 from phantomdb.protocol.errors import AnswerLost
+from phantomdb.protocol.values import packed
 from phantomdb.server.admission.authentication import LOCAL
 from phantomdb.server.admission.client import Kind
 from phantomdb.server.node.mongo.home import Home
-from phantomdb.server.node.mongo.receipts import ShardedReceipts
 from phantomdb.server.node.mongo.relay import WireRelay
-from phantomdb.server.node.receipts import SESSION_BYTES, DriverReceipts
+from phantomdb.server.node.receipt_store import SESSION_BYTES, ReceiptStore
+from phantomdb.server.node.receipts import Receipts, ShardKey, Superseded
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
@@ -138,14 +143,8 @@ class WireNode:
 
     # ---------------------------------------------------------------- receipts
 
-    def _receipts(self, session: Session, name: bytes, subject: Subject | None = None) -> DriverReceipts:
-        database, identity = self._server.database, blake2b(name, digest_size=SESSION_BYTES).digest()
-        if subject is not None and database.store.replica is not None:
-            return ShardedReceipts(database, session, identity, subject)
-        return DriverReceipts(database, session, identity, MESSAGE_BYTES_MAX)
-
     def newest_receipt(self, session: Session, name: bytes) -> int:
-        return self._receipts(session, name).newest
+        return _receipts(session, name).newest
 
     def run_once(
         self,
@@ -159,12 +158,31 @@ class WireNode:
         def kept(answer: Document) -> tuple[str, bytes]:
             return "done", bson.encode(answer, codec_options=OPTIONS)
 
-        if self._server.sessions.is_sweep_due:
-            self._server.submit(self._server.sessions.sweep)
+        ReceiptStore.of(session.engine).sweep_if_due(self._server.submit)
         try:
-            _, answer = self._receipts(session, name, subject).run(
+            _, answer = _receipts(session, name, subject).run(
                 number, lambda: kept(work()), lambda error: kept(failed(error))
             )
         except AnswerLost:
             return None
+        except Superseded as later:
+            raise TransactionTooOld(f"txnNumber {number} is older than {later} of the same session") from None
         return bson.decode(answer, OPTIONS) if isinstance(answer, bytes) else dict(answer)  # format 2 kept a map
+
+
+def _receipts(session: Session, name: bytes, subject: Subject | None = None) -> Receipts:
+    shard_key = None if subject is None else _shard_key(session, subject)
+    return Receipts(session, _hash(name), has_connection=False, shard_key=shard_key, answer_bytes_max=MESSAGE_BYTES_MAX)
+
+
+def _shard_key(session: Session, subject: Subject) -> ShardKey:
+    def fields() -> list[str]:
+        catalog = session.catalog
+        return shard_fields(catalog.find(schemas(session, catalog), subject.collection))
+
+    name = _hash(packed([subject.database, subject.collection]))
+    return ShardKey(name, fields, partial(hash_slot_in, subject.document))
+
+
+def _hash(name: bytes) -> bytes:
+    return blake2b(name, digest_size=SESSION_BYTES).digest()
