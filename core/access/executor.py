@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, TypeVar, cast
 
 from msgspec.structs import replace
 
+from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import CONTEXT, changes_rows, facts
@@ -54,6 +55,7 @@ class GuardedQueries(PreparedQueries):
         if cached is None or cached[0] != catalog.version:
             from phantomdb.core.access.guard import Guard
 
+            require_thread()
             cached = catalog.version, cast("Guarded[S]", Guard(rights, catalog, kind[1]).guarded(statement))
             self._store(statement, kind, cached)
         return cached[1]
@@ -68,7 +70,7 @@ class GuardedQueries(PreparedQueries):
         guarded = self.guarded(query, catalog)
         if guarded is None:
             return self.shared.brief(query, catalog, rows_max)
-        brief = self.shared.brief(guarded.statement, catalog, rows_max) if guarded.has_brief_values() else None
+        brief = self.shared.brief(guarded.statement, catalog, rows_max) if guarded.has_brief_values else None
         return None if brief is None else replace(brief, parameters=guarded.parameters)
 
     def change(self, statement: plan.Change, catalog: Catalog, *, is_for_vector: bool = False) -> ChangeProgram:

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from functools import cached_property
 from itertools import count
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
@@ -49,7 +50,7 @@ T = TypeVar("T")
 _common_tables = count(1 << 32)  # numbers above those that a binder assigns
 
 
-class Guarded(Struct, Generic[T], frozen=True):
+class Guarded(Struct, Generic[T], frozen=True, dict=True):
     """A statement as it runs for one role. `used`: the relations and roles on whose definitions the result of the guard
     depends. `lifted`: the expressions that `run_values` computes. `of_policies`: the relations that its policies
     read."""
@@ -67,6 +68,7 @@ class Guarded(Struct, Generic[T], frozen=True):
             parameters = (*self.session_values.of(session), *parameters)
         return parameters if self.run_values is None else self.run_values(session, tuple(parameters))
 
+    @cached_property
     def has_brief_values(self) -> bool:
         """Whether parameters() takes so little time that a server's loop may call it."""
         settings = () if self.session_values is None else self.session_values.expressions

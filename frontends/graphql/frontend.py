@@ -15,21 +15,27 @@ from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
 import msgspec
 from graphql import GraphQLError, GraphQLFormattedError
 
-from phantomdb.core._ext.rows.row_reader import STALE
 from phantomdb.core._ext.rows.runs.statements import RunCounter
+from phantomdb.core._ext.rows.work_limit import limited
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core._ext.wire import json_writer
 from phantomdb.core._ext.wire.json_writer import ObjectShape, ValueShape
 from phantomdb.core.activity.history import TEXT_MAX
 from phantomdb.core.activity.texts import normalized
+from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import MemoryBudgetExceeded
-from phantomdb.core.plans.facts import CONTEXT, facts
+from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.core.query.live.queries import BoundQuery, LiveQuery
 from phantomdb.core.query.sessions.session import StalePlan
 from phantomdb.core.tables.subscription import Subscription
 from phantomdb.core.values.parameters import own_values
-from phantomdb.frontends.graphql.brief import TEXT_CHARACTERS_MAX, VARIABLES_BYTES_MAX, BriefOperation
+from phantomdb.frontends.graphql.brief import (
+    RESPONSE_BYTES_MAX,
+    TEXT_CHARACTERS_MAX,
+    VARIABLES_BYTES_MAX,
+    read_directly,
+)
 from phantomdb.frontends.graphql.cache import CACHED_CHARACTERS, CachedSchema, GraphqlCache
 from phantomdb.frontends.graphql.errors import MUTATION_REFUSED, NOT_SUBSCRIBED, RequestError, field_error, formatted
 from phantomdb.frontends.graphql.explain import explain_queries
@@ -127,14 +133,13 @@ class GraphqlFrontend:
 
 
 class GraphqlSession:
-    """GraphQL in one core session. `prepares_brief`: its queries are prepared for answer_at_once()."""
+    """GraphQL in one core session."""
 
     def __init__(self, session: Session) -> None:
         self.session = session
         self._cache = session.engine.shared(GraphqlCache, session.engine)
         self._limits: Limits | None = None  # None: the database's
         self._stored: StoredOperations | None = None  # likewise
-        self.prepares_brief = False
         self._text: str | None = None  # of the operation that runs
         self._statement: ObservedStatement | None = None
         self._lifts = session.engine.shortcuts.are_on
@@ -262,27 +267,27 @@ class GraphqlSession:
         extensions: Mapping[str, object] | None = None,
     ) -> GraphqlResult | None:
         """Answers a brief query (brief.py) outside a transaction, without parsing, compiling or waiting. It must have
-        run before in a session with `prepares_brief`. None: nothing has happened, and the request is for begin()."""
-        from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
-
-        session = self.session
-        if session.in_transaction or (cached := self._cache.latest(session, self.limits)) is None:
+        run before. None: nothing has happened, and the request is for begin()."""
+        fields = self.session.engine.fields
+        if (cached := self._cache.latest(self.session, self.limits)) is None:
             return None
         try:
             document = self._cache.text_of(text, extensions, self.limits, self.stored, may_parse=False)
-            if (known := _known_brief(cached, document, variables or {}, operation_name)) is None:
+            if (known := _known_query(cached, document, variables or {}, operation_name)) is None:
                 return None
             operation, request = known
-            brief, counter = request.compiled.brief.get(session.scope.guard_key()), operation.counter
-            if brief is None or counter is None:
+            collections, counter = request.compiled.collections, operation.counter
+            if collections is None or counter is None or not all(fields.are_current(*one) for one in collections):
                 return None
             began_s = counter.start_clock()
-            data = brief.data(session, request.parameters)
+            if (values := limited(self._read_directly, cached, request)) is None:
+                return None
+            data, errors = json_writer.write(request.compiled.shape, tuple(values), RESPONSE_BYTES_MAX)
         except (GraphQLError, *AT_ONCE_ERRORS):
             return None
-        if data is None:
+        if errors:
             return None
-        counter.note(session, began_s, 0)
+        counter.note(self.session, began_s, 0)
         return GraphqlResult(b'{"data":' + data + b"}")
 
     def hash_slot_of(
@@ -390,18 +395,20 @@ class GraphqlSession:
             values, extensions = self._explain(cached, operation, request)
         else:
             values = self._values(cached, operation, request, _unchanged)
-            if self.prepares_brief and not any(isinstance(value, Exception) for value in values):
-                self._prepare_brief(operation, request.compiled)
+            if request.compiled.is_simple and self.session.transaction_state.rows is None:
+                self._note_collections(cached.schema, request.compiled)
         return _response_of(request.compiled, values, extensions)
 
-    def _prepare_brief(self, operation: Operation, compiled: CompiledOperation) -> None:
-        """Also renews a brief query: the cache may have dropped its plans, which then nobody would keep up to date."""
-        session, key = self.session, self.session.scope.guard_key()
-        is_refused = key in compiled.brief and compiled.brief[key] is None
-        if compiled.is_simple and not (is_refused or session.in_transaction):
-            brief = BriefOperation.of(compiled.fields, compiled.shape, session, operation.schema.catalog)
-            compiled.brief[key] = brief
-            operation.may_be_brief |= brief is not None
+    def _note_collections(self, schema: Schema, compiled: CompiledOperation) -> None:
+        """Their fields decide about the schema and change without the catalog. A server's loop cannot sample them, so
+        it only tests that they are still these."""
+        if compiled.collections is None or compiled.collections:
+            tables = [schema.catalog.get(number) for field in compiled.fields for number in field.tables]
+            compiled.collections = [
+                (table, self.session.engine.fields.of(table))
+                for table in tables
+                if isinstance(table, Table) and table.is_flexible
+            ]
 
     def _explain(
         self, cached: CachedSchema, operation: Operation, request: Request
@@ -424,10 +431,11 @@ class GraphqlSession:
         if not operation.is_mutation:
             counter = self._counter_of(operation)
             began_s = 0.0 if counter is None else counter.start_clock()
-            if (fetched := self._fetch_alone(cached, request)) is not None:
+            if (fetched := self._read_directly(cached, request)) is not None:
                 if counter is not None:
                     counter.note(session, began_s, 0)
                 return use(fetched)
+            session.engine.shortcuts.missed("graphql_gave_up")
         if self._text is not None and self._statement is None:  # only now: the fast path is not shown
             self._statement = session.backend.begin(session, "graphql", self._text)
             session.backend.require_alive()
@@ -459,34 +467,18 @@ class GraphqlSession:
             operation.counter = RunCounter("graphql", normalized("graphql", self._text[:TEXT_MAX]), is_sampled=True)
         return operation.counter
 
-    def _fetch_alone(self, cached: CachedSchema, request: Request) -> list[Any] | None:
-        """The value of a query with a single field that the row executor runs without a Transaction; None: run it in
-        general."""
-        session, fields = self.session, request.compiled.fields
-        shortcuts = session.engine.shortcuts
-        if session.transaction_state.rows is not None:
-            shortcuts.missed("graphql_transaction")
-        elif len(fields) != 1 or fields[0].query is None or facts(fields[0].query.plan).traits & CONTEXT:
-            shortcuts.missed("graphql_fields")
-        elif (
-            not shortcuts.are_on
-            or session.settings.statement_timeout_s is not None
-            or self.limits.timeout_s is not None
-            or (session.settings.only_executor is not None or session.executor.profiles is not None)
+    def _read_directly(self, cached: CachedSchema, request: Request) -> list[object] | None:
+        """The values of a brief query outside a transaction; None: the session has to run it."""
+        session, compiled = self.session, request.compiled
+        if (
+            not (compiled.is_simple and session.engine.shortcuts.are_on)
+            or session.transaction_state.rows is not None
+            or session.settings.only_executor is not None
+            or session.executor.profiles is not None
+            or session.engine.store.is_sharded
         ):
-            shortcuts.missed("graphql_setting")
-        else:
-            prepared = session.executor.prepared.of(fields[0].query, cached.schema.catalog)
-            try:
-                rows = prepared.rows(None, request.parameters, version=cached.version_row)
-            except PhantomError:  # the general path reports it
-                rows = None
-            if rows is STALE:
-                raise StalePlan
-            if rows is not None:
-                return [fields[0].value(rows)]
-            shortcuts.missed("graphql_gave_up")
-        return None
+            return None
+        return read_directly(session, compiled.fields, request.parameters, cached.schema.catalog, cached.version_row)
 
     def _in_transaction(self, call: Callable[[], T]) -> T:
         """Calls a function that runs statements of its own."""
@@ -531,7 +523,7 @@ def _lift(
     return runnable
 
 
-def _known_brief(
+def _known_query(
     cached: CachedSchema, text: str, variables: Mapping[str, object], operation_name: str | None
 ) -> tuple[Operation, Request] | None:
     """The operation and request for a text that may be brief, if they need no parsing and no compiling. May raise
@@ -543,7 +535,7 @@ def _known_brief(
     if (parsed := cached.parsed(text)) is None:
         return None
     operation, variables = select_operation(parsed.operations, operation_name), {**variables, **parsed.variables}
-    if not operation.may_be_brief or len(msgspec.json.encode(variables)) > VARIABLES_BYTES_MAX:
+    if operation.counter is None or len(msgspec.json.encode(variables)) > VARIABLES_BYTES_MAX:
         return None
     request = operation.compiled_request(variables)
     return None if request is None else (operation, request)

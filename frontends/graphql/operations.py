@@ -44,7 +44,7 @@ from phantomdb.core._ext.rows.runs.statements import RunCounter
 from phantomdb.core._ext.wire.json_writer import ConstantShape, JsonShape, ObjectShape
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.support.bounded import Bounded
-from phantomdb.frontends.graphql.brief import FIELDS_MAX, BriefOperation
+from phantomdb.frontends.graphql.brief import FIELDS_MAX
 from phantomdb.frontends.graphql.errors import (
     BAD_USER_INPUT,
     DOCUMENT_TOO_LARGE,
@@ -67,6 +67,8 @@ from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.schema.enums import lenient
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.query.planning.known_fields import KnownFields
     from phantomdb.core.query.planning.routes import Route
 
 CACHED_STRUCTURES = 100  # of one operation
@@ -78,13 +80,13 @@ class CompiledOperation:
     """The root `fields` to run, and the `members` of the object `data`, which write a row with the value of each
     field. `is_simple`: it only reads tables, has few fields, and calls no function of Python."""
 
-    __slots__ = ("brief", "fields", "is_simple", "members", "routes", "shape")
+    __slots__ = ("collections", "fields", "is_simple", "members", "routes", "shape")
 
     def __init__(
         self, fields: list[Any], members: list[tuple[str, int, int, JsonShape, bool]], is_simple: bool = False
     ) -> None:
         self.fields, self.members, self.shape, self.is_simple = fields, members, ObjectShape(members), is_simple
-        self.brief: dict[Hashable, BriefOperation | None] = {}  # by the guard_key() of sessions that have run it
+        self.collections: list[tuple[Table, KnownFields]] | None = None  # that it reads, as its last run saw them
         self.routes: dict[str, tuple[Route | None, float]] = {}  # of its calls, by field, and until when (routes.py)
 
 
@@ -115,7 +117,6 @@ class Operation:
         self._by_value, self._written = uses(schema, nodes)
         self._compiled: Bounded[Hashable, CompiledOperation] = Bounded(CACHED_STRUCTURES)
         self.counter: RunCounter | None = None  # of its runs on the fast path
-        self.may_be_brief = False  # it was so with some variables
 
     @property
     def is_explained(self) -> bool:

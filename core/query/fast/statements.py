@@ -238,7 +238,7 @@ class Prepared:
         from phantomdb.core.query.fast.brevity import is_brief  # only a server asks
 
         statement, direct = self._runs_as, self.direct
-        if self.guarded is not None and not self.guarded.has_brief_values():
+        if self.guarded is not None and not self.guarded.has_brief_values:
             return False
         if direct is not None:
             return direct.apply is not None or direct.query is None or self.is_search or direct.query.is_brief

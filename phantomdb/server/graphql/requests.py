@@ -134,7 +134,7 @@ class GraphqlRequests:
 
         def work(session: Session) -> object:
             graphql = self._graphql(session, caller)
-            graphql.prepares_brief = self._has_run = session.engine.shortcuts.are_on
+            self._has_run = session.engine.shortcuts.are_on
             outcome = graphql.begin(*arguments, may_change=may_change)
             if isinstance(outcome, Subscription):
                 subscriptions.append(outcome)
