@@ -13,8 +13,8 @@ from collections.abc import Sequence
 
 from phantomdb.core.errors import PhantomError, WriteSetFull
 from phantomdb.core.errors.statements import NoActiveTransaction
-from phantomdb.core.query.implicit import run_implicit
 from phantomdb.core.query.result import Result
+from phantomdb.core.query.sessions.implicit import run_implicit
 from phantomdb.core.query.sessions.partial_commits import note_partial_commit
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters

@@ -46,8 +46,8 @@ from phantomdb.core.files.names import Name, as_collection, find_table, name_of
 from phantomdb.core.files.values import Batch, RowInErrors, column_type, values_or_errors
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.indexes.keys import ByteRange, Row
-from phantomdb.core.query.implicit import run_implicit
 from phantomdb.core.query.sessions.earlier_view import as_statement
+from phantomdb.core.query.sessions.implicit import run_implicit
 from phantomdb.core.storage.locks import Mode
 from phantomdb.core.support.stopping import check
 from phantomdb.core.tables import violations

@@ -24,8 +24,10 @@ from phantomdb.protocol.transport import Transport
 from phantomdb.server.cluster.member import Member
 from phantomdb.server.node.calls import Calls
 from phantomdb.server.node.receipt_store import ReceiptStore, fence_key
+from phantomdb.server.node.receipts import Receipts
 from tests.support.cluster.raw_calls import Raw
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread, status
+from tests.support.server.mongo_sessions import Session as MongoSession
 from tests.support.waiting import lock_waiters
 
 pytestmark = pytest.mark.slow
@@ -155,6 +157,25 @@ def test_a_driver_of_mongodb_writes_at_a_follower(cluster: list[Nearby], at: lis
             client.main.note.insert_one({"_id": 1}, session=session)
         client.main.note.update_one({"_id": 1}, {"$inc": {"n": 1}})
     assert at[2].collection("note").find_one(1) == {"_id": 1, "n": 1}
+
+
+@pytest.mark.usefixtures("at")
+def test_a_retryable_write_that_another_node_overtakes_gets_its_answer(
+    cluster: list[Nearby], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    slow, fast = (MongoSession(int(node.address.rpartition(":")[2])) for node in cluster[:2])
+    fast.lsid, insert, run = slow.lsid, {"insert": "overtaken", "documents": [{"_id": 1}]}, Receipts.run
+    answers = []
+
+    def overtaken(*arguments: Any) -> Any:
+        """The slow copy has looked for a receipt, and found none."""
+        monkeypatch.setattr(Receipts, "run", run)
+        answers.append(fast.send(insert, 1))
+        return run(*arguments)
+
+    monkeypatch.setattr(Receipts, "run", overtaken)
+    answers.append(slow.send(insert, 1))
+    assert answers == [{"n": 1, "ok": 1.0}] * 2
 
 
 # -------------------------------------------------------------------- locks
