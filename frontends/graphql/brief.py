@@ -30,14 +30,15 @@ def read_directly(
 ) -> list[object] | None:
     """Returns the values of root fields that were compiled for `catalog`, whose version row is `version`. None: it
     gives up."""
-    prepared, values = session.executor.prepared, []
+    prepared, values = session.executor.prepared, list[object]()
     probe = None if len(fields) == 1 else session.probe()  # a single run takes a snapshot, and compares the version
     try:
         if probe is not None and session.engine.tables.catalogs.at(probe).version != catalog.version:
             return None
+        core = None if probe is None else probe.core
         for field in fields:
             query = prepared.brief(field.query, catalog, ROWS_MAX // len(fields))
-            if query is None or (rows := query.rows(session, probe and probe.core, parameters, version)) is None:
+            if query is None or (rows := query.rows(session, core, parameters, version)) is None:
                 return None
             values.append(field.value(rows))
     except AT_ONCE_ERRORS:  # the session reports it
