@@ -23,9 +23,11 @@ from phantomdb.protocol.servers import host_of
 from phantomdb.protocol.transport import Transport
 from phantomdb.server.cluster.member import Member
 from phantomdb.server.node.calls import Calls
-from phantomdb.server.node.receipts import fence_key, keyspaces
+from phantomdb.server.node.receipt_store import ReceiptStore, fence_key
+from phantomdb.server.node.receipts import Receipts
 from tests.support.cluster.raw_calls import Raw
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread, status
+from tests.support.server.mongo_sessions import Session as MongoSession
 from tests.support.waiting import lock_waiters
 
 pytestmark = pytest.mark.slow
@@ -157,6 +159,25 @@ def test_a_driver_of_mongodb_writes_at_a_follower(cluster: list[Nearby], at: lis
     assert at[2].collection("note").find_one(1) == {"_id": 1, "n": 1}
 
 
+@pytest.mark.usefixtures("at")
+def test_a_retryable_write_that_another_node_overtakes_gets_its_answer(
+    cluster: list[Nearby], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    slow, fast = (MongoSession(int(node.address.rpartition(":")[2])) for node in cluster[:2])
+    fast.lsid, insert, run = slow.lsid, {"insert": "overtaken", "documents": [{"_id": 1}]}, Receipts.run
+    answers = []
+
+    def overtaken(*arguments: Any) -> Any:
+        """The slow copy has looked for a receipt, and found none."""
+        monkeypatch.setattr(Receipts, "run", run)
+        answers.append(fast.send(insert, 1))
+        return run(*arguments)
+
+    monkeypatch.setattr(Receipts, "run", overtaken)
+    answers.append(slow.send(insert, 1))
+    assert answers == [{"n": 1, "ok": 1.0}] * 2
+
+
 # -------------------------------------------------------------------- locks
 
 
@@ -270,7 +291,7 @@ def test_a_query_that_writes_takes_effect_once_whatever_its_client_believes(
         assert one(at[0], "SELECT balance FROM account WHERE id = -1") == count
     identity = os.urandom(16)
     assert Raw(cluster[0], session=identity, unreachable=[], **greeting).call(1, "sql", "TABLE account", [])
-    assert keyspaces(cluster[0].host.database)[0].get(fence_key(identity)) is None, "a read costs no commit"
+    assert ReceiptStore.of(cluster[0].host.database.queries).get(fence_key(identity)) is None, "a read costs no commit"
 
 
 @pytest.mark.parametrize("call", [("kv", "put", b"late", b""), ("run", 0, [])])
@@ -305,7 +326,7 @@ def test_a_client_of_an_older_version_connects_without_a_commit_until_tables_are
     lead(cluster, 1)
     identity, database = os.urandom(16), cluster[0].host.database
     assert Raw(cluster[0], session=identity).is_welcome
-    assert (keyspaces(database)[0].get(fence_key(identity)) is not None) == database.store.is_sharded
+    assert (ReceiptStore.of(database.queries).get(fence_key(identity)) is not None) == database.store.is_sharded
 
 
 def test_a_call_that_was_held_up_commits_nothing_in_a_later_term(
