@@ -128,7 +128,7 @@ def test_a_first_run_and_a_fast_statement_that_gives_up_are_counted(db: phantomd
 
 def test_documents_and_graphql_count_their_slower_ways(db: phantomdb.Database) -> None:
     notes, wares = db.collection("note"), db.collection("ware")
-    assert missed(db, lambda: notes.find_one({"text": "a"})) == {"document_gave_up": 1}
+    assert missed(db, lambda: notes.find_one({"text": "a"})) == {"document_filter": 1}
     assert missed(db, lambda: wares.update_one({"id": 1}, {"$set": {"name": "mug"}})) == {"document_table": 1}
     assert missed(db, lambda: db.graphql("{ ware { name } }").data["ware"]) == {}
     assert missed(db, lambda: db.graphql("{ a: ware { name } b: ware { id } }").data["b"]) == {}
@@ -140,7 +140,7 @@ def test_fast_calls_count_nothing_and_a_server_counts_what_needs_a_thread() -> N
     with closing(Served()) as served, phantomdb.connect(f"phantomdb://127.0.0.1:{served.port}") as db:
         for call in fast_calls(filled(db)):
             assert missed(db, call) == {}
-        assert missed(db, lambda: db.sql("SELECT max(name) FROM ware")) == {"server_call": 1}
+        assert missed(db, lambda: db.sql("SELECT max(name) FROM ware")) == {"server_statement": 1}
 
 
 @pytest.mark.slow

@@ -21,9 +21,13 @@ Reason = Literal[
     "sql_context",
     "row_executor_gave_up",
     "fragment_declined",
+    "document_first_call",
     "document_table",
+    "document_filter",
     "document_gave_up",
     "graphql_gave_up",
+    "server_text",
+    "server_statement",
     "server_call",
 ]
 # Earlier releases counted these apart. Programs may still look them up, and find 0.
@@ -36,13 +40,9 @@ RETIRED = (
     "sql_collection_fields",
     "sql_change_in_session",
     "function_gave_up",
-    "document_first_call",
-    "document_filter",
     "graphql_transaction",
     "graphql_fields",
     "graphql_setting",
-    "server_text",
-    "server_statement",
 )
 
 

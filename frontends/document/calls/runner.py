@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.transactions import KeyTransaction
+    from phantomdb.core.support.shortcuts import Reason
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.transactions import Transaction
 
@@ -99,12 +100,13 @@ class Reading:
 class CollectionRunner:
     """The runner of one collection. All threads may share it."""
 
-    __slots__ = ("fast", "name", "session")
+    __slots__ = ("_obstacle", "fast", "name", "session")
 
     def __init__(self, name: str, session: Callable[[Transaction | None], Session]) -> None:
         """`session` returns the session in which a call runs, given the call's transaction or None."""
         self.name, self.session = name, session
         self.fast: FastCollection | None = None  # for the catalog that a call saw last
+        self._obstacle: Reason = "document_first_call"  # why there is none
 
     # ---------------------------------------------------------------- reading
 
@@ -168,7 +170,7 @@ class CollectionRunner:
         fast = self.fast
         if fast is not None and (results := fast.write(core, work)) is not None:
             return results[0]
-        self.missed(core)
+        self.missed(core, "document_gave_up")
 
         def run(rows: RowTransaction) -> T | None:
             table = table_in(core, rows, self.name)
@@ -226,11 +228,11 @@ class CollectionRunner:
         with self.read():
             pass
 
-    def missed(self, core: Session) -> None:
-        """Counts a call on the general path."""
-        core.engine.shortcuts.missed("document_table" if self.fast is None else "document_gave_up")
+    def missed(self, core: Session, reason: Reason) -> None:
+        """Counts a call on the general path; `reason` holds if the collection has a fast one."""
+        core.engine.shortcuts.missed(reason if self.fast is not None else self._obstacle)
 
     def _learn(self, core: Session, catalog: Catalog, table: Table) -> None:
         fast = self.fast
         if core.engine.shortcuts.are_on and (fast is None or fast.table != table.id or not fast.is_for(catalog)):
-            self.fast = FastCollection.of(core, catalog, self.name, table)
+            self.fast, self._obstacle = FastCollection.of(core, catalog, self.name, table), "document_table"

@@ -63,6 +63,7 @@ from phantomdb.server.options import NO_CLUSTER_WITH_WORKERS
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
     from phantomdb.core.query.sessions.settings import SettingsSnapshot
+    from phantomdb.core.support.shortcuts import Reason
     from phantomdb.protocol._ext.fast_answers import FastAnswers
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState
@@ -97,8 +98,9 @@ _KINDS = dict.fromkeys(
 ) | dict.fromkeys(("load", "copy", "script", "import", "export", "database", "uploaded"), Kind.TRANSFER)
 _WITHOUT_SESSION = ("cluster", "private_port")
 _STATEMENT = Kind.STATEMENT
-# The calls that the fast path (fast_calls.py) knows. They count as a miss when they come here.
-_INLINE = frozenset(("sql", "run", "documents", "kv", "begin", "commit", "rollback", "mark"))
+# The calls that the fast path (fast_calls.py) knows, and what is counted when one comes here.
+_MISSED: dict[str, Reason] = {"sql": "server_text", "run": "server_statement"}
+_MISSED.update(dict.fromkeys(("documents", "kv", "begin", "commit", "rollback", "mark"), "server_call"))
 # Methods of the database, and the role that each needs.
 _DATABASE = {
     "stats": Role.READER,
@@ -177,10 +179,10 @@ class Calls(SessionCalls):
             thread.check = None  # or the end of this connection would cancel whatever the thread runs next
 
     def _run(self, name: str, arguments: list[Any], number: Any, generation: int) -> Wire:
-        if name in _INLINE:
-            self.session.engine.shortcuts.missed("server_call")
-        elif name != "hello" and name not in _WITHOUT_SESSION:
-            _ = self.session  # it raises before hello
+        if name != "hello" and name not in _WITHOUT_SESSION:
+            shortcuts = self.session.engine.shortcuts
+            if name in _MISSED:
+                shortcuts.missed(_MISSED[name])
         self.generation_checked, self._is_inner_used = generation, True
         for session in (self._session, self._inner):
             if session is not None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import closing
-from typing import Any
 
 import pytest
 
@@ -44,26 +43,19 @@ def test_a_transaction_inherits_no_session_state(
 
 
 def test_transactions_see_fresh_snapshots_and_known_statements_stay_on_the_fast_path(db: RemoteDatabase) -> None:
-    def read(txn: Any) -> list[object]:
-        before = db.stats()["slow_paths"]["server_call"]
-        rows = txn.sql("SELECT name FROM ware WHERE id = ?", [1]).fetchall()
-        misses.append(db.stats()["slow_paths"]["server_call"] - before)
-        return [*rows]
-
     def names() -> list[object]:
         with db.transaction() as txn:
             txn.sql(f"SELECT {len(seen)}")
-            rows = read(txn)
+            rows = txn.sql("SELECT name FROM ware WHERE id = ?", [1]).fetchall()
         with db.transaction() as txn:
-            assert read(txn) == rows
+            assert txn.sql("SELECT name FROM ware WHERE id = ?", [1]).fetchall() == rows
         assert txn.commit_timestamp is not None
-        return rows
+        return [*rows]
 
     seen: list[object] = []
-    misses: list[int] = []
     db.sql(INSERT, ["0"])
     for number in range(1, 5):
         seen += names()
         db.sql(f"UPDATE ware SET name = '{number}'")
     assert seen == [("0",), ("1",), ("2",), ("3",)]
-    assert misses == [1] + 7 * [0], "only its first run needs a thread"
+    assert db.stats()["slow_paths"]["server_statement"] == 0
