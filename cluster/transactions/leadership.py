@@ -7,7 +7,6 @@ from heapq import heappop, heappush
 from itertools import count
 from typing import TypeVar
 
-from phantomdb.cluster._ext.leadership_fields import LeadershipFields, has_news
 from phantomdb.cluster.members import node_of
 from phantomdb.cluster.transactions.host import AgentHost, Replica
 from phantomdb.cluster.transactions.requests import Elsewhere, NoAnswer
@@ -18,20 +17,33 @@ T = TypeVar("T")
 READY_S = 1.0  # how long a request waits for a new leader to get ready
 
 
-class Leadership(LeadershipFields):
+class Leadership:
     """One term of one replica, from the commit of its first entry on."""
 
     def __init__(self, replica: Replica, host: AgentHost, tasks: Tasks) -> None:
         self.on_commit: Callable[[int], object] = lambda _visible: None  # called before anybody hears of the entries
         self.replica, self.group, self.term = replica, replica.group, replica.raft.term
         self._leader, self._host, self._tasks = replica.raft.leading, host, tasks
-        self.ready, self._now = Future(), host.now
+        self.ready: Future[Participant] = Future()  # any thread may use it once it is done
         self.intents: dict[int, tuple[int, int]] = {}  # by holder: (its coordinator, its token)
         self.stuck: dict[bytes, str] = {}  # prepared transactions whose primary is down, and why
-        self._visible = replica.visible
+        self.visible = replica.visible  # at the last turn
         self._change: Future[None] | None = None
         self._waiting: list[tuple[int, int, Future[None]]] = []  # for an entry's commit; a heap
         self._numbers = count()
+
+    @property
+    def is_over(self) -> bool:
+        return self.replica.raft.leading is not self._leader or not self.replica.is_leading
+
+    @property
+    def has_lease(self) -> bool:
+        """Whether the participant is ready, and no other replica leads. Any thread may read this."""
+        ready, leader = self.ready, self._leader
+        if not ready.is_done or ready.error is not None or leader is None:
+            return False
+        # A replica that `is_leading` has committed the first entry of its term, so this is Raft.lease_until.
+        return self._host.now() < leader.rounds.lease_until and not self.is_over
 
     def require(self) -> None:
         """Raise Elsewhere if the term is over."""
@@ -94,13 +106,12 @@ class Leadership(LeadershipFields):
         return future
 
     def turn(self) -> None:
-        waiting, visible = self._waiting, self.replica.visible
-        if visible > self._visible:
-            self._visible = visible
-            self.on_commit(visible)
-            while waiting and waiting[0][0] <= visible:
-                heappop(waiting)[2].set(None)
-            self.note_change()
+        """Announce the entries that have been committed since the last call."""
+        self.visible = visible = self.replica.visible
+        self.on_commit(visible)
+        while self._waiting and self._waiting[0][0] <= visible:
+            heappop(self._waiting)[2].set(None)
+        self.note_change()
 
     def end(self) -> None:
         for _, _, future in self._waiting:
@@ -132,13 +143,11 @@ class Leaderships:
         return leadership
 
     def turn(self) -> None:
-        if not has_news(self.by_group, self._host.replicas):
-            return
         for group, leadership in list(self.by_group.items()):
             if leadership.is_over:
                 del self.by_group[group]
                 leadership.end()
-            else:
+            elif leadership.replica.visible > leadership.visible:
                 leadership.turn()
         for group, replica in self._host.replicas.items():
             if replica.is_leading and group not in self.by_group and replica.raft.leading:

@@ -7,7 +7,6 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import TypeVar
 
-from phantomdb.cluster._ext.router_fields import RouterFields
 from phantomdb.cluster.groups.manager import GroupManager
 from phantomdb.cluster.groups.map import GroupMap
 from phantomdb.cluster.locks.remote import RemoteTerm
@@ -30,13 +29,14 @@ GRACE_S = 5.0  # for a commit to learn its outcome when its statement is cancell
 RELEASE_S = 5.0  # for the groups to answer that they have released something
 
 
-class ClusterRouter(RouterFields):
+class ClusterRouter:
     """Implements core.storage.sharding.router.Router."""
 
     def __init__(self, transactions: Transactions, groups: GroupManager, has_older_nodes: Callable[[], bool]) -> None:
         self.has_older_nodes = has_older_nodes
         self._transactions, self._root, agent = transactions, groups.node.root, transactions.agent
-        super().__init__(agent.grants, groups, transactions.caller)
+        self._grants, self._groups, self._caller = agent.grants, groups, transactions.caller
+        self._owners: tuple[GroupMap | None, bytes] = None, b""  # the last map with groups, and its owners
         self._coordinator, self._leaderships = agent.coordinator, agent.leaderships.by_group
         self._local_intents = agent.local_intents
         self.local = agent.local_intents.participant
@@ -52,9 +52,21 @@ class ClusterRouter(RouterFields):
                     routing.attach(root, self)
         return root.engine.routing is not None
 
-    def _current_map(self) -> GroupMap:
-        current = self._groups.map
-        return self._groups.refresh() if not current.groups and self._root.store.engine.has_rules else current
+    def owners(self) -> bytes:
+        known, owners = self._owners
+        if (current := self._groups.map) is known:
+            return owners
+        if not current.groups and self._root.store.engine.has_rules:
+            current = self._groups.refresh()
+        if not current.groups:
+            return b""
+        self._owners = current, (owners := bytes(current.owners))
+        return owners
+
+    def now(self) -> int:
+        if self._grants.lease.is_behind or self._caller.owes_grant:
+            self._catch_up()
+        return self._grants.now
 
     def _catch_up(self) -> None:
         """Take the grant that a new snapshot of this thread needs."""
@@ -168,7 +180,7 @@ class ClusterRouter(RouterFields):
             raise CommitUnknown(
                 "the statement was stopped before its commit had an outcome; it may take effect yet, or not at all"
             ) from None
-        self._transactions.caller.owes_grant = False  # a snapshot with this commit has all earlier ones
+        self._caller.owes_grant = False  # a snapshot with this commit has all earlier ones
         return timestamp
 
     async def committing(self, work: WorkByGroup) -> int:
