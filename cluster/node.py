@@ -5,7 +5,7 @@
     a disk has synced ----eventfd----+    replica that is due       +--> a sync, when something was written
 
 The loop never waits for a disk, so heartbeats do not either. While nothing is under way it sleeps through its ticks:
-on a busy machine each waking costs far more than its work. Its passes are compiled (_ext/passes.pyx).
+on a busy machine each waking costs far more than its work.
 """
 
 from __future__ import annotations
@@ -16,11 +16,10 @@ from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 from contextlib import closing, suppress
 from functools import partial
-from math import inf
+from math import floor, inf
 from typing import Protocol, TypeVar
 
 from phantomdb.cluster import members
-from phantomdb.cluster._ext.passes import NodePasses
 from phantomdb.cluster.checkpoints import CheckpointMessage
 from phantomdb.cluster.frames import GroupCheckpointMessage, GroupMessage, Report, Request
 from phantomdb.cluster.key_renewal import KeyRenewal
@@ -28,7 +27,7 @@ from phantomdb.cluster.keys import KeyMessage, KeySet
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import Message
-from phantomdb.cluster.raft import Raft
+from phantomdb.cluster.raft import Raft, Turn
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.replica import ROOT, LocalReplica, Replace
 from phantomdb.cluster.store_log import StoreLog
@@ -38,6 +37,7 @@ from phantomdb.core.support.events import READABLE
 
 T = TypeVar("T")
 TICK_S = 0.05
+IDLE_PASSES = 3  # more passes than this between two ticks mean that the node is under load
 HELD_UP_S = 5.0  # how long to wait for a silent but connected node: a long query may hold its GIL
 GROUP_HEARTBEAT_S = 0.2  # of a group under load; its lease outlasts two
 QUIET_S = 2.0  # between the heartbeats of an idle group
@@ -73,7 +73,7 @@ def begin_group(log: StoreLog, *voters: int) -> None:
     log.sync()
 
 
-class Node(NodePasses):
+class Node:
     """The loop of one node, which runs from start() to stop().
 
     When consensus or the root's store fails, the node stops by itself, and `failure` says why. When a group's store
@@ -81,8 +81,6 @@ class Node(NodePasses):
 
     `number`, `log` and `replace` are those of the node's replica of the root (replica.py), and so are `raft`, call()
     and catch_up()."""
-
-    _frequent_messages = GroupMessage, Request, Message
 
     def __init__(
         self, number: int, log: StoreLog, transport: Transport, replace: Replace, *, lease_reads: bool = True
@@ -111,11 +109,12 @@ class Node(NodePasses):
             transport.send_checkpoint_message,
         )
         self.raft, self.log = self.root.raft, log
-        self.replicas = {ROOT: self.root}
+        self.replicas = {ROOT: self.root}  # by group; replaced as a whole, so any thread may read it
         self._service: Service | None = None
         self._watchers: list[Callable[[LocalReplica], object]] = []
         self._poller = transport.news.poller
-        self._by_waker = {}
+        self._by_waker: dict[int, LocalReplica] = {}
+        self._is_ending = False
         self._thread = threading.Thread(target=self._drive, name="phantomdb-raft", daemon=True)
 
     def keep_keys(self, keys: KeySet, save: Callable[[KeySet], None]) -> None:
@@ -284,9 +283,109 @@ class Node(NodePasses):
                 self._work.waker.watch(self._poller)
                 for socket in self.transport.sockets():
                     self._poller.register(socket.fileno(), READABLE)
-                self._run_passes(TICK_S)
+                self._run_passes()
         except BaseException as error:  # noqa: BLE001    nobody else would see it
             self._fail(error)
+
+    def _run_passes(self) -> None:
+        """Wait, receive, take the turns that are due, and send, until the node ends."""
+        next_tick = wakes_at = time.monotonic()
+        service_alarm = inf
+        passes, is_loaded = 0, False  # since the last tick, and whether those before it were many
+        transport, waker, calls = self.transport, self._work.waker, self._work.calls
+        poll, news, woken = self._poller.poll, transport.news.descriptors, waker.read_fd
+        while not self._is_ending:
+            has_messages, serves = transport.may_have_input, False
+            for source, _ in poll(0.0 if has_messages else max(0.0, wakes_at - time.monotonic())):
+                if source == woken:
+                    waker.rearm()
+                    serves = True
+                elif (replica := self._by_waker.get(source)) is not None:
+                    replica.waker.rearm()
+                    replica.is_due = True
+                elif source in news:
+                    next_tick = 0.0
+                else:
+                    has_messages = True
+            while calls:
+                calls.popleft()()
+                serves = True
+            now = time.monotonic()
+            is_tick = now >= next_tick
+            if has_messages or is_tick:  # after a stall, read messages before timing out the leader
+                serves |= self._receive()
+            if is_tick:
+                next_tick = (floor(time.monotonic() / TICK_S) + 1) * TICK_S  # in step with groups' heartbeats
+                self._tick()
+            serves = serves or is_tick or now >= service_alarm
+            if serves and self._service is not None:
+                self._service.work()
+            serves |= self._turn()
+            if serves and self._service is not None:
+                service_alarm = self._service.turn()
+            passes += 1
+            if is_tick:
+                passes, is_loaded = 0, passes > IDLE_PASSES
+            wakes_at = next_tick  # under load it is cheaper to tick than to ask
+            if not is_loaded and passes < IDLE_PASSES:
+                wakes_at = max(next_tick, self._due(next_tick - TICK_S))
+            wakes_at = min(wakes_at, service_alarm, self._next_turn())
+
+    def _next_turn(self) -> float:
+        """Return when a replica needs a turn: at once, if the service has just given it work."""
+        first = inf
+        for replica in self.replicas.values():
+            if replica.is_due and not replica.is_installing:
+                return 0.0
+            if replica.alarm < first:
+                first = replica.alarm
+        return first
+
+    def _receive(self) -> bool:
+        """Hand all messages to their recipients. Return whether any was for the service."""
+        has_requests = False
+        for message in self.transport.receive():
+            if isinstance(message, GroupMessage):
+                replica = self.replicas.get(message.group)
+                if replica is not None and replica.raft.replica == message.message.to:
+                    replica.step(message.message)
+            elif isinstance(message, Request):
+                if self._service is not None:
+                    has_requests = True
+                    self._service.receive(message.sender, message.body)
+            elif isinstance(message, Message):
+                self.root.step(message)
+            else:
+                self._receive_rare(message)
+        return has_requests
+
+    def _turn(self) -> bool:
+        """Let the replicas that are due take their turns. Return whether that may concern the service, which a follower
+        of a group does not."""
+        turns: list[tuple[LocalReplica, Turn]] = []
+        of_groups: list[GroupMessage] = []
+        now, concerns_service = time.monotonic(), False
+        for replica in self.replicas.values():
+            if (replica.is_due or replica.alarm <= now) and not replica.is_installing:
+                turn = replica.turn()
+                turns.append((replica, turn))
+                if replica is not self.root:
+                    for message in turn.messages:
+                        of_groups.append(GroupMessage(replica.group, message))
+                elif turn.messages:
+                    for lost in self.transport.send(turn.messages):
+                        replica.raft.unreachable(lost)
+        if of_groups:
+            for dropped in self.transport.send_of_groups(of_groups):
+                self.replicas[dropped.group].raft.unreachable(dropped.message.to)
+        for replica, turn in turns:
+            was_leading = replica.is_leading
+            if replica.failure is not None and not replica.raft.leading:  # else it resigns in its next turn
+                self._end_failed(replica, replica.failure)
+            elif replica.sent(turn):
+                self._tell_watchers(replica)
+            concerns_service = concerns_service or was_leading or replica.is_leading or replica is self.root
+        return concerns_service
 
     def _due(self, ticked: float) -> float:
         """Return when the next tick is needed."""

@@ -1,6 +1,6 @@
 """One replica that a node runs: of the root, or of a group of sharded tables. It joins Raft to a store.
 
-Its steps and turns are compiled (_ext/turns.pyx).
+    step() --> turn() --> the node sends the messages of all replicas together --> sent()
 
 A replica never waits for the disk: a thread syncs its log, and another installs a checkpoint. During an installation it
 takes no part in consensus, but then it is far behind and nobody relies on it.
@@ -17,7 +17,6 @@ from functools import partial
 from math import inf
 from typing import TypeVar
 
-from phantomdb.cluster._ext.turns import ReplicaTurns
 from phantomdb.cluster.checkpoints import Checkpoint, CheckpointMessage
 from phantomdb.cluster.commit_times import CommitTimes
 from phantomdb.cluster.copying import CheckpointTransfer
@@ -48,14 +47,12 @@ Replace = Callable[[IncomingCheckpoint], LocalStore]
 Confirmed = Callable[[bool], object]
 
 
-class LocalReplica(ReplicaTurns):
+class LocalReplica:
     """Raft and a store on one node. Any thread may read the fields and call the methods of the first part; the other
     methods are for the node's loop.
 
     A thread calls `replace` when a checkpoint has to replace the store. That function must close the store, call
     install() with it, reopen it, and return the new store."""
-
-    _store_errors = STORE_ERRORS
 
     def __init__(
         self,
@@ -70,20 +67,30 @@ class LocalReplica(ReplicaTurns):
         self.group = group
         self.raft = Raft(number, log, time.monotonic(), settings)
         self.log = log
+        self.visible = 0  # readers of the store see all entries up to this one
+        self.is_leading = False  # it leads, and all that earlier leaders have committed is visible
+        self.is_due = True  # it needs a turn
+        self.alarm = inf  # when it needs one, even between two ticks
+        self.is_installing = self.is_frozen = self.is_recovering = False
+        self.failure: PhantomError | None = None  # of its store; the node then ends the replica
         self.requests = 0  # counted by whoever serves them; they keep the lease alive
         self.commit_times = CommitTimes()
         self.is_stopped = False
         self.paused_at = -inf  # see pause()
+        self._paused_term, self._paused_until = 0, -inf
+        self._lease_until = 0.0  # as of the running turn; 0: the store gets no lease
         self._held_back_at = -inf
-        self.waker = Waker()
+        self.waker = Waker()  # signalled by commits and syncs, from start() to close()
         self.syncs = LogSyncs(log, work, self.waker.write_fd, self._note_synced)
         self._work, self._replace = work, replace
         self._deferred: list[Call] = []  # calls that wait for the end of an installation
         self._reads: dict[int, tuple[float, Confirmed]] = {}  # by number: (deadline, callback)
+        self._ready: list[tuple[int, int]] = []  # reads: (entry that must be visible, number)
         self._read_number = int.from_bytes(os.urandom(7), "little")  # random, so that a restart reuses no number
         self._uses = 0  # of its lease, at the last tick
         self._led_at = -inf
         self._prolonged = time.monotonic()
+        self._arrived: Checkpoint | None = None  # waits to replace the store
         self._arrival = IncomingCheckpoint(log.store.file_system, log.store.directory)
         self.copying = CheckpointTransfer(
             number,
@@ -106,6 +113,10 @@ class LocalReplica(ReplicaTurns):
         """Whether the replica cannot follow its leader at present: its disk refuses entries, or it needs a
         checkpoint."""
         return self.is_installing or time.monotonic() < self._held_back_at + HELD_BACK_S
+
+    @property
+    def is_paused(self) -> bool:
+        return self._paused_term == self.raft.term and time.monotonic() < self._paused_until
 
     def note_held_back(self) -> None:
         self._held_back_at = time.monotonic()
@@ -243,12 +254,65 @@ class LocalReplica(ReplicaTurns):
             return now
         return self.raft.idle_until
 
-    def _has_entries(self, message: AnyMessage) -> bool:
-        return type(message) is Append
+    def step(self, message: AnyMessage) -> None:
+        if self.is_installing or self.failure is not None or (self.is_frozen and type(message) is Append):
+            return
+        try:
+            # Read the clock after receiving: the leader lease must not start before the leader sent the message.
+            self.raft.step(message, time.monotonic())
+        except STORE_ERRORS as error:
+            self.failure = error
+        self.is_due = True
 
-    def _last_turn(self) -> Turn:
-        """Resign, because the store has failed."""
+    def turn(self) -> Turn:
+        """Take a turn of Raft, or resign if the store has failed. The caller sends the messages and then calls sent(),
+        or ends the replica if it has a `failure`."""
+        try:
+            if self.failure is None:
+                return self._take_turn()
+        except STORE_ERRORS as error:
+            self.failure = error
         return Turn(self.raft.resign(time.monotonic()), self.visible, [], 0, [])
+
+    def _take_turn(self) -> Turn:
+        raft, log, replica = self.raft, self.log, self.log.replica
+        self.is_due, self._lease_until = False, 0.0
+        replica.rearm_wake_fd()  # commits from now on wake the loop again
+        if raft.leading is not None:
+            replica.set_paused(not raft.accepts)  # before a transferee is told that it has all
+        turn = raft.turn(time.monotonic())
+        committed = turn.committed
+        awaits_disk = raft.awaits_disk  # perhaps for a sync that has ended during the turn
+        if awaits_disk or log.written > log.synced:
+            self.syncs.request(awaits_disk)
+        if (leading := raft.leading) is not None:
+            self._lease_until = 0.0 if self.is_paused else raft.lease_until
+            if not self._lease_until:
+                replica.lease(0)  # before a message gives the lease away
+            self.commit_times.note(raft.term_index.newest.last, committed)
+            self.alarm = leading.overdue_at
+        elif turn.role_changes:
+            self.commit_times.forget()
+            self.alarm = inf
+        # Commit before others hear of it: a client that reads it there must also find it here, under the lease.
+        if committed > self.visible:
+            log.commit(committed)
+            self.visible = committed
+        return turn
+
+    def sent(self, turn: Turn) -> bool:
+        """Complete a turn whose messages have been sent. Return whether `is_leading` has changed."""
+        raft, was_leading = self.raft, self.is_leading
+        if self._lease_until:
+            self.log.replica.lease(self._lease_until)  # after all that was committed is visible
+        if turn.role_changes or (raft.vote_floor[0] and raft.is_recovering != self.is_recovering):
+            self._log_changes(turn)
+        if turn.reads or self._ready:
+            self._answer_reads(turn)
+        if turn.behind or self._arrived is not None:
+            self._tend_checkpoint(turn.behind)
+        self.is_leading = raft.leading is not None and self.visible >= raft.leading.first
+        return self.is_leading != was_leading
 
     def _run(self, call: Call) -> None:
         if self.is_installing:
@@ -278,8 +342,8 @@ class LocalReplica(ReplicaTurns):
         facts = {"node": node_of(self.raft.replica)} | ({} if self.group == ROOT else {"group": self.group})
         for role, term, reason in turn.role_changes:
             logger.info("role", extra={"facts": {**facts, "role": role.value, "term": term, "reason": reason}})
-        if self.raft.is_recovering != self._is_recovering:
-            self._is_recovering = not self._is_recovering
+        if self.raft.is_recovering != self.is_recovering:
+            self.is_recovering = not self.is_recovering
             logger.warning(
                 "cluster",
                 extra={
@@ -289,7 +353,7 @@ class LocalReplica(ReplicaTurns):
                             "missing commits that it had acknowledged, "
                             "as if its folder was put back from a copy; it gets them "
                             "again"
-                            if self._is_recovering
+                            if self.is_recovering
                             else "whole again"
                         ),
                     }

@@ -3,7 +3,6 @@ cimport cython
 from libc.math cimport INFINITY
 
 from phantomdb.core._ext.sharding.placer cimport SmallCommit
-from .turns cimport ReplicaFields
 
 cdef double QUICKEST_GROWTH = 1.01   # in each round, so that a lasting change of the network or the disks is learned
 
@@ -85,11 +84,11 @@ cdef class CommitQueue:
 
 
 cdef class CommitQueues:
-    cdef readonly ReplicaFields _root
+    cdef readonly object _root
     cdef readonly dict _leaderships, _queues
     cdef readonly list _unserved
 
-    def __init__(self, ReplicaFields root not None, dict leaderships not None):
+    def __init__(self, root not None, dict leaderships not None):
         self._root, self._leaderships, self._queues, self._unserved = root, leaderships, {}, []
 
     def leads(self, group):

@@ -6,14 +6,19 @@ cimport cython
 
 from phantomdb.core._ext.storage.platform cimport monotonic_ns
 from phantomdb.core._ext.storage.replicas.replica_log cimport replica_last
-from .turns cimport ReplicaTurns
+from .log_positions cimport LogPositions
 
 from time import monotonic
 
 
 @cython.final
 cdef class RootLease:
-    def __cinit__(self, ReplicaFields root not None, clock):
+    cdef public bint is_behind
+    cdef public LogPositions log
+    cdef object root, raft, clock, term
+    cdef double until
+
+    def __cinit__(self, root not None, clock):
         self.root, self.raft, self.log, self.clock, self.term = root, root.raft, root.log, clock, -1
 
     def renew(self, term, double until):
@@ -54,11 +59,10 @@ cdef class LockLease:
 @cython.final
 cdef class FollowerLeases:
     cdef RootLease on_root
-    cdef ReplicaTurns root
-    cdef object served, identity, conditions, is_sound
+    cdef object root, served, identity, conditions, is_sound
 
     def __cinit__(self, RootLease on_root not None, served, identity, conditions, is_sound):
-        self.on_root, self.root = on_root, <ReplicaTurns?> on_root.root
+        self.on_root, self.root = on_root, on_root.root
         self.served, self.identity, self.conditions, self.is_sound = served, identity, conditions, is_sound
 
     def hold(self, term, bint in_transaction, bint has_grant=False):
@@ -68,8 +72,8 @@ cdef class FollowerLeases:
         cdef double now = monotonic_ns() / 1e9
         return (self.on_root.holds_at(now, has_grant) and not term.is_over and on_locks.use_at(now)
                 and self.served.failure is None and not self.identity.differs
-                and (in_transaction or self.takes_newcomers(now)))
+                and (in_transaction or self.takes_newcomers()))
 
-    cdef bint takes_newcomers(self, double now) except -1:
-        return not (self.root.is_paused_at(now) or self.root._is_recovering) and (
+    cdef bint takes_newcomers(self) except -1:
+        return not (self.root.is_paused or self.root.is_recovering) and (
             self.conditions.fault is None or self.is_sound())

@@ -13,7 +13,7 @@ T = TypeVar("T")
 
 
 class Replica(Protocol):
-    """What the protocol needs of a LocalReplica. It derives from ReplicaFields, which compiled code reads."""
+    """What the protocol needs of a LocalReplica."""
 
     group: int
     raft: Raft

@@ -6,7 +6,6 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from phantomdb.cluster._ext.turns import ReplicaFields
 from phantomdb.cluster.frames import HASH_SLOT_COUNT
 from phantomdb.cluster.groups.map import Group
 from phantomdb.cluster.groups.stores import GroupStore
@@ -27,7 +26,7 @@ LARGE_BYTES = 1000  # of a value for the value log; above that of any prepared p
 CRASH_MODES: tuple[CrashMode, ...] = ("lost", "kept", "torn")
 
 
-class SimulatedReplica(ReplicaFields):
+class SimulatedReplica:
     """Does what LocalReplica does, in simulated time. Its log keeps all entries, so it needs no checkpoints."""
 
     def __init__(
@@ -44,7 +43,8 @@ class SimulatedReplica(ReplicaFields):
         first = max(3, self.log.last + 1)
         self.log.append_mark(Section(first, 0, Members(nodes, newest_id=max(nodes)), first))
         self.log.sync()
-        self.requests = 0
+        self.requests = self.visible = 0
+        self.is_leading = self.is_due = self.is_installing = False
 
     def _open(self) -> None:
         self.log = StoreLog(

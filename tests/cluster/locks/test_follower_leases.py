@@ -11,7 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 from phantomdb.cluster._ext.leases import FollowerLeases, LockLease, RootLease
-from phantomdb.cluster._ext.turns import ReplicaTurns
+from phantomdb.cluster.replica import LocalReplica
 from tests.support.storage.replicas import Node
 
 
@@ -19,8 +19,9 @@ from tests.support.storage.replicas import Node
 def node() -> Iterator[SimpleNamespace]:
     """The parts of a follower whose leases hold."""
     with closing(Node()) as store:
-        root, raft = ReplicaTurns(), SimpleNamespace(term=3)
+        root, raft = LocalReplica.__new__(LocalReplica), SimpleNamespace(term=3)
         root.raft, root.log, root.visible, root._paused_term = raft, store.log, store.lead(3), 3
+        root.is_installing, root.is_recovering, root._paused_until = False, False, -inf
         term = SimpleNamespace(lease=LockLease(1e6, bool), number=3, is_over=False)
         server = SimpleNamespace(failure=None, differs=False, fault=None)
         on_root = RootLease(root, time.monotonic)
@@ -66,7 +67,7 @@ def test_transactions_begin_under_a_fault_that_leaves_the_node_sound(node: Simpl
 
 @pytest.mark.parametrize(
     ("part", "field", "value"),
-    [("server", "fault", "stopping"), ("root", "_is_recovering", True), ("root", "_paused_until", inf)],
+    [("server", "fault", "stopping"), ("root", "is_recovering", True), ("root", "_paused_until", inf)],
 )
 def test_only_open_transactions_go_on_at_a_node_that_takes_no_newcomers(
     node: SimpleNamespace, part: str, field: str, value: object

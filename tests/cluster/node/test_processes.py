@@ -224,6 +224,8 @@ def test_what_is_committed_is_visible_here_before_others_hear_of_it() -> None:
     steps.raft.turn.return_value = Turn([mock.Mock()], 5, [], 0, [])
     steps.transport.send.return_value = ()
     root, node = LocalReplica.__new__(LocalReplica), Node.__new__(Node)
+    root.visible, root.is_due, root.is_installing, root.failure = 0, True, False, None
+    root._paused_term, root._ready, root._arrived = 0, [], None
     root.log, root.raft, root.commit_times, root.syncs = steps.log, steps.raft, mock.Mock(), mock.Mock()
     root.is_leading = True
     node.root, node.replicas, node.transport = root, {ROOT: root}, steps.transport

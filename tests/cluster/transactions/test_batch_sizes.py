@@ -9,7 +9,6 @@ from typing import Any
 import pytest
 
 from phantomdb.cluster._ext.commit_queues import Batch
-from phantomdb.cluster._ext.turns import ReplicaFields
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.local_commits import FEW, LocalCommits
 from phantomdb.cluster.transactions.tasks import Future, Tasks
@@ -21,8 +20,7 @@ class Batches(LocalCommits):
 
     def __init__(self) -> None:
         self.now, self.majorities, self.sizes = 0.0, list[Future[None]](), list[int]()
-        root: Any = ReplicaFields()
-        root.raft = SimpleNamespace(term=1)
+        root = SimpleNamespace(raft=SimpleNamespace(term=1))
         agent: Any = SimpleNamespace(
             grants=None,
             leaderships=SimpleNamespace(by_group={0: None, 1: None}),
