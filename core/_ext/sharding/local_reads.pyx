@@ -10,8 +10,9 @@ from libc.stdint cimport uint32_t, uint64_t
 
 from weakref import ref
 
+from ..storage.replicas.replication cimport Replica
 from ..storage.sharding cimport HASH_SLOT_COUNT, PREFIXES_PER_HASH_SLOT
-from .participant_fields cimport ParticipantFields, has_lease
+from .leading cimport LeadingEngine
 from .placer cimport Placer
 
 cdef extern from *:
@@ -33,6 +34,11 @@ cdef inline void note_read(uint32_t hash_slot) noexcept:
     hash_slots_read |= <uint32_t> 1 << hash_slot
 
 
+cdef inline bint has_lease(participant) except -1:
+    cdef Replica replica = participant.replica
+    return replica is None or replica.leased_ts() != 0
+
+
 def take_hash_slots_read():
     global hash_slots_read
     taken, hash_slots_read = hash_slots_read, 0
@@ -51,9 +57,8 @@ cdef class LocalReads:
         self.router, self.placer, self.fetching, self.present = router, placer, fetching, present
         self.refusals, self.leaders = refusals, [None] * HASH_SLOT_COUNT
 
-    cdef ParticipantFields leader_of(self, uint32_t hash_slot):
+    cdef object leader_of(self, uint32_t hash_slot):
         """The participant that has the hash slot, if this node leads its group under a lease; else None."""
-        cdef ParticipantFields participant
         cdef bytes owners
         if self.reads_left[hash_slot]:
             self.reads_left[hash_slot] -= 1
@@ -67,7 +72,6 @@ cdef class LocalReads:
         return participant
 
     def read(self, bytes key not None, uint64_t snapshot):
-        cdef ParticipantFields participant
         cdef uint32_t hash_prefix, hash_slot
         snapshot = snapshot or self.present()
         hash_prefix = self.placer.prefix_of(key, snapshot)
@@ -76,7 +80,7 @@ cdef class LocalReads:
         hash_slot = hash_prefix // PREFIXES_PER_HASH_SLOT
         if (participant := self.leader_of(hash_slot)) is not None:
             try:
-                value = participant._leading.row(key, hash_prefix, snapshot)
+                value = (<LeadingEngine?> participant._leading).row(key, hash_prefix, snapshot)
             except self.refusals:
                 self.reads_left[hash_slot] = 0
             else:

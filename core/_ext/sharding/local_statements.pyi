@@ -2,10 +2,12 @@
 
 from typing import Protocol, Self, final
 
+from phantomdb.core._ext.sharding.leading import LeadingEngine
 from phantomdb.core._ext.sharding.placer import Placer, SmallCommit, SmallStatement
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-from phantomdb.core.storage.sharding.router import LedGroup, Router
+from phantomdb.core.storage.sharding.remote_intents import RemoteIntents
+from phantomdb.core.storage.sharding.router import Router
 
 class _Routing(Protocol):
     router: Router
@@ -13,24 +15,7 @@ class _Routing(Protocol):
     def validate_and_lock_anywhere(self, core: TransactionCore) -> int | None: ...
     def present(self) -> int: ...
     def lock_definitions(self, statement: SmallStatement) -> bool: ...
-    def remote_intents(self, core: TransactionCore, number: int) -> IntentFields: ...
-
-class IntentFields:
-    """What each statement changes of a RemoteIntents, which implements _enter_group() and unlocked_reads()."""
-
-    asked: set[int]  # the groups that may have intents
-    held: set[int]  # the groups that must have some
-    step: int  # how many statements it has validated through the router
-    refusals: int  # how often the running statement has been refused
-    is_partial: bool  # the running statement was refused in one group, and may have intents in others
-    marks_here: tuple[object, ...] | None  # of its intents in this engine, before that statement
-    _unlocked: dict[bytes, int]  # batches that it has read in the root, each with its first step
-    _fences: dict[bytes, int]  # the keys among them that no lock keeps, each with its snapshot
-    _home: LedGroup | None  # of its last small statement, unless a savepoint has followed
-
-    def note_validated(self) -> None:
-        """Notes that a whole statement has been validated and locked."""
-    def _enter_group(self, statement: SmallStatement, root: Engine) -> int | None: ...
+    def remote_intents(self, core: TransactionCore, number: int) -> RemoteIntents: ...
 
 @final
 class LocalStatements:
@@ -44,3 +29,11 @@ class LocalStatements:
         """As TransactionCore.written_hash_slot(), by the writes that are in memory."""
     def small_commit(self, core: TransactionCore) -> SmallCommit | None:
         """Returns the transaction for Participant.commit_small(), or None if it needs a coordinator."""
+
+@final
+class CommitAppender:
+    """Validates small commits and appends them to a group's log. It is for one thread."""
+
+    def __new__(cls, leading: LeadingEngine) -> Self: ...
+    def append(self, commit: SmallCommit, root: Engine) -> int:
+        """Returns the entry's stamp. The commit's reads of the root are validated in the engine `root`."""

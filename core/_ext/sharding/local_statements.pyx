@@ -1,58 +1,17 @@
 """Validates and locks a statement in its own thread, if its rows lie in one group that this node leads.
 
 Such a statement sends no message, and takes no intents in the root. The first one of a transaction finds the group's
-leader by the router. Those that follow go straight to its engine, without a call of Python. In the end
-the transaction becomes a SmallCommit.
+leader by the router. Those that follow go straight to its engine. In the end the transaction becomes a SmallCommit.
 """
 cimport cython
+from libc.string cimport memset
 
 from ..storage.engine cimport Engine
 from ..storage.transactions.transaction cimport TransactionCore
-from .participant_fields cimport ParticipantFields
+from .leading cimport Checks, LeadingEngine, Step
 from .placer cimport Placer, SmallCommit, SmallStatement
 
 cdef object ROOT = -1
-
-
-cdef class IntentFields:
-    """The stub says what the fields mean."""
-    cdef public set asked, held
-    cdef public dict _unlocked, _fences
-    cdef public Py_ssize_t step, refusals
-    cdef public bint is_partial
-    cdef public object marks_here
-    cdef public ParticipantFields _home
-    cdef int home_group
-
-    def __cinit__(self):
-        self.asked, self.held, self._unlocked, self._fences = set(), set(), {}, {}
-
-    def note_validated(self):
-        self.end_step()
-
-    cdef void end_step(self) noexcept:
-        self.step += 1
-        self.refusals, self.is_partial, self.marks_here = 0, False, None
-
-    cdef object lock_small(self, SmallStatement statement, Engine root):
-        """Returns the outcome, or None if this node cannot lock the rows. Nothing is locked then."""
-        cdef ParticipantFields home = self._home
-        if home is not None and self.home_group == statement.group:
-            if statement.hash_slots & ~home.hash_slots:
-                return None
-            outcome = home._leading.lock_statement(statement.checks, statement.checks, NULL, root,
-                                                   statement.root_checks)
-        else:
-            outcome = self._enter_group(statement, root)
-        if outcome:
-            self.refusals += 1
-        elif outcome is not None:
-            self.home_group = statement.group
-            self._unlocked.setdefault(statement.root_reads, self.step)
-            for key in statement.fences:
-                self._fences.setdefault(key, statement.snapshot)
-            self.end_step()
-        return outcome
 
 
 @cython.final
@@ -75,7 +34,7 @@ cdef class LocalStatements:
     cdef object lock_here(self, TransactionCore core, SmallStatement statement):
         """Returns the outcome, or None if the statement needs the router. So it does if the transaction has intents in
         the root: it may have changed where keys lie."""
-        cdef IntentFields intents = core.routed
+        intents = core.routed
         if self.routing.router.has_older_nodes() if intents is None else ROOT in intents.asked:
             return None
         if not self.placer.small_statement(core, self.owners(), statement):
@@ -93,8 +52,8 @@ cdef class LocalStatements:
         return self.placer.written_hash_slot(core) if self.owners() else -1
 
     def small_commit(self, TransactionCore core not None):
-        cdef IntentFields intents = core.routed
         cdef SmallCommit commit = self.placer.small_commit(core, self.owners())
+        intents = core.routed
         if commit is None or not commit.holder:
             return commit if intents is None else None
         if intents is None or not intents.asked == intents.held == {commit.group}:
@@ -102,3 +61,23 @@ cdef class LocalStatements:
         commit.root_since = self.routing.present()
         commit.root_reads = intents.unlocked_reads(self.placer.engine)
         return None if self.routing.router.local(commit.group, commit.holder) is None else commit
+
+
+@cython.final
+cdef class CommitAppender:
+    cdef LeadingEngine leading
+    cdef Checks checks, root_checks  # reused, since new ones would cost more than a small commit's validation
+
+    def __cinit__(self, LeadingEngine leading not None):
+        self.leading = leading
+        self.checks, self.root_checks = Checks(0, b"", b"", False), Checks(0, b"", b"", False)
+
+    def append(self, SmallCommit commit not None, Engine root not None):
+        cdef Step step
+        self.checks.reset(commit.snapshot, commit.reads, commit.writes, commit.validates_writes, commit.holder,
+                          commit.hash_slots)
+        self.root_checks.reset(commit.root_since, commit.root_reads, b"", False, 0, 0)
+        memset(&step, 0, sizeof(Step))
+        step.above = commit.snapshot
+        self.leading.append_step(commit.writes, &step, self.checks, None, root, self.root_checks, None)
+        return step.stamp

@@ -33,7 +33,7 @@ cdef class SmallStatement:
 @cython.final
 cdef class SmallCommit:
     cdef public int group
-    cdef uint32_t hash_slots
+    cdef readonly uint32_t hash_slots
     cdef uint64_t holder, snapshot
     cdef uint64_t root_since         # from when on `root_reads` are validated
     cdef bytes writes, reads, root_reads

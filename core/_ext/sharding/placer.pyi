@@ -42,6 +42,8 @@ class SmallCommit:
     """What the leader of `group` needs to commit a transaction. It outlives the transaction."""
 
     group: int
+    @property
+    def hash_slots(self) -> int: ...
 
 @final
 class Placer:

@@ -18,7 +18,7 @@ import msgspec
 
 from phantomdb.core._ext.sharding.batches import decode, encode, encode_range, spans
 from phantomdb.core._ext.sharding.leading import Checks, Holding, LeadingEngine
-from phantomdb.core._ext.sharding.participant_fields import ParticipantFields
+from phantomdb.core._ext.sharding.local_statements import CommitAppender
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError, InvalidArgument, RetryableConflict
@@ -55,6 +55,7 @@ from phantomdb.core.storage.sharding.router import (
 from phantomdb.core.support.stopping import thread
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.sharding.placer import SmallCommit
     from phantomdb.core.storage.store import LocalStore
 
 Search = Callable[[Engine, int, int, bytes], bytes]  # (engine, hash slots, snapshot, request) -> answer
@@ -82,7 +83,7 @@ class Prepared:
         self.is_busy = False
 
 
-class Participant(ParticipantFields):
+class Participant:
     """A store in one term as leader. After the term all calls raise NotLeader. Thread-safe.
 
     Create it when the term's first entry is committed, before anything else is written. That reads the prepared rows,
@@ -103,8 +104,10 @@ class Participant(ParticipantFields):
         search: Search | None = None,
         fragments: Fragments | None = None,
     ) -> None:
-        leading = LeadingEngine(store.engine, group, is_leased=_is_leased)
-        ParticipantFields.__init__(self, leading, store.replica, hash_slots)
+        leading = self._leading = LeadingEngine(store.engine, group, is_leased=_is_leased)
+        self._appender = CommitAppender(leading)
+        self.hash_slots = hash_slots  # a bit for each that the group has
+        self.replica = store.replica  # local reads need its lease
         self.store, self._search, self._fragments = store, search, fragments
         self.engine, self.group = store.engine, group
         self.is_draining = False  # transactions that hold nothing here yet have to wait
@@ -323,12 +326,23 @@ class Participant(ParticipantFields):
     def validate_and_lock_small(self, statement: LocalStatement, step: Step, is_first: bool, root: Engine) -> int:
         """Does what validate_and_lock() does, for a statement of this node. Its reads of the root are validated in the
         engine `root`. `is_first`: the transaction has no intents here yet. Up to its next savepoint, the statements
-        that follow need no rollback point, and go straight to the engine."""
+        that follow need no rollback point, and take validate_and_lock_next()."""
         self._require_hash_slots(statement.hash_slots)
         fresh = self._fresh(statement.holder, False) if is_first else None
         if (held := self._holdings.get(statement.holder)) is not None:
             held.note(step)
         return self._leading.validate_and_lock(statement.checks, statement.checks, fresh, root, statement.root_checks)
+
+    def validate_and_lock_next(self, statement: LocalStatement, root: Engine) -> int:
+        """Does what validate_and_lock_small() does, for a statement that needs no rollback point."""
+        self._require_hash_slots(statement.hash_slots)
+        return self._leading.validate_and_lock(statement.checks, statement.checks, None, root, statement.root_checks)
+
+    def commit_small(self, commit: SmallCommit, root: Engine) -> int:
+        """Commits a transaction of this node that is prepared nowhere. It does not block, and does not wake the loop of
+        consensus, which is its only caller. The transaction's intents last as after commit()."""
+        self._require_hash_slots(commit.hash_slots)
+        return self._appender.append(commit, root)
 
     def lock(self, data: bytes, may_block: bool = False) -> int:
         """Takes the locks that are a part's reads, as intents. The result is that of LeadingEngine.lock()."""

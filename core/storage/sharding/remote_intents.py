@@ -7,11 +7,10 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.sharding.batches import encode_locks, encode_range, select
-from phantomdb.core._ext.sharding.local_statements import IntentFields
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import NotLeader, RetryableConflict
 from phantomdb.core.storage.sharding.messages import decode_part
-from phantomdb.core.storage.sharding.router import ROOT, Return, Router, Step, WorkByGroup
+from phantomdb.core.storage.sharding.router import ROOT, LedGroup, Return, Router, Step, WorkByGroup
 from phantomdb.core.storage.sharding.rules import TABLES
 
 if TYPE_CHECKING:
@@ -25,12 +24,22 @@ LOST = (
 )
 
 
-class RemoteIntents(IntentFields):
+class RemoteIntents:
     """The groups in which a transaction has intents. It is TransactionCore.routed from the first request for intents
     on. `term` is that of the transaction's locks on tables."""
 
     def __init__(self, router: Router, holder: int, term: Term) -> None:
         self._router, self._holder, self._term = router, holder, term
+        self.asked: set[int] = set()  # the groups that may have intents
+        self.held: set[int] = set()  # the groups that must have some
+        self.step = 0  # how many statements it has validated through the router
+        self.refusals = 0  # how often the running statement has been refused
+        self.is_partial = False  # the running statement was refused in one group, and may have intents in others
+        self.marks_here: tuple[object, ...] | None = None  # of its intents in this engine, before that statement
+        self._unlocked: dict[bytes, int] = {}  # batches that it has read in the root, each with its first step
+        self._fences: dict[bytes, int] = {}  # the keys among them that no lock keeps, each with its snapshot
+        self._home: LedGroup | None = None  # of its last small statement, unless a savepoint has followed
+        self._home_group = ROOT
         self._saved = 0
         self._is_released_later = False
         self.unchanged: set[tuple[bytes, int]] = set()  # locks whose keys were still as in its snapshot
@@ -48,6 +57,28 @@ class RemoteIntents(IntentFields):
             self.held.update(work.parts)
         return outcome
 
+    def note_validated(self) -> None:
+        """Notes that a whole statement has been validated and locked."""
+        self.step += 1
+        self.refusals, self.is_partial, self.marks_here = 0, False, None
+
+    def lock_small(self, statement: SmallStatement, root: Engine) -> int | None:
+        """Validates and locks a statement whose rows lie in one group. Returns None if this node does not lead that
+        group; nothing is locked then."""
+        outcome: int | None
+        if self._home is not None and self._home_group == statement.group:
+            outcome = self._home.validate_and_lock_next(statement, root)
+        else:
+            outcome = self._enter_group(statement, root)
+        if outcome:
+            self.refusals += 1
+        elif outcome is not None:
+            self._unlocked.setdefault(statement.root_reads, self.step)
+            for key in statement.fences:
+                self._fences.setdefault(key, statement.snapshot)
+            self.note_validated()
+        return outcome
+
     def _enter_group(self, statement: SmallStatement, root: Engine) -> int | None:
         """Validates and locks a small statement in a group that is not the transaction's home, and makes it the home.
         Returns None if this node does not lead that group."""
@@ -58,7 +89,7 @@ class RemoteIntents(IntentFields):
         step = Step(self.step, self._saved)
         if not (outcome := participant.validate_and_lock_small(statement, step, group not in self.held, root)):
             self.held.add(group)
-            self._home = participant
+            self._home, self._home_group = participant, group
         return outcome
 
     @property

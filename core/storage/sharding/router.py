@@ -90,9 +90,10 @@ class LocalStatement(Protocol):
 
 
 class LedGroup(Protocol):
-    """A Participant of the statement's own node. Compiled code also uses its base, ParticipantFields."""
+    """A Participant of the statement's own node."""
 
     def validate_and_lock_small(self, statement: LocalStatement, step: Step, is_first: bool, root: Engine) -> int: ...
+    def validate_and_lock_next(self, statement: LocalStatement, root: Engine) -> int: ...
 
 
 class Router(Protocol):

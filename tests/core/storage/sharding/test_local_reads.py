@@ -87,7 +87,7 @@ def test_a_scan_goes_on_at_the_next_leader(
         rows = [next(scan) for _ in range(taken)]
         led.clear()
         for participant in groups.participants.values():
-            participant._replica = without_lease.log.replica
+            participant.replica = without_lease.log.replica
         requests = requests_of(groups, lambda: rows.extend(scan))
     assert rows == whole and len(whole) == 700
     assert taken > 160 or requests["read"]
