@@ -8,10 +8,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from phantomdb.protocol._ext import turn_taking
-from phantomdb.protocol._ext.turn_taking import SwitchInterval
+from phantomdb.server import interpreter
 from phantomdb.server.admission import turns
 from phantomdb.server.admission.quotas import Capacity
+from phantomdb.server.interpreter import SwitchInterval
 
 
 @pytest.fixture
@@ -37,7 +37,7 @@ def test_the_switch_interval_is_short_only_while_a_statement_is_slow(
     interval: SwitchInterval, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     interval.is_managed, now_s = True, 100.0
-    monkeypatch.setattr(turn_taking, "monotonic", lambda: now_s)
+    monkeypatch.setattr(interpreter, "monotonic", lambda: now_s)
     (slow,) = started(1)
     assert (interval_ms(), interval.is_long) == (2, True)
     now_s += 1

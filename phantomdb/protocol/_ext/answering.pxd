@@ -1,10 +1,8 @@
 # A connection whose requests the server's loop answers itself where it can.
-from .hosts cimport HostFields
 from .sending cimport Sender
 
 cdef class Answering(Sender):
-    cdef public HostFields _host
-    cdef public object _own_answer, _end_commit, _conversation
+    cdef public object _host, _own_answer, _end_commit, _conversation
     cdef readonly bytearray _received
     cdef public bytes _held, _committing
     cdef public Py_ssize_t _fast_count

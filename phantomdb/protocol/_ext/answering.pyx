@@ -63,7 +63,7 @@ cdef class Answering(Sender):
     cdef object answer(self, bytes data, bint has_grant):
         if self._host is None:                               # its conversation checks and counts by itself
             return self._own_answer(data)
-        if not self._host.may_answer(has_grant) or (answer := self._own_answer(data)) is None:
+        if not self._host.may_answer_at_once(has_grant) or (answer := self._own_answer(data)) is None:
             return None
         self._fast_count += 1
         return answer

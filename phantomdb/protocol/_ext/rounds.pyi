@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from phantomdb.core.support.events import Poller
-from phantomdb.protocol._ext.turn_taking import SwitchInterval
+from phantomdb.server.interpreter import SwitchInterval
 from phantomdb.server.node.across_nodes import AcrossNodes
 from phantomdb.server.node.brief_waits import BriefWaits
 from phantomdb.server.node.changes import Changes

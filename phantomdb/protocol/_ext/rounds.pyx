@@ -8,7 +8,6 @@ wakes share the next round, and asking would fill all its pauses with work.
 cimport cython
 
 from .answering cimport Answering
-from .turn_taking cimport SwitchInterval
 
 from select import POLLERR as _ERROR, POLLHUP as _HUNG_UP, POLLIN as _READABLE, POLLOUT as _WRITABLE
 from time import perf_counter
@@ -51,7 +50,7 @@ cdef class Rounds:
 
     cdef public dict _peers
     cdef public EagerPoll _eager_poll
-    cdef public SwitchInterval _switch_interval
+    cdef public object _switch_interval
     cdef public object _keys_may_differ, _tasks, _poller, changes, brief_waits, across_nodes
     cdef public double _rests_until_s
     cdef int only, alone_count       # the only active descriptor, and for how many rounds

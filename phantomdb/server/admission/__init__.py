@@ -10,6 +10,5 @@
                                                           budgets.py          memory; work that ignores its time limit
 
 A protocol with connections makes a Client for each, and passes every request through Client.run(). This package knows
-no socket and imports no web server. What every request passes is compiled, with the counters: admitting.pyx and
-turn_taking.pyx in protocol/_ext/.
+no socket and imports no web server.
 """

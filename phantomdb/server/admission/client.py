@@ -15,12 +15,13 @@ import hmac
 import logging
 import threading
 from collections.abc import Callable
+from enum import Enum
+from time import monotonic
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
 from phantomdb.core.support.budgets import Budget
 from phantomdb.core.support.stopping import thread
-from phantomdb.protocol._ext.admitting import OK, ClientFields, Kind
 from phantomdb.protocol.errors import ConnectionLost, Overloaded, Unauthorized, described
 from phantomdb.server.admission.authentication import LOCAL, Caller
 from phantomdb.server.admission.budgets import run_budgeted
@@ -33,10 +34,22 @@ if TYPE_CHECKING:
     from phantomdb.server.admission.quotas import Place
     from phantomdb.server.scram import Exchange
 
-__all__ = ["OK", "Client", "Kind", "Origin"]
-
 T = TypeVar("T")
+OK = "ok"  # the status of a request without an error
+SLOW_S = 0.1  # a request that takes longer is logged
+_WAITING = ("item", "getMore")  # these routes wait for changes, so they are not slow
 log = logging.getLogger("phantomdb.server")
+
+
+class Kind(Enum):
+    """The kind of a request, which decides about its limits."""
+
+    STATEMENT = "statement"  # needs a turn, and has the time limit of requests
+    TRANSFER = "transfer"  # needs a turn, and has the time limit of files
+    CONTROL = "control"  # has neither: it logs in, ends something, or only waits
+
+
+_STATEMENT, _CONTROL = Kind.STATEMENT, Kind.CONTROL  # members of enums are slow to look up
 
 
 class Origin(NamedTuple):
@@ -48,7 +61,7 @@ class Origin(NamedTuple):
     password: str | None = None  # by the private port: whoever gives this is trusted, and keys do not count
 
 
-class Client(ClientFields):
+class Client:
     """Its methods are for the thread that runs its request, unless they say otherwise. `hang_up` is called from another
     thread when its key is removed, and must end the connection and its request. `is_one_request`: it lasts for one
     request, so its login is no news."""
@@ -63,7 +76,14 @@ class Client(ClientFields):
         *,
         is_one_request: bool = False,
     ) -> None:
-        super().__init__(admission, limits, protocol, origin, thread)
+        self._admission, self.limits, self.protocol, self.origin = admission, limits, protocol, origin
+        self.caller: Caller | None = None  # None: it has not logged in
+        self._requests = 0
+        self._turn: Turn | None = None  # of the request that runs
+        self._awaits_login: tuple[Cancellation, Kind, Callable[[], bool]] | None = None  # it has no turn yet
+        self._stop_timer: Callable[[], None] | None = None
+        self._is_late = self.is_closed = False
+        self._transaction: Place | None = None
         self._hang_up, self._level = hang_up, logging.DEBUG if is_one_request else logging.INFO
         self._mutex = threading.Lock()  # guards `is_closed` and the next two, which close() ends
         self._place: Place | None = None  # among the connections
@@ -126,14 +146,56 @@ class Client(ClientFields):
 
     # ---------------------------------------------------------------- requests
 
-    def _run_budgeted(self, memory_bytes: int, cancellation: Cancellation, work: Callable[[], T]) -> T:
-        return run_budgeted(self._admission.watchdog, Budget(memory_bytes), cancellation, work)
+    def run(
+        self,
+        route: str,
+        work: Callable[[], T],
+        cancellation: Cancellation,
+        kind: Kind = Kind.STATEMENT,
+        may_hold_locks: Callable[[], bool] = bool,
+        is_key_checked: bool = False,
+    ) -> T:
+        """Runs a request, which `cancellation` ends. `route` names it in the log and the counters, so it must be one of
+        a few fixed words. `may_hold_locks` is asked if it has to wait: it then goes first, and is not refused. Raises
+        the errors of `work`, Unauthorized, Overloaded and StatementTimeout."""
+        started_s, status, self._is_late = monotonic(), OK, False
+        try:
+            if not (is_key_checked or self.caller is None or self.origin.is_trusted):
+                self._admission.keys.require(self.caller)
+            if kind is not _CONTROL:
+                self._begin(cancellation, kind, may_hold_locks)
+            if (memory_bytes := self._admission.options.request_memory_bytes) is None or kind is not _STATEMENT:
+                return work()
+            return run_budgeted(self._admission.watchdog, Budget(memory_bytes), cancellation, work)
+        except BaseException as error:
+            if self._is_late and isinstance(error, StatementCancelled):
+                status = StatementTimeout.code
+                raise StatementTimeout(f"the request took longer than {self._limit_s(kind):g} s") from None
+            status = str(described(error)["code"])
+            raise
+        finally:
+            self._awaits_login = None
+            if self._turn is not None:
+                self._turn.end()
+                self._turn = thread.on_wait = None
+            if self._stop_timer is not None:
+                self._stop_timer()
+                self._stop_timer = None
+            self.note(route, status, monotonic() - started_s)
 
-    def _failure(self, error: BaseException, kind: Kind) -> tuple[object, StatementTimeout | None]:
-        """Returns the status of a request that has failed, and the error to raise instead if it was late."""
-        if self._is_late and isinstance(error, StatementCancelled):
-            return StatementTimeout.code, StatementTimeout(f"the request took longer than {self._limit_s(kind):g} s")
-        return described(error)["code"], None
+    def _begin(self, cancellation: Cancellation, kind: Kind, may_hold_locks: Callable[[], bool]) -> None:
+        """Waits for a turn, and starts the clock; before the login that is left to log_in(). Raises Overloaded or
+        StatementCancelled."""
+        if self.caller is None:
+            self._awaits_login = cancellation, kind, may_hold_locks
+            return
+        turn = Turn(self.limits.turns, self.caller.is_reader)
+        self._turn, self._awaits_login = turn, None
+        if not turn.try_start():
+            self._wait_for(turn, cancellation, may_hold_locks())
+        thread.on_wait = turn.set_blocked
+        if self.limits.request_timeout_s is not None:
+            self._stop_timer = self._start_timer(turn, cancellation, kind)
 
     def _limit_s(self, kind: Kind) -> float | None:
         limit_s = self.limits.request_timeout_s
@@ -161,12 +223,34 @@ class Client(ClientFields):
             cancellation.remove(woken.set)
         cancellation.check()
 
+    def note(self, route: str, status: str, duration_s: float) -> None:
+        """Counts and logs a request. run() does this itself."""
+        self._requests += 1
+        self._admission.counters.note((self.protocol, route, "", status), duration_s)
+        level = logging.INFO if status != OK or (duration_s >= SLOW_S and route not in _WAITING) else logging.DEBUG
+        if log.isEnabledFor(level):
+            self._log(level, "request", route=route, status=status, time_ms=round(duration_s * 1000, 3))
+
     def note_fast_calls(self, count: int) -> None:
         """Counts requests that were answered without a thread. Any thread may call this."""
         self._requests += count
         self._admission.counters.add((self.protocol, "fast", "", OK), count)
 
     # ---------------------------------------------------------------- transactions
+
+    def set_in_transaction(self, is_inside: bool) -> None:
+        """Counts the connection's own transaction. Raises Overloaded; the caller must then roll it back."""
+        if (holders := self.limits.transactions.holders) is not None:
+            if is_inside:
+                holders.add(self)
+            else:
+                holders.discard(self)
+        elif is_inside:
+            if self._transaction is None:
+                self._transaction = self.open_transaction()
+        elif (place := self._transaction) is not None:
+            self._transaction = None
+            place.release()
 
     def open_transaction(self) -> Place:
         """Counts a transaction that may outlive the connection. Raises Overloaded."""

@@ -4,10 +4,42 @@ from __future__ import annotations
 
 import threading
 
-from phantomdb.protocol._ext.turn_taking import Capacity, readers_part
 from phantomdb.protocol.errors import Overloaded
 
-__all__ = ["Capacity", "Place", "Quota", "readers_part"]
+
+def readers_part(limit: int) -> int:
+    """Three quarters, and at least one."""
+    return max(1, limit - max(1, limit // 4))
+
+
+class Capacity:
+    """Counts the places in use; its owner locks. `limit` None: only readers have one, `readers_max`.
+
+    A part is kept for writers. If the limit is 1, a reader and a writer may therefore have a place each."""
+
+    def __init__(self, limit: int | None, readers_max: int | None = None) -> None:
+        self.limit, self._readers_max = limit, readers_max if limit is None else readers_part(limit)
+        self.readers = self.writers = 0
+
+    def __len__(self) -> int:
+        return self.readers + self.writers
+
+    @property
+    def has_limit(self) -> bool:
+        return self.limit is not None or self._readers_max is not None
+
+    def has_room(self, is_reader: bool) -> bool:
+        if is_reader and self._readers_max is not None and self.readers >= self._readers_max:
+            return False
+        if self.limit is None or self.readers + self.writers < self.limit:
+            return True
+        return not is_reader and self.limit > 0 and self.writers < max(1, self.limit // 4)
+
+    def add(self, is_reader: bool, count: int = 1) -> None:
+        if is_reader:
+            self.readers += count
+        else:
+            self.writers += count
 
 
 class Quota:

@@ -12,21 +12,61 @@ wait ends, even beyond the limit, since it has the lock by then.
 from __future__ import annotations
 
 import itertools
+import threading
 from collections import OrderedDict
+from collections.abc import Callable
+from typing import Literal
 
-from phantomdb.protocol._ext.turn_taking import Turn, TurnsFields
 from phantomdb.protocol.errors import Overloaded
 from phantomdb.server.admission.quotas import Capacity
 from phantomdb.server.interpreter import switch_interval
 
-__all__ = ["Turn", "Turns"]
+_State = Literal["new", "queued", "running", "blocked", "ended"]
 
 
-class Turns(TurnsFields):
-    """Thread-safe: its base calls the private methods under its mutex."""
+class Turn:
+    """The turn of one request. Any thread may call its methods."""
+
+    __slots__ = ("_turns", "is_reader", "may_hold_locks", "on_start", "state", "user")
+
+    def __init__(self, turns: Turns, is_reader: bool, user: str | None = None) -> None:
+        self._turns, self.is_reader, self.user = turns, is_reader, user
+        self.may_hold_locks = False
+        self.state: _State = "new"
+
+    def try_start(self) -> bool:
+        """Whether there was room, so that it runs."""
+        with self._turns.mutex:
+            return self._turns.admit(self)
+
+    def start(self, on_start: Callable[[], object], queue_max: int | None, may_hold_locks: bool) -> bool:
+        """Starts the turn and returns True, or queues it and returns False; `on_start`, which must not block, is then
+        called later. Raises Overloaded if `queue_max` requests wait already; readers that wait do not count against a
+        writer."""
+        with self._turns.mutex:
+            if self._turns.admit(self):
+                return True
+            self.may_hold_locks, self.on_start = may_hold_locks and not self.is_reader, on_start
+            self._turns.enqueue(self, queue_max)
+            return False
+
+    def set_blocked(self, is_blocked: bool) -> None:
+        """Notes whether the request's thread waits. This is the callback core.stopping.thread.on_wait."""
+        self._turns.change(self, "blocked" if is_blocked else "running")
+
+    def end(self) -> None:
+        """Gives up its place, in the queue too. It may be called more than once."""
+        self._turns.change(self, "ended")
+
+
+class Turns:
+    """Counts the running turns, and queues those that wait. Only a Turn calls its methods."""
 
     def __init__(self, capacity: Capacity) -> None:
-        super().__init__(capacity, switch_interval)
+        self.mutex = threading.Lock()  # guards all of this, and the state of each turn
+        self.blocked = self.waiting = 0
+        self._running = capacity
+        self._running_of: dict[str | None, int] = {}  # by user
         # The values number the arrivals.
         self._holders: OrderedDict[Turn, int] = OrderedDict()
         self._writers: OrderedDict[Turn, int] = OrderedDict()
@@ -37,11 +77,52 @@ class Turns(TurnsFields):
     def running(self) -> int:
         return len(self._running)
 
-    def _enqueue(self, turn: Turn, queue_max: int | None) -> None:
+    def admit(self, turn: Turn) -> bool:
+        """Lets the turn run if there is room; then none of its kind is queued. The caller holds the mutex."""
+        if not self._running.has_room(turn.is_reader):
+            return False
+        self._count(turn, 1)
+        turn.state = "running"
+        return True
+
+    def enqueue(self, turn: Turn, queue_max: int | None) -> None:
+        """The caller holds the mutex. Raises Overloaded."""
         ahead = self.waiting - (0 if turn.is_reader else len(self._readers))
         if queue_max is not None and ahead >= queue_max and not turn.may_hold_locks:
             raise Overloaded
         self._queue_of(turn)[turn] = next(self._arrivals)
+        self.waiting += 1
+        turn.state = "queued"
+
+    def change(self, turn: Turn, state: _State) -> None:
+        """Gives the turn a new state, and starts those for which that makes room."""
+        started = []
+        with self.mutex:
+            before = turn.state
+            if before in (state, "ended"):
+                return
+            turn.state = state
+            self.blocked += (state == "blocked") - (before == "blocked")
+            if before == "queued":
+                del self._queue_of(turn)[turn]
+                self.waiting -= 1
+            elif state == "running":
+                self._count(turn, 1)
+            elif before == "running":
+                self._count(turn, -1)
+                while self.waiting and (following := self._take_next()) is not None:
+                    self.waiting -= 1
+                    self.admit(following)
+                    started.append(following)
+        for following in started:
+            following.on_start()
+
+    def _count(self, turn: Turn, change: int) -> None:
+        """Notes that the turn begins or ceases to run."""
+        self._running.add(turn.is_reader, change)
+        switch_interval.note_running(turn, change > 0)
+        if turn.user is not None and (count := self._running_of.pop(turn.user, 0) + change):
+            self._running_of[turn.user] = count
 
     def _queue_of(self, turn: Turn) -> OrderedDict[Turn, int]:
         return self._readers if turn.is_reader else self._holders if turn.may_hold_locks else self._writers

@@ -16,16 +16,54 @@ from phantomdb.core.errors import CommitUnknown
 from phantomdb.core.errors.statements import SessionTerminated
 from phantomdb.core.frontends.moving import MovingConversation
 from phantomdb.core.storage.sharding.router import WouldBlock
-from phantomdb.protocol._ext.hosts import HostedConversation
 from phantomdb.server.node.mongo.peer import Conversation, WirePeer
 
 if TYPE_CHECKING:
     import socket
 
+    from phantomdb.core.frontends import interfaces
     from phantomdb.core.frontends.interfaces import HostedFrontend
     from phantomdb.core.storage.locks.holder import Obstacle
     from phantomdb.server.admission.client import Origin
+    from phantomdb.server.node.hosting import NodeHost
     from phantomdb.server.node.server_state import ServerState
+
+
+class HostedConversation:
+    """A Conversation of a WirePeer for a plug-in that knows its messages, and runs its requests through a Host."""
+
+    def __init__(self, host: NodeHost, own: interfaces.Conversation) -> None:
+        self._host, self._own, self.is_open = host, own, True
+        self.refusal, self.interrupt = own.refusal, host.interrupt
+        self.answer_at_once = own.answer_at_once  # the peer asks the host first
+
+    @property
+    def has_more(self) -> bool:
+        return self._own.has_more or (self.is_open and self._host.ending is not None)
+
+    @property
+    def pending_bytes(self) -> int:
+        return self._own.pending_bytes
+
+    def receive(self, data: bytes) -> bytes:
+        host, own = self._host, self._own
+        host.note_request(True)
+        answer = own.receive(data) if (has_run := host.ending is None) else b""
+        self.is_open = own.is_open
+        if has_run and self.is_open and host.ending is not None:
+            host.outlive_term()
+        host.note_request(own.pending_bytes > 0)
+        host.after_call()
+        if self.is_open and (ending := host.ending) is not None:
+            self.is_open = False
+            return answer + self.refusal(ending)
+        return answer
+
+    def close(self) -> None:
+        try:
+            self._own.close()
+        finally:
+            self._host.close()
 
 
 class HostedPeer(WirePeer):

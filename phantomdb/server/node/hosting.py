@@ -14,22 +14,26 @@ from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
 from phantomdb.core.errors.statements import StatementCancelled, UndefinedDatabase
 from phantomdb.core.query.sessions.partial_commits import note_partial_commit
 from phantomdb.core.support.cancellation import Cancellation
-from phantomdb.protocol._ext.hosts import HostFields
 from phantomdb.protocol.errors import Unauthorized
+from phantomdb.server.admission.client import Kind
 from phantomdb.server.node.changes import DeferredCommit
 from phantomdb.server.scram import Exchange
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.frontends.interfaces import Scram
+    from phantomdb.core.frontends.interfaces import RequestKind, Scram
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.locks.holder import Obstacle
+    from phantomdb.core.storage.term import Term
     from phantomdb.core.storage.transactions import KeyTransaction
+    from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState
 
 T = TypeVar("T")
 EXACT_LOCK_S, EXACT_STATEMENT_S = 1.0, 10.0  # shorter limits leave no time for a wait without a thread
+AT_ONCE_WRITES_MAX = 1000  # of a transaction that the loop ends
+_KINDS = {kind.value: kind for kind in Kind}
 _TERM_OVER = "the cluster's leader has changed, and what this session held is lost; connect again"
 log = logging.getLogger("phantomdb.server")
 
@@ -52,23 +56,29 @@ def _has_short_timeout(session: Session) -> bool:
     return (session.settings.statement_timeout_s or EXACT_STATEMENT_S) < EXACT_STATEMENT_S
 
 
-class NodeHost(HostFields):
+class NodeHost:
     """Belongs to one connection, which has one session. In a cluster that session ends with a term, unless it is idle
     and has no transaction, lock, cursor or temporary table then."""
-
-    _new_cancellation = Cancellation
 
     def __init__(self, server: ServerState, client: Client, line: Line, tls: Tls) -> None:
         self._server, self._client, self._line, self._tls = server, client, line, tls
         self.is_exposed = client.origin.is_remote and tls.cipher is None
         self.file_bytes_max = server.admission.options.file_bytes_max
         self._keys, self._replica = server.admission.keys, server.database.store.replica
-        self._generation, self._has_term = -1, True
+        self._generation = -1  # of the keys when the caller was last known
+        self._session: Session | None = None
+        self._running: Cancellation | None = None
+        # A cancellation also counts before and between the runs of one request, as in a batch or after a brief wait.
+        self._has_request = self._is_cancelled = False
+        self.ending: PhantomError | None = None
+        self._term: Term | None = None
+        self._has_term = True  # False: the term of its last request is over
         self._term_over: NotLeader | None = None  # the ending, if its reason is the end of the term
         self.is_shadow = False  # its client is at another node
         member = self._member = None if server.host is None else server.host.member
         self._has_leases = None if member is None else member.has_leases
-        self._working = set() if member is None else member.handover.working
+        # It is in there while a request runs in its term. One that still waits to be let in can run in the next.
+        self._working: set[object] = set() if member is None else member.handover.working
         self._forget_term: Callable[[], object] = lambda: None
 
     # ---------------------------------------------------------------- the login
@@ -146,6 +156,48 @@ class NodeHost(HostFields):
 
     # ---------------------------------------------------------------- requests
 
+    def note_request(self, has_request: bool) -> None:
+        """Called when a request begins or goes on, and when it has been answered."""
+        if not self._has_request:
+            self._is_cancelled = False
+        self._has_request = has_request
+
+    def run(self, route: str, work: Callable[[], T], kind: RequestKind = "statement") -> T:
+        session, generation, running = self.session, self._keys.generation, Cancellation()
+
+        def admitted() -> T:
+            self._generation = generation
+            self._require_node()
+            running.check()
+            self._working.add(self)
+            try:
+                result = work()
+            finally:
+                self._working.discard(self)
+            try:
+                self._client.set_in_transaction(session.in_transaction)
+            except Exception:  # there are too many
+                session.rollback()
+                raise
+            return result
+
+        session.within = self._running = running
+        if self._client.is_closed or self.ending is not None or self._is_cancelled:  # interrupt() has come earlier
+            running.cancel()
+        try:
+            is_key_checked = generation == self._generation  # the loop has looked at the keys since the request came
+            return self._client.run(route, admitted, running, _KINDS[kind], self._may_hold_locks, is_key_checked)
+        except Exception as error:
+            self._note_failure(route, error)
+            raise
+        finally:
+            session.within = self._running = None
+
+    def after_call(self) -> None:
+        """Called when a conversation has answered: a transaction may have ended outside of run()."""
+        if self._session is not None and self._session.transaction_state.transaction is None:
+            self._client.set_in_transaction(False)
+
     def _note_failure(self, route: str, error: Exception) -> None:
         """Called with the error of run(). Raises the connection's ending if that has cancelled the request."""
         if not isinstance(error, PhantomError):
@@ -161,6 +213,26 @@ class NodeHost(HostFields):
         return self._session is not None and (self._session.in_transaction or self._session.holds_state)
 
     # ---------------------------------------------------------------- in the loop's thread
+
+    def rows(self) -> RowTransaction | None:
+        """Returns those of the open transaction."""
+        return None if self._session is None else self._session.transaction_state.rows
+
+    def may_answer_at_once(self, has_grant: bool = False) -> bool:
+        """Whether the caller's key is as it was at its last request, and this node has all commits that a statement
+        can read without asking another node. `has_grant`: a timestamp grant was asked for after the request came, and
+        is here."""
+        if self._generation != self._keys.generation or not self._has_term or self.ending is not None:
+            return False
+        if self._replica is None or self._replica.strict_ts():
+            return True
+        if self._session is None or self._has_leases is None:
+            return False
+        state = self._session.transaction_state
+        # A snapshot that lasts needs a grant, since later statements may read any group.
+        if not has_grant and state.takes_lasting_snapshot:
+            return False
+        return self._has_leases(self._term, state.rows is not None, has_grant)
 
     def lacks_only_grant(self) -> bool:
         """Whether the next statement needs a timestamp grant, and may wait for it without a thread. It needs one for a
@@ -183,6 +255,32 @@ class NodeHost(HostFields):
             return None
         self.note_request(True)
         return obstacle
+
+    def begin(self, start: Callable[[], object] | None = None) -> None:
+        self._client.set_in_transaction(True)
+        try:
+            (start or self.session.begin)()
+        except BaseException:
+            self.after_call()
+            raise
+
+    def rollback(self) -> bool:
+        if may_end := self._ending_core() is not None:
+            self._end_transaction()
+        return may_end
+
+    def _ending_core(self) -> TransactionCore | None:
+        """Returns the core of the open transaction, if the loop's thread may end that transaction."""
+        if (session := self._session) is None or (rows := session.transaction_state.rows) is None:
+            return None
+        core, holder = rows.transaction.core, rows.transaction.holder
+        is_brief = session.ends_at_once and core.write_count <= AT_ONCE_WRITES_MAX and holder.ends_without_request
+        return core if is_brief else None
+
+    def _end_transaction(self) -> None:
+        """Undoes what is not committed, and releases the locks."""
+        self.session.rollback()
+        self._client.set_in_transaction(False)
 
     def commit(self, done: Callable[[], object]) -> bool:
         if (core := self._ending_core()) is None:

@@ -18,7 +18,7 @@ from starlette.responses import Response
 from phantomdb.core.activity.backends import Backends
 from phantomdb.core.query.sessions.identity import require
 from phantomdb.core.roles import Role
-from phantomdb.protocol._ext.admitting import BOUNDS_S
+from phantomdb.protocol._ext.request_counters import BOUNDS_S
 from phantomdb.server.routes.operations import Call, HttpOperation
 
 if TYPE_CHECKING:

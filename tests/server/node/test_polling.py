@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from phantomdb.protocol._ext import rounds
-from phantomdb.protocol._ext.turn_taking import SwitchInterval
+from phantomdb.server.interpreter import SwitchInterval
 
 
 class Epoll:
