@@ -10,7 +10,6 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import QueryError
-from phantomdb.frontends.postgres._ext.conversing import IdleFields
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.statements import Statements
@@ -27,13 +26,14 @@ class IdleSession(QueryError):
     code, sqlstate, advice = "idle_session_timeout", "57P05", "terminating connection due to idle-session timeout"
 
 
-class IdleTimer(IdleFields):
+class IdleTimer:
     """Calls `wake` when the time is up. Only a session that sets a limit pays for a thread."""
 
     def __init__(self, sql: Statements, wake: Callable[[], None]) -> None:
         self._sql, self._wake = sql, wake
         self.since_s = math.inf  # of the client's last answer; inf: it waits for one
         self._limits_s = (0.0, 0.0)  # outside and inside a transaction; 0: none
+        self._stop: threading.Event | None = None  # None: there is no limit
 
     def restart(self) -> None:
         self.since_s = time.monotonic()

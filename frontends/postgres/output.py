@@ -2,12 +2,38 @@
 
 from __future__ import annotations
 
-from phantomdb.frontends.postgres._ext.conversing import OutputFields
+from typing import TYPE_CHECKING
+
 from phantomdb.frontends.postgres.messages import error_response, message
 
+if TYPE_CHECKING:
+    from phantomdb.core.frontends.interfaces import Host
 
-class Output(OutputFields):
+SENT_BYTES = 1 << 17  # at a time, of a long answer
+
+
+class Output:
     """`data` has whole messages only."""
+
+    def __init__(self, host: Host) -> None:
+        self._host, self.data, self.encoding = host, bytearray(), "utf-8"
+
+    def put(self, data: bytes | bytearray) -> None:
+        self.data += data
+
+    def take(self) -> bytes:
+        data = bytes(self.data)
+        self.data.clear()
+        return data
+
+    def send(self) -> None:
+        """Waits while the client has much to read. Raises as Host.send()."""
+        if self.data:
+            self._host.send(self.take())
+
+    def send_if_large(self) -> None:
+        if len(self.data) >= SENT_BYTES:
+            self.send()
 
     def texts(self, letter: bytes, *texts: str, head: bytes = b"") -> None:
         """Appends a message that consists of texts."""
