@@ -20,6 +20,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import threading
 import time
 from collections.abc import Callable, Collection, Iterable
 from functools import partial
@@ -28,7 +29,7 @@ from typing import TYPE_CHECKING, Literal, TypeVar
 from msgspec import DecodeError, msgpack
 from msgspec.structs import replace
 
-from phantomdb.core._ext.rows.counters import Counter, SequenceFields
+from phantomdb.core._ext.rows.counters import Counter
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.catalog import FIRST_ID
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, counter_key, restart_key
@@ -45,6 +46,7 @@ from phantomdb.core.storage.transactions import KeyTransaction, run
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
     from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.term import Term
 
 BLOCK = 32  # fewest values reserved at a time
 ROW_ID_BLOCK = 4096
@@ -81,24 +83,37 @@ class _Counters(dict[int, Counter]):
         """Nobody waits here for long: the commit of a reservation ends with the term."""
 
 
-class SequenceStore(SequenceFields):
+class _Taken(threading.local):
+    """The values that the statement of a thread has taken."""
+
+    def __init__(self) -> None:
+        self.last: dict[int, int] = {}  # see SequenceStore.noted()
+        self.journal: list[tuple[Sequence, int]] | None = None
+
+
+class SequenceStore:
     """All counters of a database. All threads may share it."""
 
     def __init__(self, store: LocalStore) -> None:
         self._store = store
         self._counters = partial(_Counters)  # makes this object's part of a term
         self._merged: dict[int, int] = {}  # by sequence, the last counter of a RESTART that was found to be gone
+        self._latest: tuple[Term | None, dict[int, Counter]] = None, {}  # the last term that was asked, and its part
+        self._taken = _Taken()
 
     @property
     def is_remote(self) -> bool:
         """Whether a value may cost a request to the leader."""
         return self._store.term.is_remote
 
-    def _next_reserving(self, sequence: Sequence, skipping: Skipping | None) -> int:
+    def next(self, sequence: Sequence, skipping: Skipping | None = None) -> int:
+        """The next value (nextval), or the next that passes the test of `skipping`. May raise SequenceLimit. Raises
+        UndefinedTable if the sequence was dropped."""
         if skipping is not None:
             return self._on_counter(sequence, partial(self._next_passing, skipping=skipping))
         if self._store.replica is None and not sequence.restart_counter:
-            return self._take(sequence, 1)
+            value = self._ready(sequence.id, 1, sequence)
+            return self._take(sequence, 1) if value is None else value
         return (self._at_leader("next", sequence, 0, 1) or self._on_counter(sequence, self._next_run))[0]
 
     def next_values(self, sequence: Sequence, count: int) -> list[int]:
@@ -183,8 +198,18 @@ class SequenceStore(SequenceFields):
             if counter.sequence == sequence and counter.last == first + (count - 1) * step == counter.next - step:
                 counter.next, counter.left, counter.last = first, counter.left + count, first - step
 
-    def _next_row_ids_reserving(self, table: int, count: int) -> int:
-        return self._take(self._counter(row_ids_of(table)).sequence, count, ROW_ID_BLOCK)
+    def next_row_ids(self, table: int, count: int = 1) -> range:
+        """Returns `count` consecutive ids for rows of a table without a primary key."""
+        if (first := self._ready(table, count)) is None:
+            first = self._take(self._counter(row_ids_of(table)).sequence, count, ROW_ID_BLOCK)
+        return range(first, first + count)
+
+    def _ready(self, number: int, count: int, sequence: Sequence | None = None) -> int | None:
+        """The first of `count` values of a counter, if they are reserved already and no other thread uses it."""
+        term, counters = self._latest
+        if term is not self._store.term or term.is_over or (counter := counters.get(number)) is None:
+            return None
+        return counter.give_if_ready(count, sequence)
 
     def new_id(self) -> int:
         """An id for an object of the catalog or an index. It was never given out before, not even to a transaction that
@@ -322,6 +347,28 @@ class SequenceStore(SequenceFields):
                 self._run(write)
             for counter in unused:
                 counter.left = 0
+
+    # ---------------------------------------------------------------- the statement of this thread
+
+    def note(self, sequence: Sequence, value: int) -> None:
+        """Records the value that a row got, for currval() in its session."""
+        last = self._taken.last
+        last[sequence.id] = last[0] = value
+
+    def noted(self) -> dict[int, int]:
+        """The last value of each sequence since the previous call; key 0 has the last value of any sequence."""
+        if not (last := self._taken.last):
+            return {}
+        self._taken.last = {}
+        return last
+
+    def journal(self) -> list[tuple[Sequence, int]] | None:
+        """The list of keep_journal()."""
+        return self._taken.journal
+
+    def keep_journal(self, journal: list[tuple[Sequence, int]] | None) -> None:
+        """Names the list to which an inline run adds the values that it takes, for take_back()."""
+        self._taken.journal = journal
 
     # ---------------------------------------------------------------- between nodes
 
