@@ -9,7 +9,7 @@ from functools import partial
 from types import TracebackType
 from typing import IO, TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar
 
-from phantomdb.core._ext.rows.result_cursor import ConnectionFields, ResultCursor
+from phantomdb.core._ext.rows.result_cursor import ResultCursor
 from phantomdb.core.database import Database
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.support.hints import CONNECTION, lead
@@ -38,13 +38,14 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.transactions import Isolation
     from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.dbapi.repetition import History
 
 T = TypeVar("T")
 Parameters = Sequence[Any] | Mapping[str, Any]
 _BEGINNINGS = ("begin", "start")  # these begin the transaction themselves
 
 
-class Connection(Resource, ConnectionFields):
+class Connection(Resource):
     """Made by dbapi.connect(). As a context manager it commits at the end of the block, or rolls back on an
     exception; it stays open."""
 
@@ -52,6 +53,8 @@ class Connection(Resource, ConnectionFields):
     DataError, OperationalError, IntegrityError = DataError, OperationalError, IntegrityError
     InternalError, ProgrammingError, NotSupportedError = InternalError, ProgrammingError, NotSupportedError
 
+    _database: Database | None = None  # None: it is closed
+    _history: History | None = None  # the transaction's statements, if conflicts are repeated
     _is_collected = False  # closed by the garbage collector
 
     def __init__(

@@ -3,11 +3,8 @@
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Self, TypeVar
 
-from phantomdb.core.database import Database
 from phantomdb.core.query.result import Result
-from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.values import Type
-from phantomdb.dbapi.repetition import History
 
 _T = TypeVar("_T", Result, int)
 
@@ -17,15 +14,6 @@ class KeptCalls:
     calls: list[tuple[Callable[[str, Any], Any], str, Any, Any]] | None  # the arguments of run(), and its result
     def run(self, execute: Callable[[str, Any], _T], operation: str, parameters: Any) -> _T:
         """Runs a statement and keeps the call. `calls` becomes None if they are too many, or a result is large."""
-
-class ConnectionFields:
-    """What a cursor reads of its connection. Its subclass has `_begin_for(operation)`."""
-
-    _database: Database | None  # None: it is closed
-    _session: Session
-    _sql: Any
-    _history: History | None  # the transaction's statements, if conflicts are repeated
-    _autocommit: bool
 
 class ResultCursor:
     """Its subclass has `_refuse()`, `_rows()` and `_raise(error)`."""

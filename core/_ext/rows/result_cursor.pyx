@@ -33,24 +33,17 @@ cdef class KeptCalls:
         return result
 
 
-cdef class ConnectionFields:
-    """What a cursor reads of its connection. Its subclass has `_begin_for(operation)`."""
-
-    cdef public object _database, _session, _sql, _autocommit
-    cdef public KeptCalls _history
-
-
 @cython.auto_pickle(True)            # for copy.copy()
 cdef class ResultCursor:
     """Its subclass has `_refuse()`, `_rows()` and `_raise(error)`."""
 
-    cdef readonly ConnectionFields connection
+    cdef readonly object connection
     cdef public ResultFields _result
     cdef public object rowcount, arraysize
     cdef public bint _is_closed
     cdef object __weakref__
 
-    def __init__(self, ConnectionFields connection not None):
+    def __init__(self, connection not None):
         self.connection, self.rowcount, self.arraysize = connection, -1, 1
 
     @property
@@ -69,21 +62,24 @@ cdef class ResultCursor:
 
     def execute(self, operation, parameters=()):
         """Runs a statement and returns the cursor. Raises the errors of PEP 249."""
-        cdef ConnectionFields connection = self.connection
         cdef ResultFields result
+        connection = self.connection
         if self._is_closed or connection is None or connection._database is None:
             self._refuse()
         recycle(<PyObject *> self._result)
         self._result, self.rowcount = None, -1
         try:
-            if not connection._autocommit and not connection._session.in_transaction:
-                connection._begin_for(operation)
-            if connection._history is not None and not connection._autocommit:
-                result = connection._history.run(connection._sql.execute_stored, operation, parameters)
-            elif isinstance(connection._sql, TextRuns):
-                result = (<TextRuns> connection._sql).run_text(operation, parameters)
+            sql, history = connection._sql, None
+            if not connection._autocommit:
+                if not connection._session.in_transaction:
+                    connection._begin_for(operation)
+                history = connection._history
+            if history is not None:
+                result = (<KeptCalls?> history).run(sql.execute_stored, operation, parameters)
+            elif isinstance(sql, TextRuns):
+                result = (<TextRuns> sql).run_text(operation, parameters)
             else:
-                result = connection._sql.execute_stored(operation, parameters)
+                result = sql.execute_stored(operation, parameters)
         except Exception as error:
             self._raise(error)
             raise
