@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 import logging
 import socket
+import sys
+import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -15,6 +17,7 @@ from typing import Any
 import pytest
 
 from phantomdb.core.roles import Role
+from phantomdb.core.support.budgets import Budget, run_within
 from phantomdb.server import keys
 from phantomdb.server.admission.quotas import Capacity
 from phantomdb.server.admission.turns import Turn, Turns
@@ -268,6 +271,20 @@ def test_the_user_with_the_fewest_running_requests_goes_first() -> None:
     running[0].end()
     running[1].end()
     assert started == ["ada", "bob"]
+
+
+def test_an_interrupt_does_not_hit_a_request_while_it_gives_up_its_place() -> None:
+    budget, turns = Budget(BUDGET_BYTES), Turns(Capacity(1))
+    turn = Turn(turns, False)
+    assert turn.try_start()
+    with ThreadPoolExecutor(1) as other:
+        thread_id = other.submit(threading.get_ident).result()
+        with turns.mutex:
+            done = other.submit(run_within, budget, partial(turn.set_blocked, True))
+            until(lambda: sys._current_frames()[thread_id].f_code is Turns.change.__code__)
+            budget.interrupt(thread_id, ZeroDivisionError)
+        done.result()
+    assert (turns.running, turns.blocked) == (0, 1)
 
 
 def test_slow_subscriptions_of_one_user_leave_threads_for_another(

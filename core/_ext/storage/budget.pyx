@@ -115,11 +115,14 @@ cdef size_t _slot_count = 0, _block_count = 0
 cdef PyMemAllocatorEx _raw, _buffers, _objects     # the allocators that are wrapped
 cdef PyObjectArenaAllocator _arenas
 cdef bint _is_installed = False
-# These modules take locks of all clients without `with`, so an error out of nowhere could leave one taken for ever.
+# These modules take locks of all clients without `with`, or count what all clients use. An error out of nowhere could
+# leave a lock or a place taken for ever.
 cdef tuple _LOCKING = (
     "logging", "threading", "importlib", "phantomdb.core.catalog.sequences", "phantomdb.core.query.copies.reading",
     "phantomdb.core.storage.background", "phantomdb.core.storage.locks", "phantomdb.core.support.interruptible",
-    "phantomdb.core.support.long_calls", "phantomdb.core.query.sessions.runner", "phantomdb.server.watched_files",
+    "phantomdb.core.support.long_calls", "phantomdb.core.support.watchdog", "phantomdb.core.query.sessions.runner",
+    "phantomdb.server.admission.quotas", "phantomdb.server.admission.turns", "phantomdb.server.interpreter",
+    "phantomdb.server.watched_files",
 )
 
 
