@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextvars import ContextVar
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, NoReturn, Protocol
 
 from msgspec import Struct, field
 
+from phantomdb.core._ext.rows.call_checks import statement as _current
 from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.errors.statements import NotInThatState, UndefinedObject
 from phantomdb.core.roles import AnyRole, Role
@@ -182,7 +182,6 @@ class StatementContext(Struct, frozen=True):
         return zone_named(self.timezone)
 
 
-_current: ContextVar[StatementContext | None] = ContextVar("statement", default=None)
 enter, leave = _current.set, _current.reset  # `use` in two calls, for the shortest statements
 running = _current.get  # current(), but None outside a statement
 

@@ -59,7 +59,7 @@ STATEMENT = {
     "core.errors": "statements",
     "core.functions": "index json properties registry",
     "core.functions.json": "twins",
-    "core.plans": "builder collations conditions evaluate facts locks members plan recursion rewrite set_calls",
+    "core.plans": "builder collations conditions evaluate facts fields locks members plan recursion rewrite set_calls",
     "core.query": "engine execution fast functions live planning query_executor repetition result rows sessions",
     "core.query.fast": "control dependencies needs parameters plans prepared statements",
     "core.query.live": "queries",
@@ -72,7 +72,8 @@ STATEMENT = {
         call_stack definitions earlier_view identity routines runner services session settings state
         transaction_state""",
     "core.storage.locks": "advisory",
-    "core.support": "bounded budgets cancellation encodings interruptible long_calls nesting old_members pattern",
+    "core.support": """bounded budgets cancellation encodings interruptible long_calls nesting old_members pattern
+        watchdog""",
     "core.tables": "collections layout_cache rows subscription temporary",
     "core.types": "index polymorphic registry",
     "core.values": "coercion dynamic_types numbers order_bytes ordering parameters time_zones",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import re
 import subprocess
+import sys
 from collections import Counter
 from collections.abc import Callable, Iterator
 from functools import cache
@@ -23,6 +24,14 @@ FILE_LINES_MAX = 900
 FOLDER_MODULES_MAX = 35
 ANY_MAX = 1429  # uses of typing.Any in the product; lower it when they fall, and never raise it
 PRODUCT_FOLDERS = {"core", "frontends", "cluster", "phantomdb"}
+# By extension, the Python modules that it imports. They stand below it, so they must not load it.
+BELOW_EXTENSIONS = {
+    "core/_ext/plans/gathering": ("core.plans.plan",),
+    "core/_ext/plans/walks": ("core.plans.fields", "core.plans.plan"),
+    "core/_ext/rows/call_checks": ("core.support.system", "core.support.watchdog"),
+    "core/_ext/storage/transactions/transaction": ("core.errors",),
+    "frontends/sql/_ext/passed_values": ("core.plans.builder", "core.values", "core.values.parameters"),
+}
 SKIPPED_FOLDERS = {"build", "dist", "__pycache__", "node_modules"}
 
 Problem = tuple[int, str]  # line, what is wrong
@@ -146,15 +155,18 @@ def portable(_path: Path, text: str) -> Iterator[Problem]:
 
 
 def layers(path: Path, text: str) -> Iterator[Problem]:
-    """import-linter sees no .pyx: an extension imports its neighbours in _ext and the standard library only, and
-    storage knows no rows."""
+    """import-linter sees no .pyx: an extension imports only its neighbours in _ext, the standard library and the
+    modules of BELOW_EXTENSIONS, and storage knows no rows."""
     if not is_cython(path):
         return
     rooms = r"(?:storage|values|rows|sessions|text|text_search|wire)\b"
     below = path.parent.parts[path.parts.index("_ext") + 1 :] if "_ext" in path.parts else ()
     up = rf"\.{{{max(len(below), 1) + 1}}}"  # the dots that lead to _ext
     outside = up if below[:1] == ("storage",) else rf"{up}(?:\.|(?!{rooms}))"
+    allowed = BELOW_EXTENSIONS.get(path.relative_to(ROOT).with_suffix("").as_posix(), ())
     for number, code in statements(text):
+        if (found := re.match(r"from phantomdb\.(\S+) import ", code)) and found[1] in allowed:
+            continue
         if re.match(rf"^\s*(?:from|import|cimport)\s+(?:phantomdb(?!\.core\._ext\b)|{outside})", code):
             yield number, "an extension imports only from .module and ..room.module"
 
@@ -285,6 +297,7 @@ def test_every_project_file_passes_each_tidy_rule(rule: Rule) -> None:
         (banned, "a.py", "y = eval(" + "'1')\n"),
         (portable, "a.md", "see /" + "home/someone/notes\n"),
         (layers, "a.pyx", "from phantomdb.core.errors import PhantomError\n"),
+        (layers, "core/_ext/plans/walks.pyx", "from phantomdb.core.plans.facts import facts\n"),
         (layers, "a.pyx", "from ..errors import PhantomError\n"),
         (layers, "a.pyx", "from ...errors import PhantomError\n"),
         (layers, "_ext/storage/a.pyx", "from ..rows.writes cimport Written\n"),
@@ -326,6 +339,15 @@ def test_there_is_no_circle_of_imports() -> None:
     imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
     assert "phantomdb.core.query.engine" in imports["phantomdb.core.query.sessions.state"]  # for types
     TopologicalSorter(imports).prepare()
+
+
+@pytest.mark.parametrize("extension", BELOW_EXTENSIONS)
+def test_the_modules_below_an_extension_do_not_load_it(extension: str) -> None:
+    imports = ", ".join(f"phantomdb.{name}" for name in BELOW_EXTENSIONS[extension])
+    command = [sys.executable, "-c", f"import sys, {imports}; print(*sys.modules)"]
+    loaded = subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()
+    assert f"phantomdb.{BELOW_EXTENSIONS[extension][0]}" in loaded
+    assert f"phantomdb.{extension.replace('/', '.')}" not in loaded
 
 
 def test_the_modules_of_a_folder_fit_on_a_screen() -> None:

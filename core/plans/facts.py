@@ -13,15 +13,16 @@ what each class adds to them.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import Any, NamedTuple, TypeGuard, cast
+from typing import Any, NamedTuple, TypeGuard
 
 from msgspec import Struct
 
-from phantomdb.core._ext.plans import gathering
+from phantomdb.core._ext.plans.gathering import Gatherer
 from phantomdb.core.functions.properties import COMPARISONS, EQUATING, Operation
 from phantomdb.core.functions.registry import PYTHON_PREFIX, Volatility
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.rewrite import creating_names, outputs, reading_names, walk
+from phantomdb.core.plans.fields import creating_names, reading_names
+from phantomdb.core.plans.rewrite import outputs, walk
 from phantomdb.core.values import ANY, TEXT, Kind, Type
 
 NULL = 1  # it has a constant that is NULL
@@ -93,10 +94,6 @@ class Facts(Struct, eq=False, gc=False):  # it holds only numbers, and a cached 
     columns: frozenset[int]
     traits: int
     created: frozenset[int]
-
-
-facts = cast("Callable[[plan.Part], Facts]", gathering.facts)
-traits_of: Callable[[plan.Statement | plan.Node | tuple[object, ...]], int] = gathering.traits_of
 
 
 def changes_rows(statement: plan.Statement) -> bool:
@@ -296,4 +293,5 @@ def _rule_of(cls: type) -> Rule:
     return Rule(reading, creating_names(cls), _TRAITS.get(cls, 0), _AMENDMENTS.get(cls))
 
 
-gathering.set_rules(_rule_of, Facts, plan, NULL)
+_gatherer = Gatherer(_rule_of, Facts, NULL)
+facts, traits_of = _gatherer.facts, _gatherer.traits_of

@@ -7,13 +7,9 @@ The passes that every statement makes many times are compiled (core/_ext/plans/w
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
-from functools import cache
-from inspect import get_annotations
 from typing import TypeVar
 
-from msgspec import Struct
 from msgspec.structs import replace
 
 from phantomdb.core._ext.plans import walks
@@ -22,28 +18,6 @@ from phantomdb.core.values import Type
 
 T = TypeVar("T")
 U = TypeVar("U")
-
-_CLASSES = {
-    name: class_
-    for name, class_ in vars(plan).items()
-    if isinstance(class_, type) and class_.__module__ == plan.__name__ and issubclass(class_, Struct)
-}
-
-
-class _PartNames(dict[type, tuple[str, ...]]):
-    """By class, the fields that hold parts of a plan; none for classes outside of plan.py."""
-
-    def __missing__(self, cls: type) -> tuple[str, ...]:
-        written = {name: text for base in reversed(cls.__mro__) for name, text in get_annotations(base).items()}
-        names = self[cls] = tuple(
-            name
-            for name in getattr(cls, "__struct_fields__", ())
-            if _CLASSES.keys() & re.findall(r"\w+", str(written[name]))
-        )
-        return names
-
-
-_PART_NAMES = _PartNames()
 
 
 def along(
@@ -83,30 +57,6 @@ def columns_of(tree: object) -> set[int]:
     return {part.id for part in walk(tree) if isinstance(part, plan.Column)}
 
 
-# Fields that hold the columns that a part creates, not those that it reads.
-_CREATED: dict[type, tuple[str, ...]] = {
-    plan.ScanColumn: ("column",),
-    plan.Item: ("column",),
-    plan.Values: ("columns",),
-    plan.CommonScan: ("columns",),
-    plan.TableFunction: ("columns", "ordinality"),
-    plan.SetOperation: ("columns",),
-    plan.Aggregate: ("grouping",),
-}
-
-
-def creating_names(cls: type) -> tuple[str, ...]:
-    """The fields that hold the columns that a part creates."""
-    return _CREATED.get(cls, ())
-
-
-def _reading_names(cls: type) -> tuple[str, ...]:
-    """The fields of _PART_NAMES that hold what a part reads."""
-    return tuple(name for name in _PART_NAMES[cls] if name not in creating_names(cls))
-
-
-reading_names: Callable[[type], tuple[str, ...]] = cache(_reading_names)
-walks.set_classes(_PART_NAMES, reading_names, plan)
 walk, parts_among, outermost, references = walks.walk, walks.parts_among, walks.outermost, walks.references
 transform, substitute, with_parts = walks.transform, walks.substitute, walks.with_parts
 

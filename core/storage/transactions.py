@@ -21,9 +21,9 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Literal, Self, TypeVar, get_args
 
 from phantomdb.core._ext.rows.work_limit import require_thread
-from phantomdb.core._ext.storage.transactions.key_transaction import KeyTransactionFields, set_classes
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace, set_closed_error
-from phantomdb.core.errors import InvalidArgument, RetryableConflict, TransactionClosed
+from phantomdb.core._ext.storage.transactions.key_transaction import KeyTransactionFields
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core.errors import InvalidArgument, RetryableConflict
 from phantomdb.core.storage.locks import LOCK_TIMEOUT_S, Mode, Owner, RowMode
 from phantomdb.core.storage.locks.holder import LockHolder, LockMark, Obstacle
 from phantomdb.core.storage.locks.table import is_timeout, timed_out
@@ -37,8 +37,6 @@ Isolation = Literal["serializable", "snapshot", "read committed"]
 ISOLATIONS: tuple[Isolation, ...] = get_args(Isolation)
 T = TypeVar("T")
 X = TypeVar("X", bound="KeyTransaction")
-
-set_closed_error(TransactionClosed)
 
 HOLD_MAX_S = 1.0  # a function that runs longer does not lock its reads when retried
 FIRST_PAUSE_S = 0.0005  # of run(): doubles at each conflict, with full jitter
@@ -88,7 +86,9 @@ class KeyTransaction(Resource, KeyTransactionFields):
         as_of: int = 0,
     ) -> None:
         """`prefix`: that of `kv`; None: it has none."""
-        super().__init__(store, isolation, age, as_of)
+        if isolation not in ISOLATIONS:
+            raise InvalidArgument(f"isolation must be one of {ISOLATIONS}, not {isolation!r}")
+        KeyTransactionFields.__init__(self, store, isolation, LockHolder(), age, as_of)
         if prefix is not None:
             self.kv = TransactionKeyValue(self.core, prefix, self.term, self.holder)
 
@@ -266,13 +266,6 @@ class Reader(KeyTransaction):
 
     def __init__(self, core: TransactionCore) -> None:
         self.core = core
-
-
-def _unknown_isolation(isolation: object) -> InvalidArgument:
-    return InvalidArgument(f"isolation must be one of {ISOLATIONS}, not {isolation!r}")
-
-
-set_classes(KeyTransaction, LockHolder, _unknown_isolation)
 
 
 def name_of(function: Callable[..., object]) -> str:

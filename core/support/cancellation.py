@@ -3,7 +3,7 @@
     session ---makes---> Cancellation <---checks--- row executor, scans: every so many rows
        |                      |
        interrupt()            callbacks ----------> DuckDB
-                              long_calls.py ------> one long call of a function
+                              watchdog.py --------> one long call of a function
 
 The session creates one for each statement and passes it in the statement's context. Cancellations nest: the deadline
 and the cancellation of a request, for example, apply to all its statements.
@@ -17,8 +17,8 @@ from collections.abc import Callable
 from phantomdb.core.errors import unless_exiting
 from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
 from phantomdb.core.support.budgets import is_spent, refusal
-from phantomdb.core.support.long_calls import watch
 from phantomdb.core.support.stopping import thread
+from phantomdb.core.support.watchdog import watch
 
 
 def has_deadline() -> bool:

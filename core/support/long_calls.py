@@ -1,14 +1,5 @@
-"""Ends a long call of a built-in function once its statement must stop, so that no loop needs a check of its own.
-
-    a deadline, a cancel --watch()--> watchdog --reads--> the limits of each thread (_ext/rows/call_checks.pyx)
-                                          '----raises the statement's error in that thread
-
-An error out of nowhere is safe only in code that computes a value and changes nothing else. So it is raised only while
-the thread runs one of MODULES, and only in a call that has gone on computing since the watchdog first saw it. To its
-caller the function has simply failed. Compiled code cannot be interrupted: it must be quick, or call check_call().
-
-The watchdog's thread ends when no statement has run for a second.
-"""
+"""Lets a statement stop in the middle of a long call: by the watchdog (watchdog.py), by checks in loops that the
+watchdog cannot interrupt, or by leaving a library's call behind."""
 
 from __future__ import annotations
 
@@ -16,101 +7,16 @@ import os
 import threading
 import time
 from collections.abc import Callable
-from contextlib import suppress
 from typing import TypeVar
 
 from phantomdb.core._ext.rows import call_checks
-from phantomdb.core._ext.rows.call_checks import (
-    ThreadLimits,
-    enforcing,
-    forget_other_threads,
-    set_watchdog,
-    threads,
-)
-from phantomdb.core._ext.values.giving_up import GiveUp
-from phantomdb.core.errors import PhantomError
-from phantomdb.core.support.system import own_clock
+from phantomdb.core._ext.rows.call_checks import enforcing, forget_other_threads
+from phantomdb.core.support.watchdog import INTERVAL_S, threads, watch
 
-__all__ = ["allow_interrupts", "cancel_fast", "check_call", "enforcing", "left_if_cancelled", "watch"]
+__all__ = ["cancel_fast", "check_call", "enforcing", "left_if_cancelled"]
 
 T = TypeVar("T")
-INTERVAL_S = 0.05  # between two looks at the threads
-OVERRUN_S = 0.02  # of the processor, in one call
-IDLE_LOOKS = 20
-MODULES = (
-    *(f"phantomdb.core.{name}." for name in ("functions", "support.normal_forms", "text_search", "types", "values")),
-    # Libraries count only where one of our modules has called them.
-    *(f"{name}." for name in ("base64", "enum", "fractions", "ipaddress", "json", "re", "regex")),
-)
-# These have shared state, or run statements.
-EXCLUDED = tuple(f"phantomdb.core.{name}." for name in ("functions.registry", "functions.routines", "types.registry"))
-
-
-class _Watchdog:
-    def __init__(self) -> None:
-        self._running = threading.Lock()  # held while there is a thread
-        self._idle_looks = 0
-        self.modules: tuple[str, ...] = MODULES
-        self.left_behind: set[object] = set()  # the calls of left_if_cancelled() that run for nobody
-        # The call of each thread that must stop, and the thread's processor time when it was first seen.
-        self._calls: dict[ThreadLimits, tuple[object, float]] = {}
-
-    def watch(self) -> None:
-        """Makes sure that the watchdog runs. If the system gives no thread, statements stop at their checks alone."""
-        self._idle_looks = 0
-        if not self._running.locked() and self._running.acquire(blocking=False):
-            try:
-                threading.Thread(target=self._run, name="phantomdb-long-calls", daemon=True).start()
-            except (RuntimeError, MemoryError):
-                self._running.release()
-
-    def _run(self) -> None:
-        try:
-            while self._idle_looks < IDLE_LOOKS:
-                time.sleep(INTERVAL_S)
-                self._idle_looks += 1
-                self._look()
-        finally:
-            self._running.release()
-        if not self._idle_looks:  # watch() has come just before the end
-            self.watch()
-
-    def _look(self) -> None:
-        earlier, self._calls = self._calls, {}
-        for thread in threads.copy().values():
-            if not thread.is_busy:
-                continue
-            self._idle_looks, block = 0, thread.block
-            if (error := _error_of(thread, block)) is None:
-                continue
-            seen, since_s = earlier.get(thread, (None, 0.0))
-            with suppress(OSError):  # the thread has ended, and its clock with it
-                call = thread.call(self.modules, EXCLUDED)
-                if call is not None and call is not seen:
-                    seen, since_s = call, thread.clock()
-                elif call is not None and thread.clock() - since_s >= OVERRUN_S:
-                    thread.interrupt(self.modules, EXCLUDED, call, block, error)
-                self._calls[thread] = seen, since_s
-
-    def leave_to_parent(self) -> None:
-        """Forgets the threads that a forked child lacks."""
-        self._running, self._calls, self.left_behind = threading.Lock(), {}, set()
-        forget_other_threads()
-
-
-def _error_of(thread: ThreadLimits, block: enforcing | None) -> type[BaseException] | None:
-    """The error with which the work of a thread must stop; None: it may continue."""
-    try:
-        if block is not None:
-            block.limit.check_unless_caught()
-    except (PhantomError, SystemExit) as error:
-        return type(error)
-    return GiveUp if thread.must_give_up() else None
-
-
-def allow_interrupts(*modules: str) -> None:
-    """Adds modules of a frontend to MODULES, with all below them. They must only compute values."""
-    _watchdog.modules += tuple(f"{name}." for name in modules)
+_left_behind: set[object] = set()  # the calls of left_if_cancelled() that run for nobody
 
 
 def cancel_fast(session: object) -> None:
@@ -134,7 +40,7 @@ def left_if_cancelled(function: Callable[[], T]) -> T:
     one for each processor."""
     from concurrent.futures import ThreadPoolExecutor, wait
 
-    while len(_watchdog.left_behind) >= (os.cpu_count() or 1):
+    while len(_left_behind) >= (os.cpu_count() or 1):
         time.sleep(INTERVAL_S)
         check_call()
     pool = ThreadPoolExecutor(1, "phantomdb-library")
@@ -148,11 +54,9 @@ def left_if_cancelled(function: Callable[[], T]) -> T:
         return future.result()
     finally:
         pool.shutdown(wait=False)
-        _watchdog.left_behind.add(future)
-        future.add_done_callback(_watchdog.left_behind.discard)
+        _left_behind.add(future)
+        future.add_done_callback(_left_behind.discard)
 
 
-_watchdog = _Watchdog()
-watch = _watchdog.watch
-set_watchdog(watch, own_clock)
-os.register_at_fork(after_in_child=_watchdog.leave_to_parent)
+os.register_at_fork(after_in_child=forget_other_threads)
+os.register_at_fork(after_in_child=_left_behind.clear)

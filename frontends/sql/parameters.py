@@ -9,15 +9,12 @@ from typing import Any
 from phantomdb.core.errors.statements import UndefinedParameter
 from phantomdb.core.plans.builder import type_of_value
 from phantomdb.core.values import BIGINT, INT, TYPES_BY_CLASS, Kind, Type, array, uuid_class
-from phantomdb.core.values.parameters import bound_value, is_wide
-from phantomdb.frontends.sql._ext.passed_values import TypedValues, are_in_order, parameter_values, set_functions
+from phantomdb.core.values.parameters import is_wide
+from phantomdb.frontends.sql._ext.passed_values import TypedValues, are_in_order, parameter_values
 
 Parameters = Sequence[object] | Mapping[str, object]
 FastKey = tuple[str, *tuple[type, ...]]  # a text, and the class of each of its parameters
 PassedTypes = tuple[tuple[Type, ...], tuple[str, ...]]
-
-
-set_functions(type_of_value, bound_value)
 
 
 def used_values(keys: Sequence[int | str], values: Sequence[object], types: tuple[Type, ...]) -> TypedValues:

@@ -30,7 +30,7 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.functions import registry as functions
 from phantomdb.core.functions.registry import Derived, FunctionKind, Like, Overload, Resolved
-from phantomdb.core.support import long_calls
+from phantomdb.core.support import watchdog
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.long_calls import enforcing
 from phantomdb.core.types import registry as types
@@ -248,8 +248,8 @@ def resolutions(overload: Overload, known: Sequence[Type]) -> Iterator[Resolved]
 
 @pytest.mark.heavy
 def test_long_and_malformed_input_gets_an_answer_or_a_coded_error_in_time(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(long_calls, "INTERVAL_S", 0.005)
-    monkeypatch.setattr(long_calls, "OVERRUN_S", 0.002)
+    monkeypatch.setattr(watchdog, "INTERVAL_S", 0.005)
+    monkeypatch.setattr(watchdog, "OVERRUN_S", 0.002)
     extensions = "".join(f'CREATE EXTENSION IF NOT EXISTS "{name}";' for name in EXTENSIONS)
     # SQL cannot name the internal ones, and a window function gets no values.
     overloads = [

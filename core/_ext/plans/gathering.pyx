@@ -1,7 +1,9 @@
-"""Gathers the facts of a part of a plan from those of its parts, and keeps them with it. core/plans/facts.py tells this
-module what each class adds, and exports its functions."""
+"""Gathers the facts of a part of a plan from those of its parts, and keeps them with it. core/plans/facts.py has the
+rules for what each class adds."""
 cimport cython
 from cpython.object cimport PyObject, PyObject_GenericSetAttr, PyObject_TypeCheck, PyTypeObject
+
+from phantomdb.core.plans.plan import Call, Column, Literal, Node, Part
 
 cdef extern from "Python.h":
     int Py_EnterRecursiveCall(const char *where) except *        # which number says that it has raised is not defined
@@ -18,19 +20,11 @@ cdef enum:
     SHARED_SETS = 4096
     SHARED_COLUMNS_MAX = 64
 
-cdef object _rule_of, _Facts, _Part, _Node, _Call, _Column, _Literal
-cdef long _of_null
-cdef Py_ssize_t _facts_offset
-cdef dict _rules = {}, _shared = {}
+cdef object _Part = Part, _Node = Node, _Call = Call, _Column = Column, _Literal = Literal
+cdef object _facts_slot = vars(_Part)["facts"]
+cdef Py_ssize_t _facts_offset = (<PyMemberDescrObject *> <PyObject *> _facts_slot).d_member.offset
+cdef dict _shared = {}
 cdef frozenset _NONE = frozenset()
-
-
-def set_rules(rule_of, facts_class, plan, long of_null):
-    global _rule_of, _Facts, _Part, _Node, _Call, _Column, _Literal, _of_null, _facts_offset
-    _rule_of, _Facts, _of_null = rule_of, facts_class, of_null
-    _Part, _Node, _Call, _Column, _Literal = plan.Part, plan.Node, plan.Call, plan.Column, plan.Literal
-    slot = vars(_Part)["facts"]
-    _facts_offset = (<PyMemberDescrObject *> <PyObject *> slot).d_member.offset
 
 
 cdef inline bint is_a(part, cls) noexcept:
@@ -41,13 +35,6 @@ cdef inline bint is_a(part, cls) noexcept:
 cdef inline PyObject *kept(part) noexcept:
     """The slot `facts` of a Part; NULL while it is empty. getattr() would word an error for each new part."""
     return (<PyObject **> (<char *> <PyObject *> part + _facts_offset))[0]
-
-
-cdef tuple rule_of(part):
-    rule = _rules.get(type(part))
-    if rule is None:
-        rule = _rules[type(part)] = tuple(_rule_of(type(part)))
-    return <tuple> rule
 
 
 cdef frozenset shared(frozenset columns):
@@ -65,6 +52,7 @@ cdef frozenset shared(frozenset columns):
 cdef class _Gathered:
     """What the fields of one part hold."""
 
+    cdef Gatherer gatherer
     cdef long traits
     cdef set columns            # that they read; None: no column
     cdef frozenset below        # the columns that the nodes among them create
@@ -76,14 +64,14 @@ cdef class _Gathered:
                 self.columns = set()
             self.columns.add(item.id)
         elif type(item) is _Literal:
-            self.traits |= _of_null if item.value is None else 0
+            self.traits |= self.gatherer.of_null if item.value is None else 0
         elif type(item) is tuple:
             for inner in <tuple> item:
                 self.read(inner)
         elif is_a(item, _Part):
-            self.add(facts_of(item), is_a(item, _Node))
+            self.add(self.gatherer.facts_of(item), is_a(item, _Node))
         elif item is not None:
-            self.read_fields(item, rule_of(item))
+            self.read_fields(item, self.gatherer.rule_of(item))
         return 0
 
     cdef int add(self, found, bint is_of_node) except -1:
@@ -115,57 +103,68 @@ cdef class _Gathered:
         return 0
 
 
-cdef object gather(part):
-    cdef tuple rule = rule_of(part)
-    cdef _Gathered fields = _Gathered.__new__(_Gathered)
-    cdef frozenset created = _NONE
-    fields.traits, fields.below = rule[2], _NONE
-    if type(part) is _Column or type(part) is _Literal:
-        fields.read(part)
-    else:
-        fields.read_fields(part, rule)
-    if is_a(part, _Node):
-        created = shared(fields.below if fields.own is None else fields.below.union(fields.own))
-        if fields.columns:
-            fields.columns -= fields.below
-    found = _Facts(shared(frozenset(fields.columns)) if fields.columns else _NONE, fields.traits, created)
-    if rule[3] is not None:
-        rule[3](part, found)
-    return found
+@cython.final
+cdef class Gatherer:
+    cdef object make_rule, facts_class
+    cdef long of_null
+    cdef dict rules                  # by class
 
+    def __init__(self, rule_of, facts_class, long of_null):
+        self.make_rule, self.facts_class, self.of_null, self.rules = rule_of, facts_class, of_null, {}
 
-cdef object gather_and_keep(part):
-    Py_EnterRecursiveCall(" in a plan")
-    try:
-        found = gather(part)
-    finally:
-        Py_LeaveRecursiveCall()
-    PyObject_GenericSetAttr(part, "facts", found)            # plans are frozen
-    return found
+    cdef tuple rule_of(self, part):
+        rule = self.rules.get(type(part))
+        if rule is None:
+            rule = self.rules[type(part)] = tuple(self.make_rule(type(part)))
+        return <tuple> rule
 
+    cdef object gather(self, part):
+        cdef tuple rule = self.rule_of(part)
+        cdef _Gathered fields = _Gathered.__new__(_Gathered)
+        cdef frozenset created = _NONE
+        fields.gatherer, fields.traits, fields.below = self, rule[2], _NONE
+        if type(part) is _Column or type(part) is _Literal:
+            fields.read(part)
+        else:
+            fields.read_fields(part, rule)
+        if is_a(part, _Node):
+            created = shared(fields.below if fields.own is None else fields.below.union(fields.own))
+            if fields.columns:
+                fields.columns -= fields.below
+        found = self.facts_class(shared(frozenset(fields.columns)) if fields.columns else _NONE, fields.traits, created)
+        if rule[3] is not None:
+            rule[3](part, found)
+        return found
 
-cdef object facts_of(part):
-    cdef list chain
-    if kept(part) != NULL:
-        return <object> kept(part)
-    if type(part) is not _Call:
-        return gather_and_keep(part)
-    chain = [part]                                           # a + b + c + ... nests in its first argument
-    while (arguments := part.arguments) and type(part := arguments[0]) is _Call and kept(part) == NULL:
-        chain.append(part)
-    while len(chain) > 1:
-        gather_and_keep(chain.pop())
-    return gather_and_keep(chain.pop())
+    cdef object gather_and_keep(self, part):
+        Py_EnterRecursiveCall(" in a plan")
+        try:
+            found = self.gather(part)
+        finally:
+            Py_LeaveRecursiveCall()
+        PyObject_GenericSetAttr(part, "facts", found)        # plans are frozen
+        return found
 
+    cdef object facts_of(self, part):
+        cdef list chain
+        if kept(part) != NULL:
+            return <object> kept(part)
+        if type(part) is not _Call:
+            return self.gather_and_keep(part)
+        chain = [part]                                       # a + b + c + ... nests in its first argument
+        while (arguments := part.arguments) and type(part := arguments[0]) is _Call and kept(part) == NULL:
+            chain.append(part)
+        while len(chain) > 1:
+            self.gather_and_keep(chain.pop())
+        return self.gather_and_keep(chain.pop())
 
-def facts(part):
-    if not is_a(part, _Part):
-        raise TypeError(f"only expressions and nodes have facts, not {type(part).__name__}")
-    return facts_of(part)
+    def facts(self, part):
+        if not is_a(part, _Part):
+            raise TypeError(f"only expressions and nodes have facts, not {type(part).__name__}")
+        return self.facts_of(part)
 
-
-def traits_of(tree):
-    cdef _Gathered fields = _Gathered.__new__(_Gathered)
-    fields.below = _NONE
-    fields.read(tree)
-    return fields.traits
+    def traits_of(self, tree):
+        cdef _Gathered fields = _Gathered.__new__(_Gathered)
+        fields.gatherer, fields.below = self, _NONE
+        fields.read(tree)
+        return fields.traits

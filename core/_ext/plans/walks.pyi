@@ -1,18 +1,15 @@
-"""The generic passes over plans. core/plans/rewrite.py tells this module the classes, and exports its functions.
+"""The generic passes over plans. core/plans/rewrite.py exports them.
 The last two pass over any structs, for the definitions of the catalog."""
 
-from collections.abc import Callable, Container, Iterator, Mapping
-from types import ModuleType
+from collections.abc import Callable, Container, Iterator
 from typing import Any, TypeVar
 
 from msgspec import Struct
 
-_T = TypeVar("_T")
+from phantomdb.core.plans.facts import Facts
+from phantomdb.core.plans.plan import Part
 
-def set_classes(
-    part_names: Mapping[type, tuple[str, ...]], reading_names: Callable[[type], tuple[str, ...]], plan: ModuleType
-) -> None:
-    """`part_names`: for any class, its fields that hold parts of a plan. `reading_names`: those that it reads."""
+_T = TypeVar("_T")
 
 def walk(tree: object) -> Iterator[Any]:
     """Every expression and node in `tree`, itself included, from the top down; also those of subqueries."""
@@ -32,7 +29,7 @@ def with_parts(tree: Any, function: Callable[[Any], Any]) -> Any:
 def transform(tree: _T, function: Callable[[Any], Any]) -> _T:
     """`tree` with `function` applied to every expression and node in it, from the leaves up."""
 
-def transform_where(traits: int, tree: _T, function: Callable[[Any], object]) -> _T:
+def transform_where(facts: Callable[[Part], Facts], traits: int, tree: _T, function: Callable[[Any], object]) -> _T:
     """transform(), but it may skip the parts whose facts have none of the traits."""
 
 def substitute(tree: _T, function: Callable[[Any, bool], object]) -> _T:

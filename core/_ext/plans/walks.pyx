@@ -1,4 +1,4 @@
-"""The generic passes over plans. core/plans/rewrite.py tells this module the classes, and exports its functions.
+"""The generic passes over plans. core/plans/rewrite.py exports them.
 The last two pass over any structs, for the definitions of the catalog."""
 cimport cython
 from cpython.object cimport PyObject_TypeCheck, PyTypeObject
@@ -6,21 +6,17 @@ from cpython.object cimport PyObject_TypeCheck, PyTypeObject
 from msgspec import Struct as _Struct
 from msgspec.structs import astuple, replace
 
-from .gathering import facts
+from phantomdb.core.plans.fields import PART_NAMES, reading_names
+from phantomdb.core.plans.plan import Call, Column, Distinct, Expression, Literal, Node, Parameter, Part
 
 cdef extern from "Python.h":
     int Py_EnterRecursiveCall(const char *where) except *        # which number says that it has raised is not defined
     void Py_LeaveRecursiveCall()
 
 cdef object Struct = _Struct
-cdef object _part_names, _reading_names, _Part, _Expression, _Node, _Call, _Column, _Literal, _Parameter, _Distinct
-
-
-def set_classes(part_names, reading_names, plan):
-    global _part_names, _reading_names, _Part, _Expression, _Node, _Call, _Column, _Literal, _Parameter, _Distinct
-    _part_names, _reading_names = part_names, reading_names
-    _Part, _Expression, _Node, _Call, _Distinct = plan.Part, plan.Expression, plan.Node, plan.Call, plan.Distinct
-    _Column, _Literal, _Parameter = plan.Column, plan.Literal, plan.Parameter
+cdef object _part_names = PART_NAMES, _reading_names = reading_names
+cdef object _Part = Part, _Expression = Expression, _Node = Node, _Distinct = Distinct
+cdef object _Call = Call, _Column = Column, _Literal = Literal, _Parameter = Parameter
 
 
 cdef inline bint is_leaf(part) noexcept:
@@ -155,11 +151,12 @@ cdef class _Pass:
 
 @cython.final
 cdef class _Upwards(_Pass):
+    cdef object facts
     cdef long traits                                         # of which a part must have one; 0: all parts are asked
 
     cdef object changed(self, part):
         cdef list chain
-        if self.traits and is_a(part, _Part) and not self.traits & <long> facts(part).traits:
+        if self.traits and is_a(part, _Part) and not self.traits & <long> self.facts(part).traits:
             return part
         if is_leaf(part):
             return self.function(part)
@@ -206,9 +203,9 @@ def transform(tree, function):
     return _Upwards(function).of(tree)
 
 
-def transform_where(long traits, tree, function):
+def transform_where(facts, long traits, tree, function):
     cdef _Upwards upwards = _Upwards(function)
-    upwards.traits = traits
+    upwards.facts, upwards.traits = facts, traits
     return upwards.of(tree)
 
 

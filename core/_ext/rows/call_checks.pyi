@@ -1,9 +1,11 @@
 """Stops a statement between two calls of functions, or in the middle of a long one."""
 
 from collections.abc import Callable
+from contextvars import ContextVar
 from typing import Protocol
 
 from phantomdb.core.context import StatementContext
+from phantomdb.core.support.watchdog import threads as threads
 
 class _Limit(Protocol):
     @property
@@ -57,13 +59,7 @@ class ThreadLimits:
     ) -> None:
         """Raises `error` in the thread, if that is still in this call and this block."""
 
-threads: dict[int, ThreadLimits]  # by their ids
-
-def set_context(running: Callable[[], StatementContext | None]) -> None:
-    """Says how the context of a thread's statement is found."""
-
-def set_watchdog(watch: Callable[[], None], own_clock: Callable[[], Callable[[], float]]) -> None:
-    """A thread calls `watch` whenever it gets a deadline, and `own_clock` once."""
+statement: ContextVar[StatementContext | None]  # the one that runs; core/context.py enters and leaves it
 
 def check_call() -> None:
     """The check with which each call of a function ends."""

@@ -4,7 +4,7 @@ Operators check for cancellation every so many rows, but a few rows may take sec
 ends with a look at the coarse clock, and with a check if that has moved.
 
 One call may take minutes. So each thread notes its limits in a ThreadLimits, where the thread of
-core/support/long_calls.py reads them. That part is compiled because it must keep the GIL from its look at another
+core/support/watchdog.py reads them. That part is compiled because it must keep the GIL from its look at another
 thread's stack until it has raised the error there.
 """
 cimport cython
@@ -15,7 +15,10 @@ from libc.stdint cimport uint64_t
 from ..storage.platform cimport coarse_unix_ms, monotonic_ns
 
 import sys
-from time import process_time
+from contextvars import ContextVar
+
+from phantomdb.core.support.system import own_clock
+from phantomdb.core.support.watchdog import threads, watch
 
 from ..values.giving_up import GiveUp
 
@@ -28,19 +31,10 @@ cdef extern from "Python.h":
     int PyGC_Disable() noexcept
     int PyGC_Enable() noexcept
 
-cdef dict _threads = {}              # unlike a global, it outlives the exit of Python
-threads = _threads
-cdef object _running = None, _watch = None, _own_clock = None
+statement = ContextVar("statement", default=None)
 
-
-def set_context(running):
-    global _running
-    _running = running
-
-
-def set_watchdog(watch, own_clock):
-    global _watch, _own_clock
-    _watch, _own_clock = watch, own_clock
+cdef dict _threads = threads         # unlike a global, it outlives the exit of Python
+cdef object _running = statement.get, _watch = watch, _own_clock = own_clock
 
 
 @cython.final
@@ -119,7 +113,7 @@ cdef ThreadLimits first_limits():
     global _own
     cdef ThreadLimits limits = ThreadLimits()
     limits.thread_id = PyThread_get_thread_ident()
-    limits.clock = process_time if _own_clock is None else _own_clock()
+    limits.clock = _own_clock()
     _threads[limits.thread_id] = limits
     _own = <void *> limits
     return limits
@@ -147,7 +141,7 @@ cdef class enforcing:
                 limits.has_given_up = limits.is_cancelled = False
                 self.limit.cancel()
                 self.limit.check_unless_caught()
-            if _watch is not None and self.limit.deadline is not None:
+            if self.limit.deadline is not None:
                 _watch()
             self.outer, limits.block = limits.block, self
 
@@ -166,7 +160,7 @@ cdef object after_call(object result):
         if limits.must_give_up():
             limits.has_given_up = limits.is_cancelled
             raise GiveUp("it is cancelled, or its time is over")
-        if _running is not None and (context := _running()) is not None and context.cancellation is not None:
+        if (context := _running()) is not None and context.cancellation is not None:
             context.cancellation.check_unless_caught()
     return result
 
@@ -178,7 +172,7 @@ def check_call():
 cdef double give_up_at(double deadline_s) except -1:
     cdef ThreadLimits limits = own()
     cdef double before_s = limits.deadline_s
-    if deadline_s and _watch is not None:
+    if deadline_s:
         _watch()
     limits.deadline_s = deadline_s
     return before_s

@@ -17,7 +17,8 @@ from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.facts import SUBQUERY, facts
-from phantomdb.core.plans.rewrite import reading_names, walk
+from phantomdb.core.plans.fields import reading_names
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.fragments.families import Key, keys_of
 from phantomdb.core.query.planning.equalities import Pair, equal_pairs, hashed_columns, same_kinds, unconverted
 from phantomdb.core.query.planning.links import is_hashed

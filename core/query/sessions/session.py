@@ -21,7 +21,6 @@ from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 from weakref import ref
 
 from phantomdb.core import context as statement_context
-from phantomdb.core._ext.rows.call_checks import set_context
 from phantomdb.core._ext.rows.work_limit import limited, require_thread
 from phantomdb.core.activity.backends import code_of
 from phantomdb.core.errors import PhantomError, RetryableConflict
@@ -67,9 +66,6 @@ __all__ = ["RETRY_TIMEOUT_S", "Session", "StalePlan"]
 T = TypeVar("T")
 S = TypeVar("S", bound=plan.Statement)
 _ADMIN = Role.ADMIN  # members of enums are slow to look up
-
-
-set_context(statement_context.running)
 
 
 class Session(SessionState):

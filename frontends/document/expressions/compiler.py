@@ -13,7 +13,8 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from phantomdb.core.support.clock import utc_now
-from phantomdb.core.support.long_calls import allow_interrupts, enforcing
+from phantomdb.core.support.long_calls import enforcing
+from phantomdb.core.support.watchdog import allow_interrupts
 from phantomdb.frontends.document.errors import CommandNotSupported, InvalidPipelineOperator
 from phantomdb.frontends.document.expressions import (
     accumulators,

@@ -1,6 +1,6 @@
 """What each statement of the general path asks about its parameters. parameters.py has the rest."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 from phantomdb.core.values import Type
 from phantomdb.frontends.sql.parameters import FastKey, Parameters, PassedTypes
@@ -10,9 +10,6 @@ class TypedValues(list[object]):
 
     types: tuple[Type, ...]
     def __init__(self, values: Sequence[object], types: tuple[Type, ...]) -> None: ...
-
-def set_functions(type_of: Callable[[object], Type], bound: Callable[[object], object]) -> None:
-    """Sets the functions that give the type of any value, and its form as a value of that type."""
 
 def are_simple(parameters: object) -> bool:
     """Whether they are a tuple or list of None, bools, floats, texts and integers of 64 bits, which need no check."""

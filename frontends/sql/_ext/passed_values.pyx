@@ -1,12 +1,14 @@
 """What each statement of the general path asks about its parameters. parameters.py has the rest.
 
-Integers and texts are handled here; any other value goes to the functions of set_functions().
+Integers and texts are handled here; any other value goes to type_of_value() and bound_value().
 """
 from cpython.long cimport PyLong_AsLongLongAndOverflow
 
 from collections.abc import Mapping
 
-cdef object type_of_value, bound_value, INT, BIGINT, TEXT
+from phantomdb.core.plans.builder import type_of_value
+from phantomdb.core.values import BIGINT, INT, TEXT
+from phantomdb.core.values.parameters import bound_value
 
 
 class TypedValues(list):
@@ -17,12 +19,6 @@ class TypedValues(list):
     def __init__(self, values, types):
         super().__init__(values)
         self.types = types
-
-
-def set_functions(type_of, bound):
-    global type_of_value, bound_value, INT, BIGINT, TEXT
-    type_of_value, bound_value = type_of, bound
-    INT, BIGINT, TEXT = type_of(0), type_of(1 << 31), type_of("")
 
 
 cdef inline bint is_plain_sequence(parameters) noexcept:

@@ -12,10 +12,10 @@ import psycopg
 import pytest
 
 import phantomdb
-from phantomdb.core._ext.rows.call_checks import threads
 from phantomdb.core.functions.text.trigrams import word_similarity
 from phantomdb.core.support import long_calls
 from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.core.support.watchdog import INTERVAL_S, threads
 from phantomdb.errors import StatementCancelled, StatementTimeout
 from phantomdb.frontends.document.errors import MaxTimeMSExpired
 from tests.support.postgresql.wire import served
@@ -149,6 +149,6 @@ def test_a_handler_that_passes_over_the_error_does_not_save_the_statement() -> N
 
 def test_other_code_than_a_function_is_never_interrupted() -> None:
     with long_calls.enforcing(Cancellation(0)):
-        end_s = time.thread_time() + 6 * long_calls.INTERVAL_S
+        end_s = time.thread_time() + 6 * INTERVAL_S
         while time.thread_time() < end_s:
             word_similarity("tea", "a cup of tea")

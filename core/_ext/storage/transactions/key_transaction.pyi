@@ -1,17 +1,10 @@
 """The beginning and the end of a KeyTransaction (core/storage/transactions.py), which every transaction passes."""
 
-from collections.abc import Callable
-
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.storage.locks.holder import LockHolder
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.term import Term
-from phantomdb.core.storage.transactions import Isolation, KeyTransaction
-
-def set_classes(
-    transaction: type[KeyTransaction], holder: type[LockHolder], refusal: Callable[[object], Exception]
-) -> None:
-    """Tells the module what it may not import. `refusal` makes the error for an unknown level of isolation."""
+from phantomdb.core.storage.transactions import Isolation
 
 class KeyTransactionFields:
     """The base of KeyTransaction. One that is dropped while it is open is rolled back."""
@@ -27,7 +20,10 @@ class KeyTransactionFields:
     is_passing: bool  # it is pessimistic, but has gone on past the lock of a neighbour (locks/holder.py)
     _changes_catalog: bool  # core/catalog/storage.py has saved one in it
     _draft_key: bytes  # where that keeps its version until the commit; empty: in the version row
-    def __init__(self, store: LocalStore, isolation: Isolation, age: int | None, as_of: int) -> None: ...
+    def __init__(
+        self, store: LocalStore, isolation: Isolation, holder: LockHolder, age: int | None, as_of: int
+    ) -> None:
+        """`holder`: a new one."""
     def _make_pessimistic(self) -> None: ...
     def begin_waiting(self) -> None:
         """Makes a new transaction lock the tables and rows that its statements use, and wait for those of others. A

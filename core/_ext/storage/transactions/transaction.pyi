@@ -125,6 +125,3 @@ class TransactionScan(Iterator[tuple[bytes, bytes]]):
     def __next__(self) -> tuple[bytes, bytes]: ...
     def close(self) -> None:
         """Releases the scan's resources."""
-
-def set_closed_error(error_class: type[Exception]) -> None:
-    """The exception class raised when a transaction is used after its end."""

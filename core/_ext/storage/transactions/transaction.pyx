@@ -24,6 +24,8 @@ cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING
 from libc.string cimport memset
 
+from phantomdb.core.errors import TransactionClosed
+
 from ..batch cimport Operation, operation_get
 from ..sstable.block cimport KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE
 from .intents cimport Intents, intents_new
@@ -51,7 +53,6 @@ cdef enum:
     FAST_KEYS = 16
 
 cdef uint64_t _epoch_count = 0
-cdef object _closed_error = None     # core/transactions.py sets the class for a transaction that has ended
 
 
 cdef inline uint64_t new_epoch() noexcept:
@@ -59,12 +60,6 @@ cdef inline uint64_t new_epoch() noexcept:
     global _epoch_count
     _epoch_count += 1
     return _epoch_count
-
-
-def set_closed_error(error_class):
-    """The exception class raised when a transaction is used after its end."""
-    global _closed_error
-    _closed_error = error_class
 
 
 cdef bint hold_value(TransactionCore core, uint8_t prefix, object key, object value) except -1:
@@ -134,7 +129,7 @@ cdef class TransactionCore:
         if status < 0:
             return raise_status(status)
         if self.state != TRANSACTION_OPEN:
-            raise _closed_error()
+            raise TransactionClosed()
         status = self.engine.check_term(self.term) if self.term else 0
         if status < 0:
             return raise_status(status)
@@ -455,7 +450,7 @@ cdef class TransactionCore:
         runs while errors propagate, and must not replace them with another."""
         cdef int status
         if self.state != TRANSACTION_OPEN:
-            raise _closed_error()
+            raise TransactionClosed()
         status = write_set_rollback(self.writes, mark)
         if status < 0:
             raise_status(status)

@@ -2,12 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import TypeVar
+
 from msgspec.structs import replace
 
 from phantomdb.core._ext.plans import walks
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import facts
 
-transform_where = walks.transform_where
+T = TypeVar("T")
+
+
+def transform_where(traits: int, tree: T, function: Callable[..., object]) -> T:
+    """rewrite.transform(), but it may skip the parts whose facts have none of the traits."""
+    return walks.transform_where(facts, traits, tree, function)
 
 
 def with_plan(query: plan.Query, tree: plan.Node) -> plan.Query:
