@@ -6,6 +6,8 @@ from __future__ import annotations
 import re
 import subprocess
 import sys
+import tomllib
+from fnmatch import fnmatchcase
 from importlib import import_module
 from pathlib import Path
 
@@ -31,14 +33,18 @@ def test_the_reference_has_each_published_name() -> None:
 
 
 def test_frontends_import_only_the_listed_extensions() -> None:
-    """Cython and stubs count, too."""
+    """Cython and stubs count, too. Of the other modules, Cython may import those that Python may."""
+    contracts = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["tool"]["importlinter"]["contracts"]
+    (contract,) = [one for one in contracts if one.get("source_modules") == ["phantomdb.frontends"]]
+    listed = [line.partition(" -> ")[2] for line in contract["ignored_imports"]]
     extensions = ("rows", "search", "text", "values", "wire", "storage.transactions.transaction")
     allowed = tuple(f"phantomdb.core._ext.{name}" for name in extensions)
     found = {
         (path.name, module)
         for path in sources("frontends")
         for module in IMPORT.findall(path.read_text("utf-8"))
-        if module.startswith("phantomdb.core._ext") or path.suffix in {".pyx", ".pxd"}
+        if module.startswith("phantomdb.core._ext")
+        or (path.suffix in {".pyx", ".pxd"} and not any(fnmatchcase(module, pattern) for pattern in listed))
     }
     assert found
     assert not {(name, module) for name, module in found if not module.startswith((*allowed, "phantomdb.frontends"))}
