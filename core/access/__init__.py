@@ -2,6 +2,7 @@
 
 rights.py      what a role may do in one catalog: its grants, and which policies apply to it
 guard.py       the pass over a bound plan: checks the rights, adds the policies (values.py)
+effects.py     whether a statement may write, with the views and policies of any role
 executor.py    the executor of a session that is not the admin's: no plan runs without the pass
 rows.py        the same rules for frontends that read and write rows one by one
 changes.py     the same rules for change feeds; visible_rows.py: for the rows that a commit shows or hides

@@ -22,6 +22,7 @@ from phantomdb.frontends.sql.syntax.extensions import with_named_subscripts
 from phantomdb.frontends.sql.syntax.lifting import Template
 
 if TYPE_CHECKING:
+    from phantomdb.core.access.effects import Effects
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.fast.dependencies import Dependencies
     from phantomdb.core.query.result import Result
@@ -57,6 +58,11 @@ class BoundStatement(Struct, frozen=True):
             return self.prepared.execute(session, values)
         require_thread()
         return session.execute(self.statement, values, self.tag, self.used, self.version)
+
+    def effects(self, catalog: Catalog) -> Effects:
+        from phantomdb.core.access.effects import effects_of  # only a server asks
+
+        return effects_of(self.statement, catalog) if self.prepared is None else self.prepared.effects
 
     def serves(self, catalog: Catalog) -> bool:
         """Whether the text would be bound to the same `statement` with that catalog."""

@@ -30,7 +30,6 @@ from phantomdb.frontends.sql._ext.passed_values import passed_types
 from phantomdb.frontends.sql.binding import clauses
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.scope import Scope
-from phantomdb.frontends.sql.effects import has_effects
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, split
 
@@ -103,6 +102,7 @@ class Bound(NamedTuple):
 
     statement: plan.Statement
     keys: Sequence[Key]
+    may_write: bool = True
     is_one_read: bool = False
 
 
@@ -182,7 +182,7 @@ def _learned(
             known = _TextRoute(FRESH_S, route, sources)
             if len(statements) == 1:
                 known.is_single, known.is_one_read = True, bound.is_one_read
-                if not has_effects(bound.statement, sql.session.catalog):
+                if not bound.may_write:
                     known.is_still_read = partial(_is_current, sql.session.engine.tables.catalogs, version)
             return known
         lasts_s = min(lasts_s, _longer(before) if traits & ROUTINE else FRESH_S)
@@ -204,7 +204,11 @@ def bound_for_route(
         return None
     bound = sql.bind(statement, parameters_of(statement))
     direct = None if bound.prepared is None else bound.prepared.direct
-    return None if bound.frames else Bound(bound.statement, bound.keys, direct is not None and direct.read is not None)
+    may_write, is_one_read = (
+        bound.effects(sql.session.catalog).may_write,
+        direct is not None and direct.read is not None,
+    )
+    return None if bound.frames else Bound(bound.statement, bound.keys, may_write, is_one_read)
 
 
 def route_in(sql: BaseSqlSession, statement: plan.Statement) -> Route | None:

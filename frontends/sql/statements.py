@@ -555,7 +555,8 @@ class Statements:
         if prepared is None or session.settings.only_executor is not None or not session.engine.shortcuts.are_on:
             return None
         inline = prepared.run_inline if prepared.may_run_inline else None
-        return Shortcut(prepared.run, inline, inline is not None and prepared.may_write, tuple(map(int, places)))
+        is_change = inline is not None and prepared.effects.may_write
+        return Shortcut(prepared.run, inline, is_change, tuple(map(int, places)))
 
     @property
     def scope(self) -> object:

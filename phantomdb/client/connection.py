@@ -16,7 +16,7 @@ from typing import Any, NamedTuple, Protocol, TypeVar
 
 from phantomdb.client.dialing import Dialer, Watch
 from phantomdb.client.states import LOST_BLOCK, NONE, ConnectionState, SessionState
-from phantomdb.client.texts import Effect
+from phantomdb.client.texts import Effect, looks_like_query
 from phantomdb.core.errors import DatabaseClosed, ForkedProcess, InvalidArgument, PhantomError
 from phantomdb.core.values import Type
 from phantomdb.protocol.answers import Documents, Done, Failure, Message, Rows, State
@@ -198,9 +198,9 @@ class Connection:
 
     # ---------------------------------------------------------------- the socket
 
-    async def open(self, *, resumes: bool = False, is_query: bool = False) -> Transport:
-        """Connects and logs in. `resumes`: a server may have got a call that is sent again. `is_query`: that call is a
-        query, for which the server may spare the fence. Raises ConnectionLost, and the server's errors such as
+    async def open(self, *, resumes: bool = False, is_sql: bool = False) -> Transport:
+        """Connects and logs in. `resumes`: a server may have got a call that is sent again. `is_sql`: that call is SQL,
+        whose plan may spare the server the fence. Raises ConnectionLost, and the server's errors such as
         Unauthorized."""
         session = self.session
         self.statements.clear()
@@ -214,7 +214,7 @@ class Connection:
                 "arrow": True,
                 "json_text": True,
                 "resumes": resumes or self._is_in_doubt,
-                "resends_query": resumes and is_query and not self._is_in_doubt,
+                "resends_sql": resumes and is_sql and not self._is_in_doubt,
                 "borrowed": self.is_borrowed,
                 "one_session": self._dialer.target.is_session,
             },
@@ -495,14 +495,13 @@ class Connection:
     ) -> Message:
         """Connects and sends the call until there is an answer, or the time or the retries run out."""
         deadline, pause_s, losses = time.monotonic() + RETRY_TIMEOUT_S, PAUSE_S, 0
-        is_query = call[0] == "sql" and set(self.session.effects("sql", call[1:])) == {Effect.READS}
         while losses < LOSSES_MAX:
             may_be_done = is_sent and not only_reads
             try:
-                transport = self.transport or await self.open(resumes=may_be_done, is_query=is_query)
+                transport = self.transport or await self.open(resumes=may_be_done, is_sql=call[0] == "sql")
             except PhantomError as error:
                 if not error.retry:
-                    if may_be_done and not is_query:
+                    if may_be_done and not (call[0] == "sql" and looks_like_query(str(call[1]))):
                         break
                     if may_be_done:  # a program must learn that its key is revoked, say
                         error.add_note("The query was sent before. If it writes, its outcome is unknown.")

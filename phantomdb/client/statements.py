@@ -60,8 +60,8 @@ async def _sql(connection: Connection, text: str, parameters: Parameters) -> Res
     if answer.rest is None:
         return Result(statement.names, statement.types, rows, None, answer.tag, answer.row_count).for_programs()
     again = None
-    only_reads = connection.session.transaction is NONE and set(effects_of(text)) == {Effect.READS}
-    if only_reads and not given_files.may_upload(text, parameters):  # a repeated call would come without the files
+    is_alone = connection.session.transaction is NONE and set(effects_of(text)) == {Effect.OTHER}
+    if is_alone and not given_files.may_upload(text, parameters):  # a repeated call would come without the files
         again = partial(_again, text, copy.copy(parameters), statement, connection.number)
     source = RemoteRows(statement.names, statement.types, rows, _rest_of(connection, answer, answer.rest), again)
     if connection.driver.gives_coroutines:  # the methods of a Result cannot be awaited
@@ -95,8 +95,8 @@ def _rest_of(connection: Connection, answer: Rows, number: int) -> Rest:
 async def _again(
     text: str, parameters: Parameters, statement: Statement, number: int, connection: Connection, own_calls: int
 ) -> tuple[Items, Rest | None] | None:
-    """Repeats the call `number`, unless others than those for its pages have followed. Under the same number a query
-    that has written by a function is not run twice."""
+    """Repeats the call `number`, unless others than those for its pages have followed. Under the same number a
+    statement that has written is not run twice."""
     if not connection.is_open or connection.transport is not None or connection.number != number + own_calls:
         return None
     answer = Rows.of(await connection.call("sql", text, parameters, number=number))

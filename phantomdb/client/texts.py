@@ -1,4 +1,7 @@
-"""What a client has to know of SQL text when its server is lost: what it does to a transaction."""
+"""What a client has to know of SQL text when its server is lost: what it does to a transaction.
+
+Whether a statement writes is not among that: only its plan tells (core/access/effects.py).
+"""
 
 from __future__ import annotations
 
@@ -6,13 +9,10 @@ from enum import Enum
 
 from phantomdb.core._ext.text import sql_text
 
-_READING = (b"SELECT", b"VALUES", b"TABLE", b"SHOW", b"EXPLAIN")
-
 
 class Effect(Enum):
     """What one statement does, as far as the client must know."""
 
-    READS = "reads"  # as far as its first word tells
     BEGINS = "begins"
     COMMITS = "commits"
     ROLLS_BACK = "rolls back"  # and leaves none: not to a savepoint, not AND CHAIN
@@ -29,6 +29,11 @@ def effects_of(text: str) -> list[Effect]:
     return [effect for start, stop in spans for effect in _effects(data[start:stop])] or [Effect.OTHER]
 
 
+def looks_like_query(text: str) -> bool:
+    """Only for the wording of an error: a query may write, too."""
+    return text.lstrip()[:7].upper().startswith(("SELECT", "VALUES", "TABLE", "SHOW", "EXPLAIN"))
+
+
 def _effects(statement: bytes) -> list[Effect]:
     first, *others = _words(statement, 5)
     is_chained = b"CHAIN" in others and b"NO" not in others
@@ -40,7 +45,7 @@ def _effects(statement: bytes) -> list[Effect]:
         return [Effect.ROLLS_BACK]
     if first == b"COPY":
         return [Effect.COPIES]
-    return [Effect.READS if first in _READING else Effect.OTHER]
+    return [Effect.OTHER]
 
 
 def _words(text: bytes, most: int) -> list[bytes]:

@@ -16,7 +16,7 @@ class Control(Prepared):
     """Does what its tag says, under any catalog, and raises the errors of that. It declines where the frontend has more
     to say: a notice, or the tag of a failed transaction."""
 
-    may_run_inline = may_write = False
+    may_run_inline = False
 
     def __init__(self, tag: str, text: str) -> None:
         self.catalog, self.tag, self._counter = Catalog(), tag, RunCounter("sql", text, is_sampled=False)

@@ -33,7 +33,7 @@ from phantomdb.core.errors.statements import (
     StatementTooComplex,
 )
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import EFFECTS, ELSEWHERE, MODIFIES, traits_of
+from phantomdb.core.plans.facts import ELSEWHERE, MODIFIES, traits_of
 from phantomdb.core.query.fast.parameters import FALLBACK_ERRORS, exactly
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.session import Session, StalePlan
@@ -43,6 +43,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_expressions import ParameterTypes
     from phantomdb.core._ext.rows.runs.changes import KeyQuery
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core.access.effects import Effects
     from phantomdb.core.access.guard import Guarded
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.changes.programs import ChangeProgram
@@ -98,6 +99,12 @@ class Prepared:
 
     def is_for(self, catalog: Catalog) -> bool:
         return catalog.version == self.catalog.version
+
+    @cached_property
+    def effects(self) -> Effects:
+        from phantomdb.core.access.effects import effects_of  # only a server asks
+
+        return effects_of(self.statement, self.catalog)
 
     # ---------------------------------------------------------------- running
 
@@ -228,11 +235,6 @@ class Prepared:
         return self.statement if self.guarded is None else self.guarded.statement
 
     @cached_property
-    def may_write(self) -> bool:
-        """Whether a run may change anything, so that it must not be made twice."""
-        return not isinstance(self._runs_as, plan.Query) or bool(traits_of(self._runs_as) & (EFFECTS | MODIFIES))
-
-    @cached_property
     def may_run_inline(self) -> bool:
         """Whether its time grows only with the rows that it reads, and with the calls that it makes."""
         from phantomdb.core.query.fast.brevity import is_brief  # only a server asks
@@ -248,7 +250,7 @@ class Prepared:
 
     def run_inline(self, session: Session, parameters: Parameters) -> Result | None:
         """run() for a statement that `may_run_inline`. Returns None, or raises one of AT_ONCE_ERRORS, if it needs a
-        thread. Outside a transaction, `session.commits` must take the commit of one that `may_write`."""
+        thread. Outside a transaction, `session.commits` must take the commit of one that may write."""
         if self.direct is not None:
             return limited(self._run_directly, session, parameters)
         if self._to_pass:

@@ -23,7 +23,7 @@ import re
 import socket
 import ssl
 import time
-from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable
 from contextlib import closing, suppress
 from dataclasses import dataclass
 from functools import partial
@@ -33,10 +33,12 @@ from urllib.parse import urlsplit
 
 from starlette.requests import ClientDisconnect
 
-from phantomdb.core.errors import CommitUnknown, PhantomError
+from phantomdb.core.access.effects import may_reading_write
+from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
 from phantomdb.server import failures
 from phantomdb.server.cluster.succession import Succession, within
 from phantomdb.server.cluster.upstream import CONNECT_S, Upstreams
+from phantomdb.server.delivery import LOST, Delivery
 from phantomdb.server.service import MAX_STALENESS_S, PATIENCE_S, TERM
 
 if TYPE_CHECKING:
@@ -54,8 +56,7 @@ PAGE = re.compile(r"/pages/(\d{1,9})\.")  # a token begins with the number of it
 PASSED_ON = b"phantomdb-passed-on"  # the header of a forwarded request
 TO_ROWS = b"rows"  # its value on the way to the leader of a group; older versions refuse that
 TRANSFER = "/cluster/transfer"  # it ends the term itself, and leaves no trace in it
-# Requests by POST that may be repeated. A commit has a receipt.
-REPEATABLE = re.compile(r"/transactions(/[^/]+/(commit|rollback))?")
+IDEMPOTENT = re.compile(r"/transactions(/[^/]+/(commit|rollback))?")  # of the requests by POST; a commit has a receipt
 SEARCH_S = 2.5  # how long a request tries to reach a leader that is known
 GRACE_S, TRANSFER_GRACE_S = 0.5, 2.0  # for the answer of a leader that has stepped down
 PAUSE_S = 0.02
@@ -74,8 +75,9 @@ _OF_CONNECTION = {
     PASSED_ON,
 }
 _OF_HANDSHAKE = b"sec-websocket-"
-UNAVAILABLE = 503
+CONFLICT, UNAVAILABLE = 409, 503
 _NOT_LEADER = re.compile(rb'\{"error":\{"code":"not_leader"')  # how failures.answer() begins
+_BUSY = re.compile(rb'\{"error":\{"code":"transaction_busy"')
 SERVICE_RESTART = 1012  # the close code that tells a WebSocket client to reconnect
 _ROUTE = SimpleNamespace(path="passed on")  # for log and metrics
 
@@ -162,7 +164,14 @@ class Relay:
             raise caller  # only this node sees the client's address
         if PASSED_ON in dict(scope["headers"]):
             raise NotMe
-        await (self._connect if scope["type"] == "websocket" else self._pass_on)(member, scope, receive, send)
+        if scope["type"] == "websocket":
+            await receive()  # the websocket.connect message
+            await self._at_leader(member, scope, send, lambda attempt: self._talk(attempt, scope, receive, send))
+            return
+        body = _Body(receive)
+        await body.begin()
+        asking = self._at_leader(member, scope, send, lambda attempt: self._ask(attempt, scope, body, send), body)
+        await _unless_gone(asking, body)
 
     async def _answer_in_any_term(self, member: Member, scope: Scope, receive: Receive, send: Send) -> None:
         """A request that the end of a term has stopped without any effect runs again in the next."""
@@ -189,7 +198,8 @@ class Relay:
                 await self._answer_here(await _term_of(member), scope, body.replayed(), unless_refused)
             except _Elsewhere as elsewhere:
                 del scope["state"]["offer"]
-                if await self._answer_at_rows(member, elsewhere, scope, body, send):
+                delivery = await self._answer_at_rows(member, elsewhere.node, scope, body, send)
+                if not delivery.must_run_again(is_idempotent=elsewhere.only_reads):
                     return
                 continue
             if not held:
@@ -197,21 +207,12 @@ class Relay:
             held.clear()
             await asyncio.sleep(PAUSE_S)
 
-    async def _answer_at_rows(
-        self, member: Member, elsewhere: _Elsewhere, scope: Scope, body: _Body, send: Send
-    ) -> bool:
-        """Returns False if the request has to run here after all. Raises CommitUnknown."""
-        attempt = _Attempt(member.identity.locations[elsewhere.node].http, 0, None, TO_ROWS)
-
+    async def _answer_at_rows(self, member: Member, node: int, scope: Scope, body: _Body, send: Send) -> Delivery:
+        attempt = _Attempt(member.identity.locations[node].http, 0, None, TO_ROWS)
         if (ticket := scope["state"].get("ticket")) is not None:
             ticket.close()  # or two nodes could each have all of a user's tickets, and wait for one of the other
-        asking = self._ask(attempt, scope, body, send)
-        await _unless_gone(asking, body, lambda: elsewhere.node in member.node.connected)
-        if attempt.is_answered:
-            return True
-        if attempt.is_sent and not elsewhere.only_reads:
-            raise CommitUnknown("the leader of the statement's rows was lost before it answered")
-        return False
+        await _unless_gone(self._ask(attempt, scope, body, send), body, lambda: node in member.node.connected)
+        return attempt.delivery
 
     async def _answer_here(self, term: Term, scope: Scope, receive: Receive, send: Send) -> None:
         is_socket, is_begun = scope["type"] == "websocket", False
@@ -244,36 +245,45 @@ class Relay:
 
     # ---------------------------------------------------------------- requests
 
-    async def _pass_on(self, member: Member, scope: Scope, receive: Receive, send: Send) -> None:
-        """Raises NotLeader, CommitUnknown, and the errors of reading the body."""
-        body = _Body(receive)
-        await body.begin()
-        await _unless_gone(self._answered(member, scope, body, send), body)
-
-    async def _answered(self, member: Member, scope: Scope, body: _Body, send: Send) -> None:
-        deadline = None
-        while True:
-            attempt = await _attempt(member)
-            if (holder := _holder(member, scope)) is not None:
-                attempt.url = member.identity.locations[holder].http
-            with suppress(TimeoutError):
-                grace_s = TRANSFER_GRACE_S if scope["path"] == TRANSFER else GRACE_S
-                async with self._succession.limit(member, attempt.term, grace_s):
-                    await self._ask(attempt, scope, body, send)
-            if attempt.is_answered:  # if only in part, the client sees a truncated answer
-                if not attempt.is_whole and scope["state"]["is_endless"]:
-                    await _end(scope, send)
-                return
-            if attempt.is_sent and not await _may_repeat(member, self._host.database, attempt, scope):
-                raise CommitUnknown("the leader was lost before it answered")
-            deadline = deadline or time.monotonic() + SEARCH_S
-            if body.is_used_up or time.monotonic() > deadline:
-                raise (
-                    member.elsewhere("the leader does not answer")
-                    if holder is None
-                    else failures.NotFound(f"this result was at node {holder}, which does not answer; ask for it again")
-                )
-            await asyncio.sleep(PAUSE_S)
+    async def _at_leader(
+        self,
+        member: Member,
+        scope: Scope,
+        send: Send,
+        ask: Callable[[_Attempt], Awaitable[None]],
+        body: _Body | None = None,
+    ) -> None:
+        """Calls `ask` until a leader answers. Raises NotLeader, CommitUnknown, and the errors of reading the body."""
+        is_socket, deadline, may_have_committed = scope["type"] == "websocket", None, False
+        grace_s = 0 if is_socket else TRANSFER_GRACE_S if scope["path"] == TRANSFER else GRACE_S
+        try:
+            while True:
+                attempt = await _attempt(member)
+                attempt.follows_commit = may_have_committed
+                if (holder := _holder(member, scope)) is not None:
+                    attempt.url = member.identity.locations[holder].http
+                with suppress(TimeoutError):
+                    async with self._succession.limit(member, attempt.term, grace_s):
+                        await ask(attempt)
+                is_lost = attempt.delivery is Delivery.UNKNOWN
+                is_idempotent = is_lost and await _is_idempotent(member, self._host.database, attempt, scope)
+                if not attempt.delivery.must_run_again(is_idempotent=is_idempotent):
+                    break
+                may_have_committed |= is_lost and scope["path"].endswith("/commit")
+                deadline = deadline or time.monotonic() + SEARCH_S
+                if (body is not None and body.is_used_up) or time.monotonic() > deadline:
+                    if holder is None:
+                        raise member.elsewhere("the leader does not answer")
+                    raise failures.NotFound(
+                        f"this result was at node {holder}, which does not answer; ask for it again"
+                    )
+                await asyncio.sleep(PAUSE_S)
+        except NotLeader:  # which would say that nothing was done
+            if may_have_committed:
+                raise CommitUnknown(LOST) from None
+            raise
+        if not attempt.is_whole and (is_socket or scope["state"]["is_endless"]):  # else the client sees it truncated
+            await _end(scope, send)
 
     async def _ask(self, attempt: _Attempt, scope: Scope, body: _Body, send: Send) -> None:
         """Notes in `attempt` how far it came."""
@@ -284,20 +294,21 @@ class Relay:
         except OSError:
             return
         try:
-            attempt.is_sent = True
+            attempt.delivery = Delivery.UNKNOWN
             await upstream.send(scope["method"], target, headers, body.parts())
             status, headers = await upstream.head()
             part, has_more = b"", True
-            while has_more and status in (NotMe.status, UNAVAILABLE):
+            while has_more and status in (NotMe.status, CONFLICT, UNAVAILABLE):
                 more, has_more = await upstream.read()
                 part += more
             # Older versions say not_leader even after a part of the request has taken effect.
-            if status == NotMe.status or (attempt.after is not None and _NOT_LEADER.match(part)):
-                attempt.is_sent = False
+            is_declined = status == NotMe.status or (attempt.after is not None and _NOT_LEADER.match(part))
+            if is_declined or (attempt.follows_commit and _BUSY.match(part)):
+                attempt.delivery = Delivery.NOT_SENT
                 return
             headers = [one for one in _passed(headers) if not one[0].startswith(b"access-control-")]
             scope["state"]["is_endless"] = any(value.startswith(b"text/event-stream") for _, value in headers)
-            attempt.is_answered = True
+            attempt.delivery = Delivery.ANSWERED
             await send({"type": "http.response.start", "status": status, "headers": headers})
             while not attempt.is_whole:
                 if has_more:
@@ -310,24 +321,6 @@ class Relay:
             upstream.release()
 
     # ---------------------------------------------------------------- WebSockets
-
-    async def _connect(self, member: Member, scope: Scope, receive: Receive, send: Send) -> None:
-        """Raises NotLeader if no leader can be reached."""
-        await receive()  # the websocket.connect message
-        deadline = None
-        while True:
-            attempt = await _attempt(member)
-            with suppress(TimeoutError):
-                async with self._succession.limit(member, attempt.term, 0):
-                    await self._talk(attempt, scope, receive, send)
-            if attempt.is_answered:
-                if not attempt.is_whole:
-                    await _end(scope, send)
-                return
-            deadline = deadline or time.monotonic() + SEARCH_S
-            if time.monotonic() > deadline:
-                raise member.elsewhere("the leader does not answer")
-            await asyncio.sleep(PAUSE_S)
 
     async def _talk(self, attempt: _Attempt, scope: Scope, receive: Receive, send: Send) -> None:
         """Notes in `attempt` how far it came."""
@@ -363,7 +356,7 @@ class Relay:
         except (OSError, TimeoutError, WebSocketException):
             return
         async with upstream:
-            attempt.is_answered = True
+            attempt.delivery = Delivery.ANSWERED
             await send({"type": "websocket.accept", "subprotocol": upstream.subprotocol})
 
             async def forth() -> None:
@@ -466,9 +459,9 @@ class _Attempt:
     term: int
     after: int | None  # see Member.witness()
     mark: bytes = b""  # for the header PASSED_ON, in place of the term
-    is_sent: bool = False  # the leader may act on the request
-    is_answered: bool = False  # the client has the beginning of an answer
-    is_whole: bool = False
+    follows_commit: bool = False  # it repeats one that may still be running
+    delivery: Delivery = Delivery.NOT_SENT
+    is_whole: bool = False  # the client has all of the answer
 
 
 async def _attempt(member: Member) -> _Attempt:
@@ -483,9 +476,9 @@ async def _attempt(member: Member) -> _Attempt:
         await asyncio.sleep(PAUSE_S)
 
 
-async def _may_repeat(member: Member, database: Database, attempt: _Attempt, scope: Scope) -> bool:
+async def _is_idempotent(member: Member, database: Database, attempt: _Attempt, scope: Scope) -> bool:
     """Whether a request that was lost with its leader may be sent to the next one."""
-    if REPEATABLE.fullmatch(scope["path"]):
+    if IDEMPOTENT.fullmatch(scope["path"]):
         return True
     if scope["method"] in ("GET", "HEAD") and not (
         scope["path"].startswith(STATEMENTS) and await asyncio.to_thread(_may_queries_write, database)
@@ -502,8 +495,6 @@ async def _may_repeat(member: Member, database: Database, attempt: _Attempt, sco
 
 def _may_queries_write(database: Database) -> bool:
     """Even a GraphQL query does, if it reads a view that calls a function."""
-    from phantomdb.frontends.sql.effects import may_reading_write
-
     with closing(database.session()) as session:
         return may_reading_write(session.catalog)
 

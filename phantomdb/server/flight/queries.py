@@ -22,7 +22,6 @@ import pyarrow as pa
 from phantomdb.core.errors import SnapshotTooOld
 from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidCursorState
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import LOCKS, VOLATILE, traits_of
 from phantomdb.core.query.fast.prepared import PreparedQuery
 from phantomdb.core.query.fragments.parts import groups_with_parts
 from phantomdb.core.query.planning import slices
@@ -62,8 +61,11 @@ def answer(call: Call, request: Request) -> Answer:
     with call.session(request.transaction) as session:
         statement = only_statement(session, request.text)
         parameters = own_values(row_of(request.parameters, statement))
-        if not request.transaction and statement is not None and _is_repeatable(session, statement, parameters):
-            return _sliced(call, session, request, statement, parameters)
+        if not request.transaction and statement and statement.kind == "SelectStmt" and not statement.is_select_into:
+            bound = session.frontend("sql").bind(statement, parameters)
+            # The columns of a collection depend on which documents a node has seen.
+            if not (bound.fields or bound.effects(session.catalog).is_volatile):
+                return _sliced(call, session, request, statement, parameters)
 
         def run() -> tuple[pa.Table | None, int]:
             result = session.frontend("sql").execute_stored(request.text, parameters)
@@ -87,16 +89,6 @@ def held(call: Call, run: Callable[[], tuple[pa.Table | None, int]]) -> Answer:
         name = secrets.token_bytes(NAME_BYTES)
         service.results.add(name, Lease(call.caller, table, lease_s, stack.pop_all().close))
         return Answer(table.schema, [Held(name)], table.num_rows)
-
-
-def _is_repeatable(session: Session, statement: Statement, parameters: Parameters) -> bool:
-    """Whether it has no effects, and the same rows and columns in each run at one snapshot. The columns of a collection
-    depend on which documents a node has seen."""
-    if statement.kind != "SelectStmt" or statement.is_select_into:
-        return False
-    bound = session.frontend("sql").bind(statement, parameters)
-    query = bound.statement
-    return isinstance(query, plan.Query) and not (bound.fields or traits_of(query) & (VOLATILE | LOCKS))
 
 
 def _sliced(call: Call, session: Session, request: Request, statement: Statement, parameters: Parameters) -> Answer:

@@ -45,7 +45,7 @@ from phantomdb.protocol.answers import (
     Subscribed,
     Wire,
 )
-from phantomdb.protocol.errors import Unauthorized, described
+from phantomdb.protocol.errors import Overloaded, Unauthorized, described
 from phantomdb.protocol.types import type_to_wire
 from phantomdb.protocol.values import unpacked
 from phantomdb.server.admission.client import Kind
@@ -151,7 +151,8 @@ class Calls(SessionCalls):
         self._numbers = itertools.count(1)
         self._identity: bytes | None = None  # of a session that another connection may resume
         self._window = 1
-        self._may_get_query_again = False  # hello has left the fence to the first call that may write
+        self._is_fence_deferred = False  # hello has left it to the first call that may write
+        self._resends_sql = False
         self._fast = FastCalls(self, peer.fast, server, peer, self.placement)
         self._by_name: dict[str, Callable[..., Answer]] = {
             name.removeprefix("call_"): getattr(self, name) for name in dir(self) if name.startswith("call_")
@@ -197,8 +198,8 @@ class Calls(SessionCalls):
             self.placement.require(in_transaction=self.in_transaction)
         try:
             if self.receipts is not None and name in _CHANGING:
-                if self._may_get_query_again:
-                    self._fence_for_query(name, arguments)
+                if self._is_fence_deferred:
+                    self._fence_for(name, arguments)
                 is_repeated = self.receipts.has(number)
                 answer = self.receipts.run(number, lambda: self._called(name, call, arguments), self.failed)
                 if is_repeated and answer[0] == Rows.status and (settings := Rows(*answer[1:]).settings) is not None:
@@ -303,9 +304,10 @@ class Calls(SessionCalls):
             has_fence = role is not Role.READER and (
                 store.is_attached or (store.replica is not None and not self.placement.is_only_at_leaders)
             )
-            # Clients up to 0.3.0 deny that they resume if they take the unanswered query for a read.
-            self._may_get_query_again = has_fence and bool(greeting.get("resends_query", not resumes))
-            is_due = has_fence and resumes and not self._may_get_query_again and self.placement.may_write
+            # Clients up to 0.3.0 lack "resends_sql", and deny that they resume if they take the call for a read.
+            self._resends_sql = greeting.get("resends_sql") is True
+            self._is_fence_deferred = has_fence and bool(greeting.get("resends_sql", not resumes))
+            is_due = has_fence and resumes and not self._is_fence_deferred and self.placement.may_write
             self._take_receipts(self._server.sessions.fence(identity) if is_due else None)
             if self._server.sessions.is_sweep_due:
                 self._server.submit(self._server.sessions.sweep)
@@ -329,27 +331,28 @@ class Calls(SessionCalls):
                 about["down"] = member.down()
         return Done(about)
 
-    def _fence_for_query(self, name: str, arguments: list[Any]) -> None:
-        """Fences the session and reads all its receipts, if this call is a query that may have written before. A mere
-        read is spared that, since it takes a commit and an answer of each group. Raises NotLeader and CommitUnknown."""
-        from phantomdb.frontends.sql.effects import hides_effects
+    def _fence_for(self, name: str, arguments: list[Any]) -> None:
+        """Fences the session and reads all its receipts, if this call may have written before. A mere read is spared
+        that, since it takes a commit and an answer of each group. Raises NotLeader, Overloaded and CommitUnknown."""
+        from phantomdb.frontends.sql.effects import may_write
 
         assert self._identity is not None
         if not self.placement.may_write:
             return
         match name, *arguments, ():
             case "sql", str(text), parameters, *_ if not self.in_transaction:
-                is_needed = hides_effects(self.sql, text, parameters)
+                is_needed = may_write(self.sql, text, parameters, only_queries=not self._resends_sql)
             case _:
-                is_needed = name in ("script", "export") and not self.in_transaction
+                is_needed = self._resends_sql or (name in ("script", "export") and not self.in_transaction)
         try:
             if is_needed:
                 self._take_receipts(self._server.sessions.fence(self._identity))
         except NotLeader:
             raise
         except PhantomError as error:
-            raise CommitUnknown(f"it is unknown whether this call has run before: {error}") from error
-        self._may_get_query_again = False
+            kind = Overloaded if self._resends_sql and error.retry else CommitUnknown  # that client sends it again
+            raise kind(f"it is unknown whether this call has run before: {error}") from error
+        self._is_fence_deferred = False
 
     def _take_receipts(self, fence: bytes | None) -> None:
         assert self._identity is not None

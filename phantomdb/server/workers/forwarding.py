@@ -19,8 +19,11 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from phantomdb.core.errors import CommitUnknown
 from phantomdb.core.storage.file_names import ATTACHED
 from phantomdb.protocol.sockets import short
+from phantomdb.server import failures
+from phantomdb.server.delivery import Delivery
 from phantomdb.server.node.shared import listening
 from phantomdb.server.routes.leases import HEADER
 
@@ -49,14 +52,21 @@ class Forwarding:
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] == "lifespan":
             await self._live(scope, receive, send)
-        elif (
-            scope["type"] != "http"
-            or (holder := _holder(scope)) in (None, self._number)
-            or (streams := await self._connect(holder)) is None
+            return
+        delivery = Delivery.NOT_SENT
+        if (
+            scope["type"] == "http"
+            and (holder := _holder(scope)) not in (None, self._number)
+            and (streams := await self._connect(holder)) is not None
         ):
-            await self._app(scope, receive, send)
+            delivery = await _forward(scope, receive, send, *streams)
+        try:  # a GET that is forwarded reads a page or the owner's state, or is inside a transaction
+            runs_here = delivery.must_run_again(is_idempotent=scope.get("method") in ("GET", "HEAD"))
+        except CommitUnknown as error:
+            await failures.answer(error)(scope, receive, send)
         else:
-            await _forward(scope, receive, send, *streams)
+            if runs_here:
+                await self._app(scope, receive, send)
 
     async def _live(self, scope: Scope, receive: Receive, send: Send) -> None:
         async def noted(message: Message) -> None:
@@ -133,25 +143,32 @@ def _holder(scope: Scope) -> int | None:
 
 async def _forward(
     scope: Scope, receive: Receive, send: Send, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
-) -> None:
-    """Raises ConnectionResetError if the other process ends meanwhile, so that the client gets no whole answer."""
+) -> Delivery:
+    """Raises ConnectionResetError if the other process ends within its answer, so that the client gets no whole one."""
 
-    async def forth() -> None:
+    async def forth() -> bool:
+        """Returns whether the client has left."""
         with suppress(ConnectionError):  # the answer has come without the whole body
             await _write(writer, {name: scope.get(name) for name in (*_OF_SCOPE, "headers")})
             while (message := await receive())["type"] != _DISCONNECT:
                 await _write(writer, message)
             writer.write_eof()
+            return True
+        return False
 
     with closing(writer):
-        sending = asyncio.ensure_future(forth())
+        sending, delivery = asyncio.ensure_future(forth()), Delivery.UNKNOWN
         try:
             while (message := await _read(reader)) is not None:
+                delivery = Delivery.ANSWERED
                 await send(message)
                 if message["type"] == "http.response.body" and not message.get("more_body"):
-                    return
-            if not sending.done():
+                    return delivery
+            if sending.done() and sending.result():
+                return Delivery.ANSWERED  # nobody waits for it
+            if delivery is Delivery.ANSWERED:
                 raise ConnectionResetError("the worker that had this request has ended")
+            return delivery
         finally:
             sending.cancel()
 

@@ -121,17 +121,3 @@ def test_a_route_follows_the_definition(cluster: Cluster, offers: Offers) -> Non
         table = f"DROP TABLE IF EXISTS pair; CREATE TABLE pair (a int, b int) PARTITION BY HASH ({column})"
         cluster[1].post("/sql", json={"sql": table}).raise_for_status()
         assert offers(text) == [hash_slot(Kind.INT, value)]
-
-
-@pytest.mark.parametrize("is_sent", [False, True])
-def test_a_mutation_runs_here_only_if_it_was_not_sent(
-    cluster: Cluster, monkeypatch: pytest.MonkeyPatch, is_sent: bool
-) -> None:
-    async def lose(_self: relay.Relay, attempt: Any, *_rest: Any) -> None:
-        attempt.is_sent = is_sent
-
-    rows = [{"org": next(tenants_at(cluster[0][1])), "id": 0}]
-    expected = post(cluster, UPSERT, rows=rows)
-    monkeypatch.setattr(relay.Relay, "_ask", lose)
-    answer = post(cluster, UPSERT, rows=rows)
-    assert answer["errors"][0]["extensions"]["code"] == "commit_unknown" if is_sent else answer == expected

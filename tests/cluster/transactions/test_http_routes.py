@@ -17,9 +17,11 @@ from phantomdb.core.errors import GroupUnavailable, NotLeader
 from phantomdb.frontends.sql.routines import transactions
 from phantomdb.server.cluster import relay
 from phantomdb.server.cluster.member import Member
+from phantomdb.server.delivery import Delivery
+from phantomdb.server.routes.leases import Leases, TransactionBusy
 from phantomdb.server.service import Service
 from phantomdb.server.users.tickets import Ticket
-from tests.support.cluster.servers import Nearby, eventually
+from tests.support.cluster.servers import Nearby, eventually, status
 from tests.support.cluster.tenants import HERE, TABLES, http_of, number_of, sharded_nodes, tenants_at
 
 WHERE = f"SELECT {HERE} FROM (SELECT count(*) FROM task WHERE org = :org) AS rows"
@@ -109,13 +111,40 @@ def test_only_a_read_runs_again_when_its_answer_is_lost(
     cluster: tuple[list[Nearby], httpx.Client], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def lose(_self: relay.Relay, attempt: Any, *_rest: Any) -> None:
-        attempt.is_sent = True
+        attempt.delivery = Delivery.UNKNOWN
 
     nodes, client = cluster
     org = next(tenants_at(nodes[2]))
     monkeypatch.setattr(relay.Relay, "_ask", lose)
     assert post(client, WHERE, {"org": org})["rows"] == [[number_of(nodes[0])]]
     assert post(client, INSERT, [org, 3])["error"]["code"] == "commit_unknown"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("then", ["is not reached", "is busy", "is busy once"])
+def test_a_commit_that_is_sent_again_is_never_said_to_have_done_nothing(
+    cluster: tuple[list[Nearby], httpx.Client], monkeypatch: pytest.MonkeyPatch, then: str
+) -> None:
+    async def lose_first(self: relay.Relay, attempt: Any, *rest: Any) -> None:
+        attempts.append(attempt)
+        if len(attempts) == 1:
+            attempt.delivery = Delivery.UNKNOWN
+        elif then != "is not reached":
+            await ask(self, attempt, *rest)
+
+    def take_later(leases: Leases, lease: Any) -> None:
+        if then == "is busy" or len(attempts) == 2:
+            raise TransactionBusy
+        take(leases, lease)
+
+    (nodes, client), ask, take, attempts = cluster, relay.Relay._ask, Leases.take, list[object]()
+    follower = nodes[0].host.member.identity.locations[status(nodes[0])["leader"] % 3 + 1].http
+    token = client.post("/transactions", json={}).json()["transaction"]
+    monkeypatch.setattr(relay.Relay, "_ask", lose_first)
+    monkeypatch.setattr(Leases, "take", take_later)
+    monkeypatch.setattr(relay, "SEARCH_S", 60 if then == "is busy once" else 0.05)
+    answer = client.post(f"{follower}/transactions/{token}/commit")
+    assert '"committed"' in answer.text if then == "is busy once" else "commit_unknown" in answer.text
 
 
 @pytest.mark.parametrize(("org", "error"), [(-1, NotLeader), (-2, GroupUnavailable)])
@@ -142,7 +171,7 @@ def test_the_log_of_the_root_does_not_prove_that_groups_have_committed_nothing(
 ) -> None:
     member = cast("Member", SimpleNamespace(is_sharded=is_sharded, has_ended_at=lambda *_: True))
     scope = {"method": "POST", "path": "/import", "headers": headers}
-    assert asyncio.run(relay._may_repeat(member, None, relay._Attempt("", 1, 1), scope)) == is_repeated
+    assert asyncio.run(relay._is_idempotent(member, None, relay._Attempt("", 1, 1), scope)) == is_repeated
 
 
 def test_the_links_are_closed_before_the_server_hears_of_its_end() -> None:

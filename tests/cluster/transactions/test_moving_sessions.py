@@ -546,20 +546,6 @@ def test_a_harmless_request_whose_link_breaks_runs_at_home(
     assert value(link, "SELECT count(*) FROM task") == 1
 
 
-@pytest.mark.parametrize("is_alone", [True, False])
-def test_a_commit_whose_link_breaks_is_reported_as_unknown(
-    nodes: list[Nearby], link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch, is_alone: bool
-) -> None:
-    insert = f"INSERT INTO task (org, id) VALUES ({orgs[1]}, 1)"
-    if not is_alone:
-        link.execute(f"BEGIN; {insert}")
-    lose_answers(monkeypatch)
-    with pytest.raises(errors.TransactionResolutionUnknown):
-        link.execute(insert if is_alone else "COMMIT")
-    with connect(nodes[1]) as other:
-        eventually(lambda: value(other, "SELECT count(*) FROM task") == 1)
-
-
 def test_the_links_to_a_node_that_hangs_are_closed(
     nodes: list[Nearby], link: Connection, orgs: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:

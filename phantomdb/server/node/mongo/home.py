@@ -12,9 +12,9 @@ from functools import partial
 from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors import CommitUnknown
 from phantomdb.core.errors.statements import StatementCancelled
 from phantomdb.frontends.document.sharding import hash_slot_of
+from phantomdb.server.delivery import Delivery
 from phantomdb.server.node.shadows.frames import CANCEL, DATA, DECLINED
 
 if TYPE_CHECKING:
@@ -50,23 +50,20 @@ class Home:
         hash_slot = hash_slot_of(database.queries, *subject)
         return 0 if hash_slot is None else links.node_for(hash_slot)
 
-    def ask(self, node: int, session: Session, message: bytes, running: Cancellation) -> bytes | None:
-        """Returns the answer of that node, or None if the command has not run there. Raises CommitUnknown, and
-        StatementCancelled if the client is gone."""
+    def ask(self, node: int, session: Session, message: bytes, running: Cancellation) -> tuple[Delivery, bytes]:
+        """Returns the delivery, and the answer if there is one. Raises StatementCancelled if the client is gone."""
         link = self._links.get(node)
         if link is None or link.is_closed:
             if (link := self._all_links.open(node, self._client, session, self)) is None:
-                return None
+                return Delivery.NOT_SENT, b""
             self._links[node] = link
         self._all_links.server.soon(partial(self._send, link, message))
         body = self._await_answer(link, running)
         if body[:1] == DATA:
-            return body[1:]
+            return Delivery.ANSWERED, body[1:]
         link.close()
         self._all_links.avoid(node)
-        if body != DECLINED:
-            raise CommitUnknown("the leader of the write's documents was lost before it answered")
-        return None
+        return Delivery.NOT_SENT if body == DECLINED else Delivery.UNKNOWN, b""
 
     def _await_answer(self, link: Link, running: Cancellation) -> bytes:
         while True:

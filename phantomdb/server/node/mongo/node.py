@@ -73,7 +73,8 @@ class WireNode:
         member = self._member
         if member is None or member.runs_anywhere or self._is_encrypted or (leader := member.near_leader()) is None:
             return None
-        return self._relay.ask(leader, request, login, lambda: member.near_leader() == leader, running)
+        delivery, answer = self._relay.ask(leader, request, login, lambda: member.near_leader() == leader, running)
+        return None if delivery.must_run_again(is_idempotent=False) else answer  # only its driver can repeat it
 
     def node_for(self, command: Command) -> int:
         return 0 if self._home is None else self._home.node_for(command)
@@ -83,11 +84,10 @@ class WireNode:
     ) -> bytes | None:
         assert self._home is not None
         began_s = time.perf_counter()
-        try:
-            return self._home.ask(node, session, request.message(), running)
+        delivery, answer = self._home.ask(node, session, request.message(), running)
+        try:  # a write with a number has a receipt
+            return None if delivery.must_run_again(is_idempotent=command.number is not None) else answer
         except CommitUnknown:
-            if command.number is not None:  # its receipt tells
-                return None
             self._client.note(command.name, CommitUnknown.code, time.perf_counter() - began_s)
             raise
 

@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors import CommitUnknown
+from phantomdb.server.delivery import Delivery
 
 if TYPE_CHECKING:
     from phantomdb.core.support.cancellation import Cancellation
@@ -33,8 +33,9 @@ class WireRelay:
 
     def ask(
         self, leader: str, request: Request, login: Request | None, leads: Callable[[], bool], running: Cancellation
-    ) -> bytes:
-        """The answer of `leader`, a host:port. Raises CommitUnknown if it dies, or is silent and no longer `leads`."""
+    ) -> tuple[Delivery, bytes]:
+        """Returns the delivery, and any answer of `leader`, a host:port. It waits only as long as that `leads`."""
+        delivery = Delivery.NOT_SENT
         deposed_s: float | None = None
 
         def check() -> None:
@@ -47,13 +48,14 @@ class WireRelay:
         try:
             if self._opened_for != (leader, login) or self._is_closed():
                 self._open(leader, login, check)
-            return self._exchange(request, check)
+            delivery = Delivery.UNKNOWN
+            return Delivery.ANSWERED, self._exchange(request, check)
         except OSError:
             self.close()
             deadline = time.monotonic() + SUCCESSOR_S  # the driver tries once more, at once
             while leads() and time.monotonic() < deadline:
                 time.sleep(LOOK_S)
-            raise CommitUnknown(f"the leader {leader} was lost before it answered") from None
+            return delivery, b""
         except BaseException:
             self.close()
             raise

@@ -1,7 +1,7 @@
 """A client's connection at a node of a cluster, whose session may be at another node for the time of a transaction.
 
     here --MOVE--> offered --the first answer--> away --BACK, for all bytes that were sent--> here
-                      '--DECLINED, or the link is lost under a harmless request--> here, where the request runs
+                      '--DECLINED, or the link is lost under an idempotent request--> here, where the request runs
 
 While the session is offered, further bytes of the client wait. A link that is lost at any other time ends the client's
 connection with commit_unknown, since the shadow may have committed.
@@ -20,6 +20,7 @@ from phantomdb.core.support.stopping import thread
 from phantomdb.protocol._ext.answering import WAITING_BYTES
 from phantomdb.protocol._ext.relaying import HomeEnd
 from phantomdb.protocol._ext.sending import STREAMED_BYTES
+from phantomdb.server.delivery import Delivery
 from phantomdb.server.node.hosted_peer import HostedPeer
 from phantomdb.server.node.mongo.peer import Conversation
 from phantomdb.server.node.shadows import frames
@@ -33,15 +34,13 @@ if TYPE_CHECKING:
     from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.shadows.links import Link, Links
 
-_LOST = "the node that ran this session's transaction was lost; connect again, and look whether it has committed"
-
 
 class _Departure(NamedTuple):
-    """A session that has been handed over. `is_repeatable`: its request may run again if the answer is lost."""
+    """A session that has been handed over. `is_idempotent`: its request may run again if the answer is lost."""
 
     link: Link
     image: bytes
-    is_repeatable: bool
+    is_idempotent: bool
 
 
 class RoutedPeer(HomeEnd, HostedPeer):
@@ -64,7 +63,7 @@ class RoutedPeer(HomeEnd, HostedPeer):
 
     # ---------------------------------------------------------------- leaving
 
-    def _offer(self, hash_slot: int, is_repeatable: bool) -> bool:
+    def _offer(self, hash_slot: int, is_idempotent: bool) -> bool:
         """The conversation calls this in whichever thread it runs. Raises WouldBlock in the loop's."""
         if not (node := self._all_links.node_for(hash_slot)):
             return False
@@ -76,7 +75,7 @@ class RoutedPeer(HomeEnd, HostedPeer):
                 return False
         if self._host.is_interrupted or (image := self._counterparts[node].hand_over()) is None:
             return False
-        self._departure = _Departure(link, image, is_repeatable)
+        self._departure = _Departure(link, image, is_idempotent)
         return True
 
     def _open(self, node: int) -> Link | None:
@@ -176,8 +175,7 @@ class RoutedPeer(HomeEnd, HostedPeer):
                 self._answer(link, answer)
         elif kind == frames.DECLINED and self._departure is not None:
             link.close()
-            self._all_links.avoid(link.node)
-            self._run_here(link)
+            self._give_up(link, Delivery.NOT_SENT)
         elif kind == frames.END:
             self._end_with(body[1:])
         else:
@@ -214,14 +212,17 @@ class RoutedPeer(HomeEnd, HostedPeer):
 
     def lose(self, link: Link) -> None:
         """Called when a link has ended."""
-        if link is not self._link:
-            return
+        if link is self._link:
+            self._give_up(link, Delivery.UNKNOWN)
+
+    def _give_up(self, link: Link, delivery: Delivery) -> None:
         self._all_links.avoid(link.node)
-        if self._departure is not None and self._departure.is_repeatable:
-            self._run_here(link)
-        else:
+        try:
+            if delivery.must_run_again(is_idempotent=self._departure is not None and self._departure.is_idempotent):
+                self._run_here(link)
+        except CommitUnknown as error:
             assert self._conversation is not None
-            self._end_with(self._conversation.refusal(CommitUnknown(_LOST)))
+            self._end_with(self._conversation.refusal(error))
 
     def _end_with(self, answer: bytes) -> None:
         self._link = None

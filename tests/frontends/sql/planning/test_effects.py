@@ -7,8 +7,10 @@ from collections.abc import Iterator
 import pytest
 
 import phantomdb
-from phantomdb.frontends.sql.effects import hides_effects, may_reading_write
+from phantomdb.core.access.effects import may_reading_write
+from phantomdb.frontends.sql.effects import may_write
 from phantomdb.frontends.sql.routes import NotLearned, TextRoutes
+from phantomdb.frontends.sql.syntax.parse import split
 
 TABLES = """
 CREATE TABLE entry (n integer); CREATE TABLE item (id integer PRIMARY KEY) PARTITION BY HASH (id);
@@ -34,6 +36,8 @@ def db() -> Iterator[phantomdb.Database]:
     [
         (VIEW, "SELECT log(id), random(), ARRAY[id] FROM item", False),
         ("", "SHOW timezone", False),
+        ("", "SELECT FROM item FOR UPDATE", False),
+        ("", "INSERT INTO entry VALUES (1)", True),
         ("", "SELECT audit.log(1)", True),
         ("", "SELECT 1; SELECT audit.log(1)", True),
         ("", "EXPLAIN ANALYZE SELECT audit.log(1)", True),
@@ -48,9 +52,19 @@ def db() -> Iterator[phantomdb.Database]:
 def test_a_hidden_write_is_found(db: phantomdb.Database, definition: str, query: str, writes: bool) -> None:
     db.sql(f"{definition}; GRANT ALL ON ALL TABLES IN SCHEMA public TO member")
     sql = (db.session() if "EXPLAIN" in query else db.session(role="member")).frontend("sql")
-    assert hides_effects(sql, query, ()) is writes
+    assert may_write(sql, query, ()) is writes
     sql.execute(query)
     assert db.sql("SELECT count(*) > 0 FROM entry").scalar() is writes
+
+
+@pytest.mark.parametrize("role", ["admin", "member"])
+@pytest.mark.parametrize(("definition", "name", "is_volatile"), [(VIEW, "shown", True), (POLICY, "item", False)])
+def test_effects_are_the_same_for_every_role(
+    db: phantomdb.Database, role: str, definition: str, name: str, is_volatile: bool
+) -> None:
+    db.sql(f"{definition}; GRANT ALL ON {name} TO member")
+    session = db.session(role=role)
+    assert session.frontend("sql").bind(*split(f"TABLE {name}")).effects(session.catalog) == (True, is_volatile)
 
 
 @pytest.mark.parametrize("definition", [VIEW, POLICY])

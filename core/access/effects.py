@@ -1,0 +1,65 @@
+"""What a run of a statement may do besides reading. This decides whether it may run twice, or at another node.
+
+Its words do not tell, and neither does its plan alone: a view, a policy or the check of a domain may call a function
+that writes. They count here for every role, so that the answer depends only on the plan and the catalog.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+from phantomdb.core.catalog.objects import Domain, Table, View
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import EFFECTS, LOCKS, MODIFIES, VOLATILE, traits_of
+from phantomdb.core.plans.rewrite import walk
+
+if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
+
+
+class Effects(NamedTuple):
+    """`may_write`: a second run may change something again. `is_volatile`: it locks rows, or two runs at one snapshot
+    may give different rows; policies are left out of that, since few who write one declare its functions STABLE."""
+
+    may_write: bool
+    is_volatile: bool
+
+
+def effects_of(statement: plan.Statement, catalog: Catalog) -> Effects:
+    if not isinstance(statement, plan.Query):
+        return Effects(may_write=True, is_volatile=True)
+    policies: list[plan.Part] = []
+    traits = _traits([statement.plan], policies, catalog)
+    return Effects(
+        may_write=bool((traits | _traits(policies, policies, catalog)) & (EFFECTS | MODIFIES)),
+        is_volatile=bool(traits & (VOLATILE | LOCKS)),
+    )
+
+
+def may_reading_write(catalog: Catalog) -> bool:
+    """Whether a plain read of any table or view may write. For a node that forwards a request without binding it."""
+    relations = [item for item in catalog.objects.values() if isinstance(item, Table | View)]
+    scans: list[plan.Part] = [plan.Scan(relation.id, ()) for relation in relations]
+    return bool(_traits(scans, scans, catalog) & (EFFECTS | MODIFIES))
+
+
+def _traits(waiting: list[plan.Part], policies: list[plan.Part], catalog: Catalog) -> int:
+    """Empties `waiting`, and returns its traits with those of the views and domains that it uses. Adds the conditions
+    that guard.py may put on its tables to `policies`."""
+    traits, seen, has_containers = 0, set[int](), False
+    while waiting:
+        traits |= traits_of((tree := waiting.pop(),))
+        for part in walk(tree):
+            if not has_containers and isinstance(part, plan.Expression) and (part.type.element or part.type.composite):
+                has_containers = True  # the checks of their parts are in no plan
+                domains = [item for item in catalog.objects.values() if isinstance(item, Domain)]
+                waiting += [check.condition.bound for domain in domains for check in domain.checks]
+            if not isinstance(part, plan.Scan | plan.ViewScan):
+                continue
+            if (number := part.table if isinstance(part, plan.Scan) else part.view) not in seen:
+                seen.add(number)
+                if isinstance(relation := catalog.get(number), View):
+                    waiting.append(relation.query.plan)
+                elif isinstance(relation, Table):
+                    policies += [policy.using.bound for policy in relation.policies if policy.using is not None]
+    return traits
