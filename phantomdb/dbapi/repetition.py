@@ -3,7 +3,7 @@ returns what it returned before. The transaction then looks as if it had simply 
 serializable. SQLAlchemy's engines use this, since programs written for other databases do not retry transactions.
 
 The conflict is raised if a result has changed, because the program may have based a decision on it. It is also raised
-after anything that cannot be replayed: DDL, an error inside the transaction, a large result.
+after anything that cannot be replayed: DDL, COPY, an advisory lock, an error in the transaction, a large result.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 TIMEOUT_S = 10.0
-_REPEATABLE = ("select", "insert", "update", "delete", "merge", "with", "values", "savepoint", "release", "rollback to")
+_TAGS = ("SELECT", "INSERT", "UPDATE", "DELETE", "MERGE", "SAVEPOINT", "RELEASE", "ROLLBACK")  # of what is replayed
 
 
 class History(KeptCalls):
@@ -63,11 +63,10 @@ class History(KeptCalls):
             self._again(self._session.commit, conflict)
 
     def _is_repeatable(self) -> bool:
+        """Goes by the tags of the results; executemany() has only a count, and only changes rows."""
         return self.calls is not None and all(
-            text.lstrip()[:16].lower().startswith(_REPEATABLE)
-            and "advisory" not in text.lower()
-            and _stays_inside(text)
-            for _, text, _, _ in self.calls
+            (isinstance(result, int) or result.tag in _TAGS) and "advisory" not in text.lower() and _stays_inside(text)
+            for _, text, _, result in self.calls
         )
 
     def _again(self, last: Callable[[], T], conflict: RetryableConflict) -> T:
@@ -94,9 +93,10 @@ class History(KeptCalls):
 
 def _stays_inside(text: str) -> bool:
     """Whether a rollback undoes all of a text. One of several statements may have ended the transaction, and what
-    came before or after it may be committed."""
+    came before or after it may be committed. A COPY has used up its file."""
     effects = effects_of(text)
-    return len(effects) == 1 or {Effect.COMMITS, Effect.ROLLS_BACK}.isdisjoint(effects)
+    ends_in_between = len(effects) > 1 and (Effect.COMMITS in effects or Effect.ROLLS_BACK in effects)
+    return not ends_in_between and Effect.COPIES not in effects
 
 
 def _is_same(result: Any, before: Any) -> bool:

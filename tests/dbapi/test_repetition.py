@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext
@@ -51,6 +52,7 @@ BUMP = "UPDATE item SET n = n + 1 WHERE id = 1"
     "statements",
     [
         [BUMP],
+        [f"/* traced */ {BUMP}", "(SELECT 1) UNION (SELECT 1)"],
         ["SELECT id FROM item WHERE id = 1", BUMP],
         ["SAVEPOINT a", BUMP, "ROLLBACK TO a", BUMP, "RELEASE a"],
         ["INSERT INTO item VALUES (3, 0)", BUMP, "DELETE FROM item WHERE id = 3"],
@@ -81,6 +83,7 @@ def test_many_rows_of_parameters_are_repeated(pair: Pair) -> None:
         "SELECT sum(n) FROM item",
         "UPDATE item SET n = 5 WHERE n < 10",
         "CREATE TABLE other (id integer)",
+        "SELECT 1; CREATE TABLE other (id integer)",
     ],
 )
 def test_a_transaction_whose_results_would_differ_conflicts_instead_of_repeating(pair: Pair, statement: str) -> None:
@@ -93,6 +96,19 @@ def test_a_transaction_whose_results_would_differ_conflicts_instead_of_repeating
         one.commit()
     assert caught.value.sqlstate == "40001" and not one.in_transaction
     assert rows(one) == [(1, 10), (2, 0)]
+
+
+def test_a_copy_that_meets_a_conflict_is_not_repeated_with_the_rest_of_its_file(pair: Pair) -> None:
+    one, two = pair
+    one.execute("""CREATE FUNCTION lock_first() RETURNS trigger LANGUAGE plpgsql AS
+        $$ BEGIN PERFORM FROM item WHERE id = 1 FOR UPDATE; RETURN NEW; END $$""")
+    one.execute("CREATE TRIGGER locking BEFORE INSERT ON item FOR EACH ROW EXECUTE FUNCTION lock_first()")
+    one.commit()
+    one.execute(BUMP)
+    change(two)
+    with pytest.raises(dbapi.OperationalError) as caught:
+        one.execute("COPY item FROM ?", [io.BytesIO(b"3\t0\n")])
+    assert caught.value.sqlstate == "40001"
 
 
 def test_a_conflicting_transaction_is_not_repeated_by_default(pair: Pair) -> None:
