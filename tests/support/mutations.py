@@ -12,6 +12,7 @@ class Mutation(NamedTuple):
     test: str
 
 
+_CUT = "tests/server/test_cut_connections.py::test_a_write_happens_once_or_its_error_says_unknown"
 _SWEEP = "tests/crash/test_crash_sweep.py::test_sampled_crashes_lose_nothing"
 
 MUTATIONS = {
@@ -27,6 +28,19 @@ MUTATIONS = {
         "space.write(self.index.entries(row, row_key))",
         "pass",
         "tests/concurrency/test_exclusions.py::test_a_change_that_keeps_the_entries_still_meets_a_new_row",
+    ),
+    # forwarded and repeated requests
+    "a write is sent again although it may have run": Mutation(
+        "server/delivery.py",
+        "if self is Delivery.UNKNOWN and not is_idempotent:",
+        "if False:",
+        f"{_CUT}[shards-http insert-inner-after]",
+    ),
+    "a query that calls a function passes for a read": Mutation(
+        "core/access/effects.py",
+        "may_write=bool((traits | _traits(policies, policies, catalog)) & (EFFECTS | MODIFIES)),",
+        "may_write=False,",
+        f"{_CUT}[shards-connect select-client-after]",
     ),
     # backups
     "a copied folder passes for its original": Mutation(

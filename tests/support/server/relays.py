@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import socket
 import threading
 import time
@@ -23,17 +24,60 @@ def until(condition: Callable[[], object]) -> None:
         time.sleep(0.005)
 
 
-class Relay:
-    """Passes bytes between clients and the server at `port`."""
+class Trap:
+    """Catches the connection of the request that `matches`, at any relay that has the trap. No further answer passes
+    on it. If it `holds` the request, the server gets that only by release()."""
 
-    def __init__(self, port: int) -> None:
-        self._port, self._listener = port, socket.create_server(("127.0.0.1", 0))
-        self.address = f"127.0.0.1:{self._listener.getsockname()[1]}"
+    def __init__(self, matches: Callable[[bytes], bool], *, holds: bool) -> None:
+        self._matches, self._holds = matches, holds
+        self.client: socket.socket | None = None
+        self._is_released, self._has_reacted = threading.Event(), threading.Event()
+
+    def takes_request(self, client: socket.socket, server: socket.socket, data: bytes) -> bool:
+        if self.client is not None or not self._matches(data):
+            return False
+        self.client = client
+        if self._holds:
+            self._is_released.wait()
+            server.sendall(data)
+            self._has_reacted.wait(GUARD_S)
+        return self._holds
+
+    def takes_answer(self, client: socket.socket, data: bytes) -> bool:
+        """`data` is empty when the server has closed."""
+        if client is self.client and (self._is_released.is_set() or not data):
+            self._has_reacted.set()
+        return client is self.client
+
+    def cut(self) -> None:
+        assert self.client is not None
+        _shut(self.client)
+
+    def release(self) -> None:
+        """Returns when the server has answered a held request, or has closed its connection."""
+        self._is_released.set()
+        assert not self._holds or self.client is None or self._has_reacted.wait(GUARD_S)
+
+
+class Relay:
+    """Passes bytes between clients and the server at `port`. With the path of a Unix socket, it takes its place."""
+
+    def __init__(self, port: int | str) -> None:
+        self._server: str | tuple[str, int]
+        if isinstance(port, str):
+            self._server, self.port = f"{port}.behind", 0
+            os.rename(port, self._server)
+            self._listener = socket.create_server(port, family=socket.AF_UNIX)
+        else:
+            self._server, self._listener = ("127.0.0.1", port), socket.create_server(("127.0.0.1", 0))
+            self.port = self._listener.getsockname()[1]
+        self.address = f"127.0.0.1:{self.port}"
         self.url = f"phantomdb://{self.address}"
         self.accepted = self.answered_bytes = 0
         self.flows = threading.Event()  # cleared: nothing passes, as with a frozen server
         self.flows.set()
         self.loses_answer = False  # the next answer ends its connection instead
+        self.trap: Trap | None = None
         self._sockets: list[socket.socket] = []
         self._threads = [threading.Thread(target=self._accept)]
         self._threads[0].start()
@@ -43,10 +87,12 @@ class Relay:
             while True:
                 client, _ = self._listener.accept()
                 self._sockets.append(client)
-                self._sockets.append(server := socket.create_connection(("127.0.0.1", self._port)))
+                self._sockets.append(server := socket.socket(client.family))
+                server.connect(self._server)
                 self.accepted += 1
                 for ends in ((client, server, False), (server, client, True)):
-                    ends[0].setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                    if self.port:
+                        ends[0].setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                     self._threads.append(threading.Thread(target=self._pass, args=ends))
                     self._threads[-1].start()
 
@@ -57,8 +103,14 @@ class Relay:
                 if is_answer and self.loses_answer and b"PONG" not in data[:8]:
                     self.loses_answer = False
                     break
+                if (trap := self.trap) is not None and (
+                    trap.takes_answer(target, data) if is_answer else trap.takes_request(source, target, data)
+                ):
+                    continue
                 self.answered_bytes += is_answer * len(data)
                 target.sendall(data)
+        if is_answer and (trap := self.trap) is not None:
+            trap.takes_answer(target, b"")
         self.flows.wait()
         _shut(source, target)
 
