@@ -120,9 +120,9 @@ cdef bint _is_installed = False
 cdef tuple _LOCKING = (
     "logging", "threading", "importlib", "phantomdb.core.catalog.sequences", "phantomdb.core.query.copies.reading",
     "phantomdb.core.storage.background", "phantomdb.core.storage.locks", "phantomdb.core.support.interruptible",
-    "phantomdb.core.support.long_calls", "phantomdb.core.support.watchdog", "phantomdb.core.query.sessions.runner",
+    "phantomdb.core.support.long_calls", "phantomdb.core.support.watchdog", "phantomdb.core.query.sessions",
     "phantomdb.server.admission.quotas", "phantomdb.server.admission.turns", "phantomdb.server.interpreter",
-    "phantomdb.server.watched_files",
+    "phantomdb.server.watched_files", "phantomdb.core.query.repetition", "phantomdb.core.support.cancellation",
 )
 
 

@@ -162,7 +162,8 @@ def _subplans(part: object) -> Iterator[plan.Node]:
         for item in part:
             yield from _subplans(item)
     elif not isinstance(part, plan.Expression) or facts(part).traits & SUBQUERY:
-        for name in reading_names(part.__class__):
+        kind: type = part.__class__
+        for name in reading_names(kind):
             yield from _subplans(getattr(part, name))
 
 

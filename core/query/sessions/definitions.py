@@ -52,9 +52,7 @@ def _require_calls(catalog: Catalog, table: Table) -> None:
 def define(
     session: SessionState, rows: RowTransaction, apply: Callable[[Catalog], Change], *, least: Role = Role.ADMIN
 ) -> Change:
-    """Changes the catalog in the transaction of `rows`, and does the resulting work on rows. The reads of that work
-    are validated at every isolation level. Raises InsufficientPrivilege if the session's role is below `least`, the
-    change affects more than its temporary objects, and it is none that the role may make as an owner."""
+    """See Session.define()."""
     from phantomdb.core.indexes.formats import with_key_formats
 
     _ = session.engine.upkeep  # upkeep starts with the first definition
@@ -84,8 +82,6 @@ def define(
 
 
 def require_defining(session: SessionState) -> None:
-    """Raises InsufficientPrivilege for the user of an application, who has come with claims, whatever the user's
-    role owns."""
     if isinstance(session.identity.role, str) and session.backend.is_user:
         session.identity.require(Role.WRITER, "change definitions")
 
@@ -143,7 +139,6 @@ def _may_call_python(session: SessionState, catalog: Catalog, call: plan.AnyCall
 def lock_for_emptying(
     session: SessionState, rows: RowTransaction, tables: Sequence[int], *, has_readers: bool = False
 ) -> None:
-    """Takes the locks of TRUNCATE. `has_readers`: transactions that only read the tables may go on."""
     if (
         rights := session.identity.limited_rights(rows.catalog)
     ) is not None:  # or anybody could hold up the users of any table

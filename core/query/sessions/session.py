@@ -54,7 +54,7 @@ if TYPE_CHECKING:
     from phantomdb.core.access.guard import Guarded
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Sequence as SequenceObject
-    from phantomdb.core.catalog.work import BuildIndex
+    from phantomdb.core.catalog.work import BuildIndex, Change
     from phantomdb.core.frontends.services import Interpreter
     from phantomdb.core.query.live.hub import ChangeStream
     from phantomdb.core.query.planning.slices import Part
@@ -73,10 +73,6 @@ class Session(SessionState):
 
     is_implicit = False  # Database has made it for a thread, so to the program its frontends are the database's
     outlives_joined = False  # it keeps its settings, temporary objects and locks after a transaction of join()
-
-    define = definitions.define
-    require_defining = definitions.require_defining
-    lock_for_emptying = definitions.lock_for_emptying
 
     def __init__(
         self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
@@ -503,6 +499,21 @@ class Session(SessionState):
         if identity.role is not _ADMIN:
             function = partial(self._run_guarded, function)
         return self._runner.run(function, writes, uses_rows, is_query)
+
+    def define(self, rows: RowTransaction, apply: Callable[[Catalog], Change], *, least: Role = Role.ADMIN) -> Change:
+        """Changes the catalog in the transaction of `rows`, and does the resulting work on rows. The reads of that work
+        are validated at every isolation level. Raises InsufficientPrivilege if the session's role is below `least`, the
+        change affects more than its temporary objects, and it is none that the role may make as an owner."""
+        return definitions.define(self, rows, apply, least=least)
+
+    def require_defining(self) -> None:
+        """Raises InsufficientPrivilege for the user of an application, who has come with claims, whatever the user's
+        role owns."""
+        definitions.require_defining(self)
+
+    def lock_for_emptying(self, rows: RowTransaction, tables: Sequence[int], *, has_readers: bool = False) -> None:
+        """Takes the locks of TRUNCATE. `has_readers`: transactions that only read the tables may go on."""
+        definitions.lock_for_emptying(self, rows, tables, has_readers=has_readers)
 
     def _run_change(self, function: Callable[[RowTransaction], T], rows: RowTransaction) -> T:
         """Calls `function`, and keeps for currval() the numbers that its rows get. Writers note them by thread, where

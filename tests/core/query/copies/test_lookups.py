@@ -185,6 +185,7 @@ def test_a_column_of_no_use_is_dropped_with_its_changes(
     assert not copies.lookups.size and len(copies.changes._tables) == 1
 
 
+@pytest.mark.own_store("the feed of a worker brings the changes of all tables")
 @pytest.mark.parametrize("row_count", [1000, pytest.param(400_000, marks=pytest.mark.slow)])
 def test_the_changes_of_other_tables_are_passed_over(db: phantomdb.Database, row_count: int) -> None:
     db.sql("CREATE TABLE other (id int PRIMARY KEY)")
