@@ -28,6 +28,7 @@ class Repeating(Protocol):
     call_stack: CallStack
     repetition: Repetition | None
     cursors: dict[str, Cursor]
+    sequence_values: dict[int, int]
 
 
 class Repetition:
@@ -42,6 +43,7 @@ class Repetition:
         self.has_new_locks = False  # this attempt has locked a row that no earlier one had
         # As the statement has found them; routines may open, move and close some.
         self._cursors = [(name, one, one.position) for name, one in session.cursors.items()] if session.cursors else []
+        self._sequence_values = session.sequence_values.copy()
         self._locks: list[HeldLock] = []
         self._dropped_locks: dict[HeldLock, None] = {}
         self._taken: list[Callable[[], object]] = []  # each gives back one hold of an advisory lock
@@ -65,9 +67,10 @@ class Repetition:
             self._transaction.holder.unlock(self._dropped_locks)
 
     def drop(self) -> None:
-        """Drops an attempt: the cursors return to where they were, and its locks are kept until the statement ends.
-        An inline run then raises WouldBlock, since the next attempt may have to wait."""
+        """Drops an attempt: the cursors and currval() return to where they were, and its locks are kept until the
+        statement ends. An inline run then raises WouldBlock, since the next attempt may have to wait."""
         self.count += 1
+        self._session.sequence_values = self._sequence_values.copy()
         self._session.cursors = {name: cursor for name, cursor, _ in self._cursors}
         for _, cursor, position in self._cursors:
             cursor.position = position

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from datetime import UTC, date, datetime, time, tzinfo
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from phantomdb.core import context
 from phantomdb.core._ext.values.timestamps import is_infinite, moved
@@ -603,6 +603,8 @@ def _local_now(digits: int | None = None) -> datetime:
 
 def _statement_started() -> datetime:
     statement = context.current()
+    if statement.statement_started is None and (caller := context.caller()) is not None:
+        return cast(datetime, caller[0].statement_time(statement.now))
     return statement.statement_started or statement.now
 
 

@@ -290,7 +290,7 @@ class Identity:
         definer = Definer(user or owner or OWNER, owner or Role.ADMIN, is_restricted or self.is_restricted)
         if is_restricted:
             return self._restricted_to(definer)
-        change, undo = partial(self._set_definer, definer), partial(self._set_definer, self.definer)
+        change, undo = partial(self.set_definer, definer), partial(self.set_definer, self.definer)
         return self.repeated_call(definer) or self.changed_for_call(definer, change, undo)
 
     def as_owner(self, table: Table) -> AbstractContextManager[None]:
@@ -313,7 +313,7 @@ class Identity:
         known = self._calls.get(key)
         return known if known is not None and known.starts_as_before() else None
 
-    def _set_definer(self, definer: Definer | None) -> None:
+    def set_definer(self, definer: Definer | None) -> None:
         self.definer = definer
         self.update()
 
@@ -321,7 +321,7 @@ class Identity:
     def _restricted_to(self, definer: Definer) -> Iterator[None]:
         settings = self._session.settings
         before, snapshot = self.definer, settings.snapshot()
-        self._set_definer(definer)
+        self.set_definer(definer)
         try:
             with context.use(replace(context.current(), user=self.user, role=self.role)):  # for a table's expressions
                 yield

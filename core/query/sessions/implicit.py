@@ -29,10 +29,10 @@ def run_implicit(session: Session, attempts: Repetition, begin: Callable[[], obj
     def attempt() -> T:
         nonlocal transaction
         transaction = None
-        begin()
-        transaction = session.transaction_state.current()[0]
-        transaction.holder.is_implicit = True
         try:
+            begin()
+            transaction = session.transaction_state.current()[0]
+            transaction.holder.is_implicit = True
             return work()
         except BaseException:
             session.rollback()

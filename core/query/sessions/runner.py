@@ -71,7 +71,7 @@ class StatementRunner:
             return self._run_inside(work, writes, uses_rows, is_query)
         session = self._session
         cancellation = Cancellation(session.settings.statement_timeout_s, session.within)
-        before, check = session.cancellation, thread.check
+        before, check, definer = session.cancellation, thread.check, session.identity.definer
         session.cancellation, thread.check = cancellation, cancellation.check
         try:
             cancellation.check()
@@ -81,6 +81,9 @@ class StatementRunner:
                 return self._run_alone(work, writes, repetition)
         except MemoryError as error:
             raise explained(error) from None
+        except KeyboardInterrupt:  # it may have come while a routine took or gave back its owner's rights
+            session.identity.set_definer(definer)
+            raise
         finally:
             session.cancellation, thread.check = before, check
             cancellation.left()

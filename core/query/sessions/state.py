@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import contextmanager
+from datetime import UTC, datetime
 from operator import attrgetter
 from typing import TYPE_CHECKING, Protocol
 
@@ -265,6 +266,13 @@ class SessionState:
             catalog, engine.statistics.size_of, self.cancellation, None, engine.functions, engine.has_older_nodes, 0,
             scope.styles,
         )  # fmt: skip
+
+    def statement_time(self, transaction_time: datetime) -> datetime:
+        """Returns when the client's statement has begun, for statement_timestamp()."""
+        require_thread()  # an inline run is not shown as a statement
+        if self.transaction_state.is_autocommit or (statement := self.backend.statement) is None:
+            return transaction_time
+        return max(transaction_time, datetime.fromtimestamp(statement.started_s, UTC))
 
     def _configuration(self) -> Configuration | None:
         return self.configuration

@@ -338,8 +338,7 @@ class LockTable(Watchable):
         return True
 
     def _hold(self, owner: Owner, lock: _Lock, mode: Mode) -> None:
-        lock.holders[owner, mode] = None
-        owner.held[lock.target, mode] = next(serials)
+        owner.held[lock.target, mode], lock.holders[owner, mode] = next(serials), None  # no Ctrl-C comes in between
 
     def _holding(self, request: _Request) -> Iterator[Owner]:
         """The other parties that hold a lock which conflicts with the request."""
@@ -383,9 +382,11 @@ class LockTable(Watchable):
             self._grant(self._locks["relation", relation])
 
     def _let_go(self, owner: Owner, target: Target, mode: Mode) -> None:
-        lock = self._locks[target]
-        del lock.holders[owner, mode]
-        self._count_strong(target, mode, -1)
+        if (lock := self._locks.get(target)) is None:
+            return
+        if (owner, mode) in lock.holders:
+            self._count_strong(target, mode, -1)
+            del lock.holders[owner, mode]
         watchers, lock.watchers = lock.watchers, ()
         for released in watchers:
             released()
@@ -396,8 +397,9 @@ class LockTable(Watchable):
         if request is not None and request.owner is owner:
             self._dismiss(request, TransactionClosed())
         self._entered.pop(owner.number, None)
-        while owner.held:
-            self._let_go(owner, *owner.held.popitem()[0])
+        for lock in list(reversed(owner.held)):
+            self._let_go(owner, *lock)
+            owner.held.pop(lock, None)  # last: after Ctrl-C, the rollback goes on from here
         if self.strong:
             self._grant_strong()
 

@@ -52,15 +52,17 @@ class DeferredCommit:
         return self.transaction is not None
 
 
-def run_deferred(session: Session, change: Prepared, parameters: list[object]) -> tuple[Rows, TransactionCore] | None:
-    """A change's answer, and the transaction that must be committed before it is sent. None:
-    use the general path; nothing has happened."""
+def run_deferred(
+    session: Session, change: Prepared, parameters: list[object]
+) -> tuple[Rows, TransactionCore | None] | None:
+    """Returns a change's answer, and the transaction that must be committed before it is sent, if it has written.
+    None: use the general path; nothing has happened."""
     session.commits = commits = DeferredCommit()
     try:
         result = change.run_inline(session, parameters)
     finally:
         session.commits = None
-    if result is None or commits.transaction is None:
+    if result is None:
         return None
     rows = result.fetchall() if result.has_rows else None
     return Rows(None, None, rows, result.tag, result.row_count), commits.transaction

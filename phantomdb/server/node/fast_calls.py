@@ -132,11 +132,16 @@ class FastCalls:
         answers = self._answers
         if answers.is_inside:
             return self._inside(change, number, parameters)
-        begun = run_deferred(self._calls.session, change, parameters)
-        if begun is None:
+        if (receipts := self._calls.receipts) is not None and receipts.has(number):
+            return None
+        if (begun := run_deferred(self._calls.session, change, parameters)) is None:
             return None
         answer, transaction = begun
+        if transaction is None and routed is not None:  # the leader of its rows may know better
+            return None
         answer.state, answer.taken_values = answers.state, self._calls.take_values()
+        if transaction is None:
+            return answer.wire()
         if routed is None:
             return self._changes.begin(number, transaction, answer.wire())
         return self._changes.begin_routed(number, routed, parameters, transaction, answer.wire())

@@ -31,6 +31,7 @@ from phantomdb.core.errors import CommitUnknown, InvalidArgument, NotLeader, Ret
 from phantomdb.core.query.sessions.session import RETRY_TIMEOUT_S
 from phantomdb.core.storage.transactions import KeyTransaction, Tries
 from phantomdb.core.support import clock
+from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.stopping import thread
 from phantomdb.protocol.answers import Documents, Rows, State, Wire
 from phantomdb.protocol.errors import STATE_LOST, AnswerLost
@@ -48,6 +49,7 @@ from phantomdb.server.node.receipt_store import (
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.query.sessions.settings import SettingsSnapshot
     from phantomdb.core.storage.term import Term
 
 WINDOW_MAX = 100  # unanswered calls that a client may have to repeat
@@ -157,8 +159,8 @@ class Receipts:
 
     def _run(self, work: Callable[[], Wire], failed: Callable[[BaseException], Wire]) -> Wire:
         """Runs the call, and again while its deferred commit meets a conflict."""
-        session, count, check = self._session, self._session.backend.count, thread.check
-        attempt = partial(self._attempt, work, failed)
+        session, count, check, request = self._session, self._session.backend.count, thread.check, self._session.within
+        attempt, settings = partial(self._attempt, work, failed), session.settings.snapshot()
         session.commits = self
         with session.attempts() as attempts:
             try:
@@ -166,19 +168,26 @@ class Receipts:
             except RetryableConflict as conflict:
                 if conflict is not self._conflict:
                     raise
-                if check is None and session.within is not None:  # between attempts no statement would set it
-                    thread.check = session.within.check
-                tries, session.is_repeated = Tries(RETRY_TIMEOUT_S, session.settings.lock_timeout_s), True
-                again = partial(tries.repeat, attempt, partial(self._undo, attempts.drop), after=conflict)
-                return session.backend.repeat(session, count, again)
+                limit = Cancellation(settings.statement_timeout_s, request)  # the waits lie between its statements
+                tries, session.is_repeated = Tries(RETRY_TIMEOUT_S, settings.lock_timeout_s), True
+                again = partial(tries.repeat, attempt, partial(self._undo, attempts.drop, settings), after=conflict)
+                thread.check = limit.check
+                try:
+                    return session.backend.repeat(session, count, again)
+                finally:
+                    limit.left()
             finally:
                 session.commits, session.is_repeated, thread.check = None, False, check
 
-    def _undo(self, drop_attempt: Callable[[], None], conflict: RetryableConflict) -> KeyTransaction:
+    def _undo(
+        self, drop_attempt: Callable[[], None], settings: SettingsSnapshot, conflict: RetryableConflict
+    ) -> KeyTransaction:
         """Returns an ended transaction that waits in the session's name, since that of a direct run has no holder."""
         if conflict is not self._conflict:
             raise conflict
         drop_attempt()
+        if self._session.settings.snapshot() != settings:  # the session has taken its deferred commit for done
+            self._session.settings.restore(settings)
         probe = self._session.probe()
         probe.holder.pid, probe.holder.session = self._session.backend.number, self._session.advisory_holder.owner
         probe.rollback()

@@ -11,16 +11,19 @@ A bridged file system is an object with these methods (core/filesystems.py has t
 They report failure by OSError with an errno, as the operating system would, or by an exception of
 core/errors; both arrive at the caller as a status, like failures of POSIX calls.
 """
-import os
-
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from cpython.ref cimport Py_DECREF, Py_INCREF
+from cpython.pythread cimport PyThread_get_thread_ident
+from cpython.ref cimport Py_DECREF, Py_INCREF, PyObject
 from libc.stdint cimport int64_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
 from ..status cimport (CLOSED, CORRUPTION, EXISTS, FAILED, INVALID, IO_ERROR, LOCKED, NEWER_FORMAT, NO_MEMORY,
                        NO_OFFSET, NO_SPACE, NOT_FOUND, TOO_LARGE, error_detail, fail, fail_errno)
+
+cdef extern from "Python.h":
+    int PyThreadState_SetAsyncExc(unsigned long thread_id, PyObject *error) noexcept
+    str decoded "PyUnicode_DecodeFSDefault"(const char *path)
 
 # Maps the `code` of an exception of core/errors, which is its stable name, to a status.
 cdef dict _STATUS_OF_CODE = {
@@ -48,9 +51,22 @@ cdef int fail_exception(object error, const char *message, const char *path) noe
         return fail(IO_ERROR, message, path, <uint64_t> NO_OFFSET)
 
 
+cdef object called(void *target, str method, tuple arguments):
+    """Ctrl-C is no failure of the disk, after which writing would stop. The call is made again, and the interrupt is
+    raised in the next Python code."""
+    call = getattr(<object> target, method)
+    try:
+        return call(*arguments)
+    except KeyboardInterrupt:
+        try:
+            return call(*arguments)
+        finally:
+            PyThreadState_SetAsyncExc(<unsigned long> PyThread_get_thread_ident(), <PyObject *> KeyboardInterrupt)
+
+
 cdef int bridged_open(void *target, const char *path, int mode, void **out) noexcept with gil:
     try:
-        opened = (<object> target).open(os.fsdecode(<bytes> path), mode)
+        opened = called(target, "open", (decoded(path), mode))
         Py_INCREF(opened)            # the caller's own reference, until bridged_close
         out[0] = <void *> opened
         return 0
@@ -61,11 +77,8 @@ cdef int bridged_open(void *target, const char *path, int mode, void **out) noex
 cdef int bridged_names(void *target, const char *method, const char *message, const char *path,
                        const char *second) noexcept with gil:
     try:
-        call = getattr(<object> target, (<bytes> method).decode())
-        if second == NULL:
-            call(os.fsdecode(<bytes> path))
-        else:
-            call(os.fsdecode(<bytes> path), os.fsdecode(<bytes> second))
+        paths = (decoded(path),) if second == NULL else (decoded(path), decoded(second))
+        called(target, (<bytes> method).decode(), paths)
         return 0
     except BaseException as error:
         return fail_exception(error, message, path)
@@ -74,7 +87,7 @@ cdef int bridged_names(void *target, const char *method, const char *message, co
 cdef int64_t bridged_pread(void *target, const char *path, void *buffer, size_t size,
                            uint64_t offset) noexcept with gil:
     try:
-        data = (<object> target).pread(size, offset)
+        data = called(target, "pread", (size, offset))
         if not isinstance(data, bytes) or <size_t> PyBytes_GET_SIZE(data) > size:
             return fail(IO_ERROR, "pread did not return bytes, or returned more than requested", path, offset)
         memcpy(buffer, PyBytes_AS_STRING(data), PyBytes_GET_SIZE(data))
@@ -86,7 +99,7 @@ cdef int64_t bridged_pread(void *target, const char *path, void *buffer, size_t 
 cdef int bridged_pwrite(void *target, const char *path, const void *data, size_t size,
                         uint64_t offset) noexcept with gil:
     try:
-        (<object> target).pwrite(PyBytes_FromStringAndSize(<const char *> data, size), offset)
+        called(target, "pwrite", (PyBytes_FromStringAndSize(<const char *> data, size), offset))
         return 0
     except BaseException as error:
         return fail_exception(error, "cannot write", path)
@@ -94,7 +107,7 @@ cdef int bridged_pwrite(void *target, const char *path, const void *data, size_t
 
 cdef int bridged_sync(void *target, const char *path) noexcept with gil:
     try:
-        (<object> target).sync()
+        called(target, "sync", ())
         return 0
     except BaseException as error:
         return fail_exception(error, "cannot sync", path)
@@ -102,7 +115,7 @@ cdef int bridged_sync(void *target, const char *path) noexcept with gil:
 
 cdef int bridged_allocate(void *target, const char *path, uint64_t size) noexcept with gil:
     try:
-        (<object> target).allocate(size)
+        called(target, "allocate", (size,))
         return 0
     except BaseException as error:
         return fail_exception(error, "cannot reserve space", path)
@@ -110,7 +123,7 @@ cdef int bridged_allocate(void *target, const char *path, uint64_t size) noexcep
 
 cdef int bridged_truncate(void *target, const char *path, uint64_t size) noexcept with gil:
     try:
-        (<object> target).truncate(size)
+        called(target, "truncate", (size,))
         return 0
     except BaseException as error:
         return fail_exception(error, "cannot set the length", path)
@@ -118,7 +131,7 @@ cdef int bridged_truncate(void *target, const char *path, uint64_t size) noexcep
 
 cdef int64_t bridged_size(void *target, const char *path) noexcept with gil:
     try:
-        return <int64_t> (<object> target).size()
+        return <int64_t> called(target, "size", ())
     except BaseException as error:
         return fail_exception(error, "cannot read the length", path)
 
@@ -127,6 +140,6 @@ cdef void bridged_close(void *target) noexcept with gil:
     opened = <object> target
     Py_DECREF(opened)                # the reference that bridged_open took; `opened` still holds one
     try:
-        opened.close()
+        called(<void *> opened, "close", ())
     except BaseException:
         pass                         # as with close(2): durable data was synced before

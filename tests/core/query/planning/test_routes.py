@@ -116,7 +116,7 @@ def test_several_hashed_columns_give_the_hash_slot_of_their_row(sql: Any) -> Non
     ("text", "only_reads"),
     [
         ("SELECT * FROM task WHERE org = 7", True),
-        ("SELECT * FROM task WHERE org = 7 FOR UPDATE", False),
+        ("SELECT * FROM task WHERE org = 7 FOR UPDATE", True),  # its locks end with the lost transaction
         ("SELECT nextval('note_id_seq') FROM task WHERE org = 7", False),
         ("SELECT pg_notify('news', '') FROM task WHERE org = 7", False),
         ("SELECT * FROM task WHERE org = 7; DELETE FROM plan", False),
