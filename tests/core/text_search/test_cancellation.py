@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from typing import Any
 
 import pytest
@@ -14,7 +15,7 @@ from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.text_search import query_syntax
 from phantomdb.core.text_search.configurations import configuration
 from phantomdb.core.types.text_search.types import TSQUERY, TSVECTOR
-from phantomdb.errors import StatementTimeout
+from phantomdb.errors import StatementCancelled, StatementTimeout
 
 WORDS = [f"w{number}" for number in range(1500)]
 SIMPLE = configuration("simple")
@@ -67,9 +68,10 @@ def test_a_prefix_of_many_lexemes_stops(name: str) -> None:
 def test_reading_many_lists_stops(monkeypatch: pytest.MonkeyPatch, rest: str) -> None:
     read, pieces_of = [], search.pieces_of
 
-    def expiring(*arguments: Any) -> Any:
+    def interrupting(*arguments: Any) -> Any:
         read.append(arguments)
-        context.current().cancellation.expire()
+        session.interrupt()
+        time.sleep(0.02)  # a direct run looks once for each tick of the coarse clock
         return pieces_of(*arguments)
 
     with phantomdb.open(":memory:") as db, db.session() as session:
@@ -78,8 +80,7 @@ def test_reading_many_lists_stops(monkeypatch: pytest.MonkeyPatch, rest: str) ->
             INSERT INTO doc SELECT CASE WHEN n < 9 THEN 'tea' END FROM generate_series(1, 8000) n;
             CREATE INDEX ON doc USING gin (words);
             CREATE INDEX ON doc USING bm25 (body) WITH (text_config = 'simple')""")
-        session.sql("SET statement_timeout = '1h'")
-        monkeypatch.setattr(search, "pieces_of", expiring)
-        with pytest.raises(StatementTimeout):
+        monkeypatch.setattr(search, "pieces_of", interrupting)
+        with pytest.raises(StatementCancelled):
             session.sql(f"SELECT body FROM doc {rest}", [" ".join(WORDS[:100])])
     assert 0 < len(read) < 25
