@@ -49,7 +49,7 @@ STATEMENT = {
         call_checks common_rows counters result_fields row_collectors row_expressions row_operators row_reader
         rows_fields runs undecoded work_limit writes""",
     "core._ext.rows.runs": "change_counts plans statements",
-    "core._ext.sessions": "backend_runs statement_statistics",
+    "core._ext.sessions": "backend_runs session_fields statement_statistics",
     "core._ext.text": "deep_calls parse_trees sql_text",
     "core._ext.values": "document field_path giving_up json_order key_tuple key_values objects record scalars",
     "core.activity": "backends history",

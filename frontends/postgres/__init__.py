@@ -1,7 +1,7 @@
 """PostgreSQL's protocol, version 3.0, over the SQL frontend (docs/guides/postgresql.md).
 
     frontend.py      the plug-in: first bytes, TLS
-    conversation.py  one connection: cuts its bytes into messages
+    conversation.py  one connection: cuts its bytes into messages (_ext/conversing.pyx)
     login.py         the startup message, keys, cancellation
     backend.py       simple and extended queries        portals.py   prepared statements and portals
     copying.py       COPY's own messages                formats.py   values as text and in binary

@@ -13,7 +13,6 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
-from time import monotonic
 from typing import IO, TYPE_CHECKING, cast
 
 from phantomdb.core.errors import DatabaseClosed, FeedLost, NotLeader, PhantomError
@@ -33,6 +32,7 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.query.sessions.moving import can_move
 from phantomdb.core.query.sessions.partial_commits import note_partial_commit
 from phantomdb.frontends.postgres import copying
+from phantomdb.frontends.postgres._ext.conversing import STEPS_MAX, BackendFields
 from phantomdb.frontends.postgres._ext.fields import read_bind
 from phantomdb.frontends.postgres.fast_calls import FastCalls
 from phantomdb.frontends.postgres.formats import BINARY_FORMAT, TEXT_FORMAT, RowFormat, oid_of_constant
@@ -67,14 +67,11 @@ if TYPE_CHECKING:
     from phantomdb.core.frontends.interfaces import Host
     from phantomdb.core.query.result import Result, Row
     from phantomdb.core.query.sessions.session import Session
-    from phantomdb.frontends.postgres._ext.fast_queries import Request
     from phantomdb.frontends.postgres.output import Output
 
-STEPS_MAX = 100  # of a batch, that count as one request
 PORTION_ROWS = 500  # converted at a time
 PARSED_MAX, PARSED_BYTES_MAX = 256, 20_000  # unnamed statements that a session keeps, and of each
 _QUERY, _FUNCTION_CALL, _SYNC, _FLUSH, _COPY_DATA, _COPY_DONE, _COPY_FAIL = b"QFSHdcf"
-_READY, _WHOLE_FLUSH = b"Z\0\0\0\5", b"H\0\0\0\4"  # ReadyForQuery lacks its status
 _FATAL = (DatabaseClosed, FeedLost, NotLeader, SessionTerminated)
 # These programs do not run a transaction again after a conflict.
 _DEFAULTS = {"default_transaction_isolation": "read committed"}
@@ -83,7 +80,7 @@ _BATCHED = {"SET", "RESET", "CLOSE", "LISTEN", "UNLISTEN", "INSERT", "UPDATE", "
 _COUNTED = {"SELECT", "UPDATE", "DELETE", "MERGE", "COPY", "FETCH", "MOVE"}
 
 
-class Backend:
+class Backend(BackendFields):
     """`chosen`: the settings that the client has asked for. Raises their errors."""
 
     def __init__(self, host: Host, output: Output, session: Session, chosen: dict[str, str]) -> None:
@@ -138,55 +135,6 @@ class Backend:
             else:
                 self._is_skipping = True
 
-    def ready(self) -> None:
-        """Sends ReadyForQuery."""
-        session = self._session
-        self._put_notices()
-        self._follow_settings()
-        self.fast.follow_scope()
-        if not (in_transaction := session.in_transaction):
-            self._portals.clear()
-            if session.backend.listener is not None:
-                self._reports.notifications(waits=True)
-        status = b"E" if session.transaction_state.is_failed else b"T" if in_transaction else b"I"
-        self._output.data += _READY + status
-        self._is_idle, self._is_skipping = True, False
-
-    def rest(self) -> None:
-        """Called when all complete messages have been handled."""
-        if self.has_notifications:
-            self._reports.notifications(waits=False)
-        if self._is_idle:
-            self.idle.since_s = min(self.idle.since_s, monotonic())
-        self.fast.is_ready = (
-            self._is_idle
-            and self._output.encoding == "utf-8"
-            and not (self._session.transaction_state.is_failed or self._has_waiting_portals)
-        )
-
-    @property
-    def has_notifications(self) -> bool:
-        """Whether the client is idle, and notifications wait for it."""
-        return self._is_idle and self._session.backend.listener is not None and self._reports.has_notifications
-
-    @property
-    def _has_waiting_portals(self) -> bool:
-        for portal in self._portals.values():  # noqa: SIM110 - each request asks, and any() costs several times more
-            if portal.awaits_cursor:
-                return True
-        return False
-
-    def _put_notices(self) -> None:
-        if self._session.notices:
-            self._reports.notices()
-
-    def _follow_settings(self) -> None:
-        """Tells the client and the timer of the settings that have changed."""
-        if (values := self._session.settings.values) != self._followed:
-            self._followed = values.copy()
-            self._reports.settings()
-            self.idle.read_settings()
-
     def _report_settings(self) -> bytes:
         self._follow_settings()
         self.fast.is_ready = self._output.encoding == "utf-8"
@@ -208,81 +156,6 @@ class Backend:
     def close(self) -> None:
         self.idle.close()
         self._drop_copy()
-
-    # ---------------------------------------------------------------- cached statements
-
-    def after_loop(self, data: bytes) -> bytes:
-        """Takes up a batch where the server's loop has left it. Returns the bytes that have not run."""
-        fast, output = self.fast, self._output
-        size = min(fast.done_bytes, len(data))
-        fast.done_bytes -= size
-        output.data += fast.done_out
-        fast.done_out.clear()
-        if fast.has_new_settings:
-            output.encoding = self._sql.encoding
-        self._is_idle, fast.is_ready = False, fast.is_ready and not self._sql.is_implicit
-        # An answer leaves at ReadyForQuery or Flush. A value with the same bytes only makes it leave early.
-        if size < len(data) and (_READY in output.data or data.find(_WHOLE_FLUSH, 0, size) >= 0):
-            output.send()
-        return data[size:]
-
-    def handle_cached(self, data: bytes) -> bool:
-        """Answers bytes that are a whole request for a cached statement. Returns False, having done nothing, for any
-        other bytes."""
-        if (request := self.fast.request(data)) is None:
-            return False
-        try:
-            if not self._host.run("query", partial(self._sql.run_cached, request.text, self.fast.run_waiting, request)):
-                return False
-            self._put_notices()
-            self._output.data += request.out
-        except Exception as error:  # noqa: BLE001 - as in handle()
-            self._output.data += request.out
-            self._fail(error)
-        self.ready()
-        return True
-
-    def handle_steps(self, received: bytearray) -> None:
-        """Answers the cached statements of a batch with which `received` begins, and removes them. They pass the
-        admission together."""
-        first = self._step(received)
-        if first is None or (received[first.size] == _SYNC and not self._session.in_transaction):
-            return  # a statement on its own is run again after a conflict
-        self._is_simple = self._is_idle = False
-        try:
-            self._host.run("query", partial(self._run_steps, first, received))
-        except Exception as error:  # noqa: BLE001 - as in handle()
-            self._fail(error)
-            self._is_skipping = True
-
-    def _step(self, received: bytearray) -> Request | None:
-        is_failed = self._session.transaction_state.is_failed
-        if self._is_skipping or self._incoming or is_failed or self._has_waiting_portals:
-            return None
-        self.fast.follow_scope()
-        return self.fast.step(received) if self._output.encoding == "utf-8" else None
-
-    def _run_steps(self, step: Request | None, received: bytearray) -> None:
-        self._sql.begin()
-        for _ in range(STEPS_MAX):
-            if step is None:
-                return
-            try:
-                if not self._sql.run_cached(step.text, self.fast.run_waiting, step):
-                    return
-            except Exception:
-                self._output.data += step.out
-                raise
-            self._send_part(step.out)
-            del received[: step.size]
-            step = self._step(received)
-
-    def _send_part(self, out: bytearray) -> None:
-        """Takes what there is of the answer to a cached statement."""
-        self._put_notices()
-        self._output.data += out
-        out.clear()
-        self._output.send_if_large()
 
     # ---------------------------------------------------------------- for moving.py
 

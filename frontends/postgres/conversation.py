@@ -5,127 +5,37 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from contextlib import suppress
-from time import monotonic
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import LimitExceeded, PhantomError
 from phantomdb.core.errors.statements import StatementCancelled
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
+from phantomdb.frontends.postgres._ext.conversing import ConversationFields
 from phantomdb.frontends.postgres.login import Login
-from phantomdb.frontends.postgres.messages import INT32, ProtocolViolation, error_response
+from phantomdb.frontends.postgres.messages import ProtocolViolation, error_response
 from phantomdb.frontends.postgres.moving import Counterpart, Departures
 from phantomdb.frontends.postgres.output import Output
 from phantomdb.frontends.sql.statements import NotLearned
 
 if TYPE_CHECKING:
     from phantomdb.core.frontends.interfaces import Host
-    from phantomdb.core.frontends.moving import Offer
     from phantomdb.core.query.sessions.session import Session
-    from phantomdb.frontends.postgres.backend import Backend
-
-# PostgreSQL's own limits: of the messages that carry a statement or values, and of all others.
-LARGE_BYTES_MAX, SMALL_BYTES_MAX = (1 << 30) - 1, 10_000
-_EXECUTE, _FLUSH, _SYNC, _TERMINATE = b"EHSX"
 
 
-class PostgresConversation:
+class PostgresConversation(ConversationFields):
     """A Conversation of core/frontends/interfaces.py, and a MovingConversation of moving.py there."""
+
+    _fatal, _violation, _too_large = PhantomError, ProtocolViolation, LimitExceeded  # the errors of its base
 
     def __init__(self, host: Host) -> None:
         self._host, self._output = host, Output(host)
         self._login = Login(host, self._output)
-        self._backend: Backend | None = None  # from the login on
         self._received = bytearray()
         self.is_open = True
         self.other_node: Callable[[int], int] = lambda _hash_slot: 0
         self.has_declined = False
-        self.offer: Offer | None = None
-        self._arriving: Counterpart | None = None  # it has been taken over, but needs the host to go on
         self._departures: Departures | None = None
         self._unhandled = b""  # of a session that has been handed over
-
-    @property
-    def has_more(self) -> bool:
-        backend, arriving = self._backend, self._arriving
-        if backend is None or not self.is_open:
-            return False
-        return backend.has_notifications or backend.idle.is_up or (arriving is not None and arriving.is_back)
-
-    @property
-    def pending_bytes(self) -> int:
-        return len(self._received)
-
-    def answer_at_once(self, data: bytes) -> bytes | None:
-        """Returns the answer to these bytes, in the server's loop. After None the same bytes must come again, here or
-        to receive(): a batch then goes on where it has stopped."""
-        if self._received or (backend := self._backend) is None:
-            return None
-        if self._arriving is not None and not self._arrives_at_once(self._arriving):
-            return None
-        answer = backend.fast.answer(data)
-        backend.idle.since_s = math.inf if answer is None else monotonic()
-        return answer
-
-    def receive(self, data: bytes) -> bytes:
-        backend = self._backend
-        try:
-            if self._arriving is not None:
-                self._finish_arrival(self._run_uncancelled)
-            if backend is not None:
-                if not data:
-                    backend.idle.check()
-                else:
-                    backend.idle.since_s = math.inf
-                    if backend.fast.done_bytes:
-                        data = backend.after_loop(data)
-            if backend is None or self._received or not (self._departs(data) or backend.handle_cached(data)):
-                self._received += data
-            while self.is_open and self._received and self._handle_next():
-                self._output.send_if_large()
-            if self._backend is not None and not self._unhandled:
-                self._backend.rest()
-        except PhantomError as error:
-            self._output.error(error, "FATAL")
-            self.is_open = False
-        return self._output.take()
-
-    def _handle_next(self) -> bool:
-        """Handles the first message, and returns whether it was complete. An error ends the connection."""
-        received, backend, length = self._received, self._backend, len(self._received)
-        at = 1 if backend is not None or self._login.has_begun else 0  # the first message has no letter
-        letter = received[0] if at else 0
-        if letter in b"PBQ" and self._departs(received):
-            received.clear()
-            return False
-        if backend is not None and letter in b"PB":
-            backend.handle_steps(received)
-            if len(received) < length:
-                return True
-        if length < at + 4:
-            return False
-        if at and letter not in b"QPBdFCDEHSXcfp":
-            raise ProtocolViolation(f"invalid frontend message type {letter}")
-        if (size := INT32.unpack_from(received, at)[0]) < 4:
-            raise ProtocolViolation("invalid message length")
-        if size > (limit := LARGE_BYTES_MAX if backend is not None and letter in b"QPBdF" else SMALL_BYTES_MAX):
-            raise LimitExceeded(f"a message may have at most {limit:,} bytes here")
-        # Execute waits for the next letter: before Sync it needs no transaction around it. Nobody can expect its answer
-        # without sending Sync or Flush.
-        if length < at + size + (letter == _EXECUTE):
-            return False
-        body = bytes(memoryview(received)[at + 4 : at + size])
-        del received[: at + size]
-        if letter == _TERMINATE:
-            self.is_open = False
-        elif backend is not None:
-            backend.handle(letter, body, is_last=letter == _EXECUTE and received[0] == _SYNC)
-            # The next request may run long, and Npgsql cancels it only when it has the answer to its pool's reset.
-            if received and (backend.is_idle or letter == _FLUSH):
-                self._output.send()
-        else:
-            self._backend = self._login.handle(letter, body)
-            self.is_open = not self._login.is_over
-        return True
 
     def refusal(self, error: PhantomError) -> bytes:
         return error_response(error, "FATAL", self._output.encoding)
@@ -136,13 +46,6 @@ class PostgresConversation:
             self._backend.close()
 
     # ---------------------------------------------------------------- moving
-
-    def _departs(self, data: bytes | bytearray) -> bool:
-        """Returns whether another node has taken the session, with the request in these bytes."""
-        if self.offer is None or not data or not self._is_offered(data, may_wait=True):
-            return False
-        self._unhandled = bytes(data)
-        return True
 
     def _is_offered(self, data: bytes | bytearray, *, may_wait: bool) -> bool:
         if self.offer is None or self._backend is None:

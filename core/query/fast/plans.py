@@ -53,6 +53,8 @@ def prepare(
         result.policy_values = _with_policy_values(statement, guarded, is_typed=is_typed)
     elif is_typed and direct.fits is not None:
         direct.fits.is_trusting = True
+    if result.policy_values is None and not result.needs_context:
+        result.bare = direct
     return result
 
 

@@ -82,6 +82,7 @@ class Prepared:
     """A statement for one catalog and one scope; plans.py makes it. Any thread may run it."""
 
     direct: DirectRun | None = None  # None: it always needs the session
+    bare: DirectRun | None = None  # the same, if it needs neither a context nor the values of policies
     is_exact = True  # it tests the classes of its parameters itself; else they must be those of the first run
     is_search = False  # it only reads what the method of an index finds
     needs_context = False  # in a direct run
@@ -114,12 +115,16 @@ class Prepared:
         try:
             result = self._run_directly(session, parameters)
         except OutOfTime:
-            return self._run_in_session(session, _time_out, parameters)
-        if result is not None or self.source is None or (values := self._fitting(parameters)) is None:
-            return result
+            return self._as_statement(session, _time_out, parameters)
+        return self.run_in_session(session, parameters) if result is None else result
+
+    def run_in_session(self, session: Session, parameters: Parameters) -> Result | None:
+        """The rest of run(), if there is no direct run or that has given up."""
+        if self.source is None or (values := self._fitting(parameters)) is None:
+            return None
         if self.direct is not None and (session.transaction_state.is_failed or not self.is_for(session.catalog)):
             return None
-        return self._run_in_session(session, self._execute_again, values)
+        return self._as_statement(session, self._execute_again, values)
 
     def execute(self, session: Session, values: Parameters) -> Result:
         """Runs it as a part of the running statement, with values of the types that it was bound with. Raises as
@@ -176,7 +181,7 @@ class Prepared:
         fits: ParameterTypes = exactly(self.types)
         return fits
 
-    def _run_in_session(
+    def _as_statement(
         self, session: Session, work: Callable[[Session, Parameters], Result | None], values: Parameters
     ) -> Result | None:
         if session.transaction_state.is_failed or self.source is None:
@@ -252,7 +257,7 @@ class Prepared:
         """run() for a statement that `may_run_inline`. Returns None, or raises one of AT_ONCE_ERRORS, if it needs a
         thread. Outside a transaction, `session.commits` must take the commit of one that may write."""
         if self.direct is not None:
-            return limited(self._run_directly, session, parameters)
+            return limited(self._run_directly if self.bare is None else self.bare.run, session, parameters)
         if self._to_pass:
             self._to_pass -= 1
             return None

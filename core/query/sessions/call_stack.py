@@ -6,6 +6,7 @@ from collections.abc import Hashable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.sessions.session_fields import CallStackFields
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import StatementTooComplex
 
@@ -16,18 +17,16 @@ if TYPE_CHECKING:
 MAX_DEPTH = 1024  # of calls and triggers inside each other
 
 
-class CallStack:
+class CallStack(CallStackFields):
     """The routines that are running, one inside another. Its `depth` is 0 while there is none."""
 
     __slots__ = (
         "_locks",
-        "depth",
         "earlier_view",
         "ending_depth",
         "has_committed",
         "is_behind_lock",
         "is_call_read_only",
-        "is_enclosed",
         "isolation",
         "read_relations",
         "statement_start",

@@ -232,7 +232,7 @@ class StatementRunner:
         is_serializable = session.settings.default_isolation == "serializable"
         # A single statement that is retried after each conflict satisfies "read committed" at either level.
         transaction = KeyTransaction(state.store, None, "serializable" if holds or is_serializable else "snapshot")
-        rows = session.own_rows_of(transaction)
+        rows = session.all_rows_of(transaction, is_own=True)
         if not is_serializable and session.identity.may_write:
             rows.begin_locking_tables()
         state.pending_builds.clear()

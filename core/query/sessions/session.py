@@ -261,7 +261,7 @@ class Session(SessionState):
         return self.run(work, writes=False, uses_rows=False)
 
     def rows_of(self, transaction: KeyTransaction) -> RowTransaction:
-        return self.guard(self._all_rows_of(transaction))
+        return self.guard(self.all_rows_of(transaction))
 
     # ---------------------------------------------------------------- transactions
 
@@ -276,15 +276,18 @@ class Session(SessionState):
             self._refuse("there is already a transaction in progress")
         if self.commits is not None:
             self.commits.begin()
-        is_read_only = state.is_declared_read_only if read_only is None else read_only
-        self._open(isolation or self._settings.default_isolation, is_optimistic)
-        state.is_read_only, state.has_queried = is_read_only, False
+        settings = self._settings
+        if read_only is None:
+            read_only = settings.values.get("default_transaction_read_only") == "on"
+        self._open(isolation or settings.default_isolation, is_optimistic)
+        state.is_read_only, state.has_queried = read_only, False
 
     def commit(self) -> None:
         """Commits; a failed transaction is rolled back instead, as in PostgreSQL. Raises InvalidTransactionState if
         none is open."""
         state = self.transaction_state
-        transaction, rows = state.current()
+        rows = state.rows or state.current()[1]
+        transaction = rows.transaction
         if not state.is_owned:
             self._refuse("this transaction is committed by the program that opened it")
         if state.is_failed:
@@ -292,7 +295,9 @@ class Session(SessionState):
             return
         later, state.pending_builds, is_committed = state.pending_builds, [], False
         try:
-            self._prepare_commit(rows)
+            is_special = self.backend.is_terminated or self.temporary.are_used or transaction._draft_key
+            if is_special or transaction.holder.for_commit or not rows.skips_last_statement():
+                self._prepare_commit(rows)
             if self.commits is not None:
                 self.commits.take(transaction, is_all=False)
             with charged_to(None):  # a commit must not fail halfway
@@ -339,8 +344,10 @@ class Session(SessionState):
 
     def _start(self, transaction: KeyTransaction) -> RowTransaction:
         """Makes this transaction the open one."""
-        rows, state = self.own_rows_of(transaction), self.transaction_state  # if that fails, the session is as it was
-        rows.share_locks()
+        rows = self.all_rows_of(transaction, is_own=True)  # first: if it fails, the session is as it was
+        state = self.transaction_state
+        if transaction.is_pessimistic:
+            rows.share_locks()
         state.transaction, state.rows, state.is_owned, state.is_failed = transaction, rows, True, False
         state.savepoints.clear()
         self.backend.transaction_started_s = time.time()
@@ -351,7 +358,8 @@ class Session(SessionState):
         state = self.transaction_state
         if state.rows is not None and self.temporary.are_used:
             definitions.end_temporary(self, state.rows.catalog, is_committed=is_committed)
-        self.end_transaction(is_committed)
+        if self._settings.after_rollback is not None or self.cursors:
+            self.end_transaction(is_committed)
         state.transaction = state.rows = None
         state.is_failed = state.is_read_only = False
         state.savepoints.clear()

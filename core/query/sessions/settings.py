@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Literal, Self
 from msgspec import Struct
 
 from phantomdb.core._ext.rows.work_limit import require_thread
+from phantomdb.core._ext.sessions.session_fields import SettingsFields
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.core.support.old_members import old_members
@@ -120,29 +121,18 @@ _OF_DICTS = """__contains__ __delitem__ __eq__ __getitem__ __iter__ __len__ __or
 
 # In 0.2.0 a session's `settings` was the dict that is now `values`.
 @old_members(**{name: f"values.{name}" for name in _OF_DICTS})
-class Settings:
+class Settings(SettingsFields):
     """What SET and LISTEN change in a session. `lock_owner` holds the session's advisory locks and its lock timeout.
     `after_restore` is called when earlier settings are back, since the role and the scope follow from them."""
 
-    __slots__ = (
-        "_after_commit",
-        "_after_restore",
-        "_lock_owner",
-        "after_rollback",
-        "channels",
-        "default_isolation",
-        "only_executor",
-        "search_path",
-        "statement_timeout_s",
-        "values",
-    )
+    __slots__ = ("_after_commit", "_after_restore", "_lock_owner", "after_rollback", "channels", "search_path")
 
     def __init__(self, lock_owner: Owner, after_restore: Callable[[], None]) -> None:
         self._lock_owner, self._after_restore = lock_owner, after_restore
-        self.values: dict[str, str] = _Values()  # the texts of the settings that have been set, by name
-        self.default_isolation: Isolation = "serializable"
-        self.only_executor: ExecutorName | None = None  # None: whichever fits
-        self.statement_timeout_s: float | None = None
+        self.values = _Values()  # the texts of the settings that have been set, by name
+        self.default_isolation = "serializable"
+        self.only_executor = None  # None: whichever fits
+        self.statement_timeout_s = None
         self.after_rollback: SettingsSnapshot | None = None  # None: the open transaction has changed no setting
         self.search_path: tuple[str, ...] = (DEFAULT_SCHEMA,)  # set it through Session.search_path
         self.channels = _NO_CHANNELS  # of LISTEN

@@ -18,6 +18,7 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core._ext.rows.work_limit import require_thread
+from phantomdb.core._ext.sessions.session_fields import SessionFields
 from phantomdb.core.activity.backends import Backend, Backends
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
 from phantomdb.core.context import WITHOUT_TRANSACTION, Configuration, StatementContext
@@ -31,6 +32,7 @@ from phantomdb.core.storage.locks.advisory import AdvisoryHolder
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.old_members import old_members
+from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.tables.temporary import TemporaryObjects
 
 if TYPE_CHECKING:
@@ -49,7 +51,6 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.core.tables.row_triggers import Routines
-    from phantomdb.core.tables.rows import RowTransaction
 
 NAMED_SEQUENCES = 64  # that a session finds again without the catalog
 
@@ -114,11 +115,8 @@ def _assign_settings(session: SessionState, settings: Settings | dict[str, str])
     require_open="transaction_state.require_open",
     all_rows="transaction_state.rows",
 )
-class SessionState:
+class SessionState(SessionFields):
     """What a statement may ask of its session, and change in it. Session (session.py) adds running statements."""
-
-    # Direct runs read these (_ext/rows/runs/statements.pyx), and find a slot sooner.
-    __slots__ = ("__dict__", "__weakref__", "_settings", "backend", "call_stack", "scope", "transaction_state")
 
     # The client expects conflicts where PostgreSQL reports them: a statement fails if the commit is sure to, and one
     # that calls functions with effects fails instead of running again.
@@ -309,13 +307,6 @@ class SessionState:
         transaction = self.transaction_state.transaction
         return self.settings.default_isolation if transaction is None else transaction.isolation
 
-    def own_rows_of(self, transaction: KeyTransaction) -> RowTransaction:
-        """All rows of a transaction in which this session is going to run statements."""
-        rows, holder = self._all_rows_of(transaction), transaction.holder
-        holder.pid, holder.session = self.backend.number, self.advisory_holder.owner
-        self.transaction_state.stored_version = rows.catalog.stored_version
-        return rows
-
     def end_transaction(self, is_committed: bool) -> None:
         """Ends the settings and the cursors that last as long as a transaction."""
         if self._settings.after_rollback is not None:
@@ -401,17 +392,22 @@ class SessionState:
 
     def rows_of(self, transaction: KeyTransaction) -> RowTransaction:
         """The rows as the transaction sees them. A Session gives those that its role may use."""
-        return self._all_rows_of(transaction)
+        return self.all_rows_of(transaction)
 
-    def _all_rows_of(self, transaction: KeyTransaction) -> RowTransaction:
-        """All rows as the transaction sees them, with the temporary tables of this session. Raises NotLeader if the
-        session has lost advisory locks."""
-        if self.advisory_holder.term is not None:
-            self.advisory_holder.require_locks()
-        rows = self._tables.rows(transaction)
-        rows.make_routines = self._make_routines
+    def all_rows_of(self, transaction: KeyTransaction, *, is_own: bool = False) -> RowTransaction:
+        """All rows as the transaction sees them, with the temporary tables of this session. `is_own`: the session is
+        going to run its statements in it. Raises NotLeader if the session has lost advisory locks."""
+        tables, advisory = self._tables, self.advisory_holder
+        if advisory.term is not None:
+            advisory.require_locks()
+        catalog = tables.catalogs.at(transaction)
         if self.temporary.are_used:
-            rows.catalog = self.temporary.seen_with(rows.catalog)
+            catalog = self.temporary.seen_with(catalog)
+        rows = RowTransaction(transaction, catalog, tables.layouts, tables.sequences, tables.clock)
+        rows.make_routines = self._make_routines
+        if is_own:
+            holder, self.transaction_state.stored_version = transaction.holder, catalog.stored_version
+            holder.pid, holder.session = self.backend.number, advisory.owner
         return rows
 
     def known_fields(self, table: Table) -> KnownFields:

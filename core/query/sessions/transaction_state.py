@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, NoReturn, Protocol
 
 from msgspec import Struct
 
+from phantomdb.core._ext.sessions.session_fields import TransactionFields
 from phantomdb.core.catalog.objects import Sequence
 from phantomdb.core.errors import RetryableConflict, SnapshotTooOld, TransactionClosed
 from phantomdb.core.errors.statements import (
@@ -64,7 +65,7 @@ class EndedTransaction:
             self.transaction.rollback()
 
 
-class TransactionState:
+class TransactionState(TransactionFields):
     """A session has the same object for all its transactions. `transaction` and `rows` are None between them, and also
     during a statement in autocommit, except while one of its routines runs."""
 
@@ -75,18 +76,12 @@ class TransactionState:
         "_tables",
         "_temporary",
         "has_ended",
-        "has_queried",
-        "is_admins",
         "is_autocommit",
-        "is_failed",
         "is_owned",
-        "is_read_only",
         "open_reads",
         "pending_builds",
-        "rows",
         "savepoints",
         "store",
-        "stored_version",
         "transaction",
     )
 
@@ -96,7 +91,7 @@ class TransactionState:
         self._tables, self._temporary, self._settings, self._call_stack = tables, temporary, settings, call_stack
         self.store = tables.store
         self.transaction: KeyTransaction | None = None
-        self.rows: RowTransaction | None = None  # all rows, whatever the role may see
+        self.rows = None  # all rows, whatever the role may see
         self.stored_version = 0  # of the catalog in the store that the transaction sees
         self.savepoints: list[Savepoint] = []
         self.pending_builds: list[BuildIndex] = []  # the indexes to be built after the commit

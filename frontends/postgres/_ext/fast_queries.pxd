@@ -30,8 +30,8 @@ cdef class Request:
     cdef long long limit
     cdef object unnamed              # the unnamed statement afterwards
     cdef str portal
-    cdef readonly bytearray out      # its answer so far, in whole messages
-    cdef readonly Py_ssize_t size    # of its messages, if it is a step
+    cdef bytearray out               # its answer so far, in whole messages
+    cdef Py_ssize_t size             # of its messages, if it is a step
     cdef readonly str text
 
 cdef class FastQueries:
@@ -44,9 +44,9 @@ cdef class FastQueries:
     cdef public bytes scope_key
     cdef public bint is_ready, has_new_settings
     # The beginning of a batch that answer() has run although it has returned None, and the answer to that.
-    cdef public Py_ssize_t done_bytes
-    cdef readonly bytearray done_out
-    cpdef bytes answer(self, bytes data)
+    cdef Py_ssize_t done_bytes
+    cdef bytearray done_out
+    cdef bytes answer(self, bytes data)
     cdef bytes answer_other(self, bytes data)
     cdef bint closes(self, const char **at, const char *end) except -1
     cdef bint runs_in_batch(self, Request request, const char *at, const char *end) except -1
@@ -54,7 +54,7 @@ cdef class FastQueries:
     cdef Request request_in(self, bytes data)
     cdef Request simple(self, const char *at, const char *end)
     # The query or change with which these bytes begin, if another message follows its Execute.
-    cpdef Request step(self, bytearray received)
+    cdef Request step(self, bytearray received)
     cdef Request extended(self, const char *at, const char *end)
     cdef Request executed(self, const char **at, const char *end)
     cdef Known known_of(self, prepared, const Bind *bind)

@@ -53,12 +53,6 @@ class Request:
     def text(self) -> str:
         """The statement as the client has sent it."""
     @property
-    def out(self) -> bytearray:
-        """Its answer so far, in whole messages."""
-    @property
-    def size(self) -> int:
-        """The bytes of its messages, if it is a step."""
-    @property
     def is_control(self) -> bool:
         """Whether it is BEGIN, COMMIT or the like, and so is about no rows."""
     def parameter(self, index: int | str) -> object:
@@ -76,10 +70,6 @@ class FastQueries:
     """A run without a thread may have changed settings. Its answer then has the messages of `follow_settings()`."""
     scope_key: bytes
     """In the keys of `known`, it stands between the formats of the parameters and those of the result."""
-    done_bytes: int
-    """The beginning of a batch that answer() has run although it has returned None."""
-    done_out: bytearray
-    """The answer to that beginning."""
     unnamed: object
     parsed: dict[bytes, Any]
     texts: dict[str, Known]
@@ -96,10 +86,6 @@ class FastQueries:
         send_part: Callable[[bytearray], None],
         refusals: tuple[type[Exception], ...],
     ) -> None: ...
-    def answer(self, data: bytes) -> bytes | None:
-        """The answer to a request or a short batch, for the server's loop. None: the rest needs a thread."""
-    def step(self, received: bytearray) -> Request | None:
-        """The cached query or change with which these bytes begin, if another message follows its Execute."""
     def is_brief(self, data: bytes) -> bool:
         """Whether these bytes are one statement that answer_at_once() would try."""
     def request(self, data: bytes) -> Request | None:

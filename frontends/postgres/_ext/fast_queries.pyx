@@ -141,9 +141,9 @@ cdef class FastQueries:
         self.prepared_class, self.lift, self.convert, self.send_part = prepared_class, lift, convert, send_part
         self.commit_after, self.refusals, self.done_out = commit_after, refusals, bytearray()
 
-    cpdef bytes answer(self, bytes data):
+    cdef bytes answer(self, bytes data):
         cdef Request request
-        if not self.is_ready or len(data) > AT_ONCE_BYTES_MAX:
+        if not self.is_ready or PyBytes_GET_SIZE(data) > AT_ONCE_BYTES_MAX:
             return None
         if self.done_bytes or (request := self.request_in(data)) is None:
             return self.answer_other(data)
@@ -286,10 +286,10 @@ cdef class FastQueries:
         request.constants, request.is_simple = constants, True
         return request
 
-    cpdef Request step(self, bytearray received):
-        cdef const char *begin = received
+    cdef Request step(self, bytearray received):
+        cdef const char *begin = PyByteArray_AS_STRING(received)
         cdef const char *at = begin
-        cdef const char *end = begin + len(received)
+        cdef const char *end = begin + PyByteArray_GET_SIZE(received)
         cdef Request request
         try:
             request = self.executed(&at, end)

@@ -63,6 +63,7 @@ def watched(original: Callable[..., Any], seen: list[bool]) -> Callable[..., Any
 def runs_of(monkeypatch: pytest.MonkeyPatch) -> list[bool]:
     """Of each direct run, whether it gave an answer."""
     seen: list[bool] = []
+    monkeypatch.setattr(Prepared, "bare", property(lambda _: None, lambda _, _direct: None))  # so Python sees each run
     for name in ("_run_directly", "run_many"):
         monkeypatch.setattr(Prepared, name, watched(getattr(Prepared, name), seen))
     return seen

@@ -23,7 +23,8 @@ from ..row_expressions cimport ParameterTypes, RowExpression
 from ..row_reader cimport RowReader, is_current
 from ..row_reader import STALE as _STALE
 from ..rows_fields cimport RowsFields
-from ...sessions.statement_statistics cimport BackendFields, monotonic_s
+from ...sessions.session_fields cimport SessionFields
+from ...sessions.statement_statistics cimport monotonic_s
 from ..work_limit cimport is_inline
 from ..writes import LoneChanges
 
@@ -42,14 +43,13 @@ cdef inline double start_of_run(RunCounter counter) noexcept:
     return monotonic_s()
 
 
-cdef inline int add_run(RunCounter counter, session, double began_s, long long rows) except -1:
-    cdef BackendFields backend = <BackendFields?> session.backend
-    if backend.statement is not None or session.call_stack.depth:
+cdef inline int add_run(RunCounter counter, SessionFields session, double began_s, long long rows) except -1:
+    if session.backend.statement is not None or session.call_stack.depth:
         return 0
     if began_s:
         counter.duration_s = monotonic_s() - began_s
         counter.untimed = UNTIMED_RUNS if counter.is_sampled and counter.duration_s < BRIEF_S else 0
-    return backend.note_fast(session, session.scope, counter.language, counter.text, counter.duration_s, rows)
+    return session.backend.note_fast(session, session.scope, counter.language, counter.text, counter.duration_s, rows)
 
 
 cdef class RunCounter:
@@ -66,10 +66,10 @@ cdef class RunCounter:
     def start_clock(self):
         return start_of_run(self)
 
-    def note(self, session, double began_s, long long rows):
+    def note(self, SessionFields session not None, double began_s, long long rows):
         add_run(self, session, began_s, rows)
 
-    def counting(self, run, session, values):
+    def counting(self, run, SessionFields session not None, values):
         cdef double began_s = start_of_run(self)
         if (result := run(session, values)) is not None:
             add_run(self, session, began_s, 0)
@@ -111,7 +111,10 @@ cdef class DirectRun(RunCounter):
         self.empty, self.errors, self.language, self.text = empty, errors, "sql", ""
         self.used, self.fences = frozenset(), ()
 
-    def run(self, session, parameters):
+    def run(self, SessionFields session not None, parameters):
+        return self.result(session, parameters)
+
+    cdef object result(self, SessionFields session, parameters):
         cdef double began_s = start_of_run(self)
         cdef ResultFields result
         if (found := self.in_time(session, self.apply, parameters)) is None:
@@ -132,7 +135,7 @@ cdef class DirectRun(RunCounter):
         add_run(self, session, began_s, result.row_count)
         return result
 
-    def rows_inline(self, session, core, parameters, version):
+    def rows_inline(self, SessionFields session not None, core, parameters, version):
         cdef double began_s = start_of_run(self)
         if len(parameters) != self.parameter_count or must_wait_for(session, self.used):
             return None
@@ -141,13 +144,13 @@ cdef class DirectRun(RunCounter):
             add_run(self, session, began_s, len(<list> rows))
         return rows
 
-    def change(self, session, apply not None, argument):
+    def change(self, SessionFields session not None, apply not None, argument):
         try:
             return self.in_time(session, apply, argument)
         except OutOfTime:
             return None
 
-    cdef object in_time(self, session, apply, parameters):
+    cdef object in_time(self, SessionFields session, apply, parameters):
         """Reads, or with `apply` changes. It gives up if the request is cancelled, or statement_timeout has passed."""
         cdef double deadline_s = 0, before_s = 0
         cdef void *watched = watch_request(<void *> session)
@@ -166,7 +169,7 @@ cdef class DirectRun(RunCounter):
             raise OutOfTime
         return found
 
-    cdef object found(self, session, parameters):
+    cdef object found(self, SessionFields session, parameters):
         cdef RowsFields rows = session.transaction_state.rows
         if self.query is not None:
             if (parameters := self.fits.values(parameters)) is None:
@@ -199,7 +202,7 @@ cdef class DirectRun(RunCounter):
             return self.query.rows(core, parameters, rows, version, _check_call)
         return rows_of(self.read_inline if is_inline() else self.read, core, parameters, version)
 
-    cdef object applied(self, session, apply, parameters):
+    cdef object applied(self, SessionFields session, apply, parameters):
         cdef RowsFields rows = session.transaction_state.rows
         settings = session._settings
         values = settings.values
@@ -223,7 +226,7 @@ cdef class DirectRun(RunCounter):
         return changes.run(settings.default_isolation == "serializable", self.version_row, self.fences, apply,
                            parameters, self.errors, commits)
 
-    cdef object applied_within(self, session, RowsFields rows, apply, parameters):
+    cdef object applied_within(self, SessionFields session, RowsFields rows, apply, parameters):
         """Applies the change in the open transaction."""
         cdef object changed = None
         cdef TransactionCore core = rows.core
@@ -259,7 +262,7 @@ cdef class DirectRun(RunCounter):
         return changed
 
 
-cdef inline bint must_wait_for(session, frozenset used) except -1:
+cdef inline bint must_wait_for(SessionFields session, frozenset used) except -1:
     """Whether a statement outside a transaction may have to wait for a lock on one of the relations."""
     if session._settings.default_isolation == "serializable":
         return False
@@ -273,7 +276,7 @@ cdef inline object rows_of(read, TransactionCore core, parameters, bytes version
     return read(core, parameters, version)
 
 
-cdef inline bint may_run_in(DirectRun statement, session, RowsFields rows, object written) except -1:
+cdef inline bint may_run_in(DirectRun statement, SessionFields session, RowsFields rows, object written) except -1:
     """Begins a statement in the open transaction, and locks its tables. False: the transaction has failed, is passing a
     lock or sees another catalog, or a lock is not to be had at once."""
     state = session.transaction_state
@@ -434,17 +437,27 @@ cdef class ParameterOrder:
             return None
 
 
+cdef object run_prepared(prepared, SessionFields session, parameters):
+    """Prepared.run(). It enters Python only if the direct run needs more than its parameters, or gives up."""
+    cdef DirectRun direct = prepared.bare
+    if direct is None or session._settings.statement_timeout_s is not None:
+        return prepared.run(session, parameters)
+    result = direct.result(session, parameters)
+    return prepared.run_in_session(session, parameters) if result is None else result
+
+
 cdef class KnownTexts(TextRuns):
     """Finds the prepared statement of a text, and runs it."""
 
-    cdef public object session, configuration, notices, _plans, _scope, _fast, _orders
+    cdef public SessionFields session
+    cdef public object configuration, notices, _plans, _scope, _fast, _orders
 
     def execute_stored(self, text, parameters=()):
         """Runs the statements of a text; gives the result of the last, with its values as they are stored."""
         return self.run_text(text, parameters)
 
     cdef object run_text(self, text, parameters):
-        cdef object session = self.session
+        cdef SessionFields session = <SessionFields?> self.session
         cdef ParameterOrder order
         cdef bint is_named = type(parameters) is dict
         if self.notices is not None and PyList_GET_SIZE(self.notices):
@@ -453,7 +466,7 @@ cdef class KnownTexts(TextRuns):
             self._fast, self._scope = self._plans.fast(session), session.scope
         if session._settings.only_executor is None and (
                 is_named or type(parameters) is tuple or type(parameters) is list):
-            (<BackendFields?> session.backend).query_text = text
+            session.backend.query_text = text
             if not (len(<tuple> parameters) if type(parameters) is tuple else len(parameters)):
                 if (result := self.run_known(session, text, ())) is None:
                     result = self._execute_lifted(text)
@@ -466,10 +479,10 @@ cdef class KnownTexts(TextRuns):
         return self._execute(text, parameters)
 
     @cython.final
-    cdef inline object run_known(self, session, key, parameters):
+    cdef inline object run_known(self, SessionFields session, key, parameters):
         """The result of the prepared statement for a text or a ParameterOrder; None: there is none that fits."""
         prepared = (<dict> self._fast).get(key)
-        if prepared is not None and (result := prepared.run(session, parameters)) is not None:
+        if prepared is not None and (result := run_prepared(prepared, session, parameters)) is not None:
             return result
         prepared = (<dict> self._fast).get(tuple([key] + [type(value) for value in parameters]))
-        return None if prepared is None else prepared.run(session, parameters)
+        return None if prepared is None else run_prepared(prepared, session, parameters)
