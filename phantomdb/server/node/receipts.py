@@ -159,7 +159,7 @@ class Receipts:
 
     def _run(self, work: Callable[[], Wire], failed: Callable[[BaseException], Wire]) -> Wire:
         """Runs the call, and again while its deferred commit meets a conflict."""
-        session, count, check, request = self._session, self._session.backend.count, thread.check, self._session.within
+        session, count, check = self._session, self._session.backend.count, thread.check
         attempt, settings = partial(self._attempt, work, failed), session.settings.snapshot()
         session.commits = self
         with session.attempts() as attempts:
@@ -168,7 +168,8 @@ class Receipts:
             except RetryableConflict as conflict:
                 if conflict is not self._conflict:
                     raise
-                limit = Cancellation(settings.statement_timeout_s, request)  # the waits lie between its statements
+                # The waits lie between its statements. `work` may have set `within`.
+                limit = Cancellation(settings.statement_timeout_s, session.within)
                 tries, session.is_repeated = Tries(RETRY_TIMEOUT_S, settings.lock_timeout_s), True
                 again = partial(tries.repeat, attempt, partial(self._undo, attempts.drop, settings), after=conflict)
                 thread.check = limit.check
