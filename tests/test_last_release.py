@@ -62,6 +62,14 @@ INTERNAL = [
         "test_a_replaced_function_and_a_renamed_label_leave_alone_what_does_not_use_them"
     ),
     "frontends/sql/syntax/test_nodes.py",
+    "frontends/postgres/test_fast_calls.py",
+    "frontends/postgres/test_known_locks.py",
+    "frontends/sql/routines/test_call_attempts.py",
+    "frontends/sql/test_compiled_state.py",
+    "frontends/sql/test_context_queries.py",
+    "frontends/sql/test_replanning.py",
+    "server/node/test_polling.py",
+    "server/test_interpreter.py",
 ]
 
 
