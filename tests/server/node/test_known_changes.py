@@ -185,6 +185,20 @@ def test_calls_that_are_sent_ahead_are_answered_in_their_order(server: NodeServe
                 assert answer[4] == (None if number % 3 else [(number - 1,)] if number > 3 else []), number
 
 
+def test_a_known_change_that_is_sent_again_gets_its_first_answer_though_it_writes_nothing(
+    server: NodeServer, db: Any
+) -> None:
+    address = next(iter(server._listeners.values())).getsockname()
+    for _ in range(2):
+        with closing(Link(address)) as link:
+            link.send([0, "hello", {"version": 1, "session": b"s" * 16, "window": 4}])
+            link.answer(0)  # else the server forgets the next statement, when it first looks at the session
+            link.send([1, "sql", "INSERT INTO item VALUES (?, 0) ON CONFLICT DO NOTHING", [0]])
+            insert = link.answer(1)[10]
+            link.send([2, "run", insert, [7]])
+            assert link.answer(2)[6] == 1, "the count of rows"
+
+
 def test_a_reader_may_not_run_a_known_change(server: NodeServer, db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Client, "identify", lambda *_: Caller("guest", phantomdb.core.roles.Role.READER))
     with phantomdb.connect(db.path) as reader:

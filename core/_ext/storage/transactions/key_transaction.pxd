@@ -9,6 +9,3 @@ cdef class KeyTransactionFields:
     cdef public bytes _draft_key
     cdef public bint is_pessimistic, renews, is_holding, is_programs, is_passing, _changes_catalog
     cdef int make_pessimistic(self) except -1
-    cdef int make_waiting(self) except -1
-    cdef object commit_and_release(self)
-    cdef int roll_back_and_release(self) except -1

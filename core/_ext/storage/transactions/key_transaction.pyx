@@ -29,20 +29,13 @@ cdef class KeyTransactionFields:
         return 0
 
     def begin_waiting(self):
-        self.make_waiting()
-
-    cdef int make_waiting(self) except -1:
         if self.isolation != "serializable":
             self.holder.locks_tables = True
             if not self.is_pessimistic:
                 self.make_pessimistic()
-        return 0
 
     def commit(self):
         """Applies all writes at once; returns the commit timestamp. RetryableConflict: nothing was applied."""
-        return self.commit_and_release()
-
-    cdef object commit_and_release(self):
         try:
             return self.holder.commit_core()
         except BaseException:
@@ -53,12 +46,8 @@ cdef class KeyTransactionFields:
 
     def rollback(self):
         """Ends the transaction without effect."""
-        self.roll_back_and_release()
-
-    cdef int roll_back_and_release(self) except -1:
         self.holder.roll_back_core()
         self.holder.table.release_all(self.holder)
-        return 0
 
     def __del__(self):
         if self.holder is not None and self.core.state == TRANSACTION_OPEN:

@@ -14,6 +14,5 @@ cdef class HolderFields(Owner):
     cdef public bint locks_tables, is_implicit, can_repeat
     cdef public object rows, ranges, for_commit, turn, obstacle, refused_by
     cdef object entered(self)
-    cdef bint meets_older_nodes(self) except -1
     cdef object commit_core(self)
     cdef int roll_back_core(self) except -1

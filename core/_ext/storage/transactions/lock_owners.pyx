@@ -40,9 +40,6 @@ cdef class HolderFields(Owner):
 
     @property
     def has_older_nodes(self):
-        return self.meets_older_nodes()
-
-    cdef bint meets_older_nodes(self) except -1:
         return (routing := self.core.engine.routing) is not None and routing.router.has_older_nodes()
 
     @property
