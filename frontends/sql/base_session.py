@@ -36,7 +36,6 @@ from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.long_calls import enforcing
 from phantomdb.core.values import Type
-from phantomdb.core.values.parameters import is_wide
 from phantomdb.frontends.sql._ext.passed_values import TypedValues, are_in_order, parameter_values, passed_types
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, Running
 from phantomdb.frontends.sql.binding.collections import CollectionFields
@@ -44,11 +43,9 @@ from phantomdb.frontends.sql.binding.names import Names, require_populated
 from phantomdb.frontends.sql.binding.queries import QueryBinder
 from phantomdb.frontends.sql.binding.scope import Variables
 from phantomdb.frontends.sql.parameters import (
-    PLAIN,
     FastKey,
     Parameters,
     PassedTypes,
-    are_among,
     equal_parameters,
     given_values,
     parameter_types,
@@ -169,20 +166,17 @@ class BaseSqlSession(ABC):
     def _learn(self, key: FastKey | None, bound: BoundStatement, parameters: Parameters) -> None:
         """Called when a text had to be bound or looked up: counts that, and keeps its statement for the next run."""
         prepared, missed = bound.prepared, self.session.engine.shortcuts.missed
-        if prepared is None or key is None or not self.is_repeatable(bound, parameters):
+        if prepared is None or key is None or not self.is_repeatable(bound):
             missed("sql_indirect")
             return
         is_new = self._keep(prepared, key, bound, parameters)
         missed("sql_first_run" if is_new and prepared.direct is not None else prepared.why_in_session())
 
-    def is_repeatable(self, bound: BoundStatement, parameters: Parameters) -> bool:
-        """Whether the next call with such parameters can go straight to the prepared statement."""
+    def is_repeatable(self, bound: BoundStatement) -> bool:
+        """Whether the next call can go straight to the prepared statement."""
         if bound.prepared is None or self.session.settings.only_executor is not None:
             return False
-        if bound.prepared.is_exact:
-            return bound.prepared.direct is not None or bound.prepared.source is not None
-        values = given_values(bound.keys, parameters)
-        return are_among(PLAIN, set(map(type, values))) and not any(map(is_wide, values))
+        return bound.prepared.direct is not None or bound.prepared.source is not None
 
     def _keep(self, fast: Prepared, key: FastKey, bound: BoundStatement, parameters: Parameters) -> bool:
         """Lets the next call with that fast_key find the statement. Returns False if the statement was cached
@@ -193,7 +187,7 @@ class BaseSqlSession(ABC):
         other = self._fast.get(full[0])
         # the first one of a text is found by the text alone, further ones by the classes of the parameters, too
         is_first = other is None or other is fast or not other.is_for(fast.catalog)
-        cache_key = full[0] if fast.is_exact and is_first else full
+        cache_key = full[0] if is_first else full
         if is_new := self._fast.get(cache_key) is not fast:
             self._fast.put(cache_key, fast)
         return is_new

@@ -94,7 +94,8 @@ class SqlSession(KnownTexts, BaseSqlSession):
         one."""
         if self.session.scope is not self._scope:
             self._fast, self._scope = self._plans.fast(self.session), self.session.scope
-        return self._fast.get(text) or self._fast.get((text, *map(type, parameters)))
+        first, other = self._fast.get(text), self._fast.get((text, *map(type, parameters)))
+        return first if other is None or (first is not None and first.takes(parameters)) else other
 
     def cached_by_shape(self, text: str) -> tuple[Prepared, GeneralText | None] | None:
         """Returns cached() for a text without parameters, and the general text of the prepared statement if that takes

@@ -21,7 +21,8 @@ from phantomdb.core._ext.text import sql_text
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import type_of_value
-from phantomdb.core.plans.facts import ROUTINE, traits_of
+from phantomdb.core.plans.facts import AGGREGATE, ROUTINE, facts, traits_of
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.planning.routes import FunctionBodies, HashedColumn, Route, hash_slot_function, route_of
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import Type
@@ -35,6 +36,7 @@ from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, split
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.storage import CatalogCache
+    from phantomdb.core.query.fast.statements import Prepared
     from phantomdb.frontends.sql.base_session import BaseSqlSession
 
 FRESH_S = 10.0  # of a route; the table may have been altered, or have become another
@@ -53,7 +55,7 @@ class NotLearned(Exception):
 
 class Destination(NamedTuple):
     """Where a text belongs. `is_single`: it is one statement. `only_reads`: it has no effect, so it may run twice.
-    `is_one_read`: it reads a key or a range, which takes one trip from any node."""
+    `is_one_read`: it only reads rows of one table, which takes one trip from any node."""
 
     hash_slot: int
     is_single: bool
@@ -203,12 +205,16 @@ def bound_for_route(
     if not (statement.kind == "SelectStmt" or statement.kind in CHANGES) or statement.is_select_into or statement.as_of:
         return None
     bound = sql.bind(statement, parameters_of(statement))
-    direct = None if bound.prepared is None else bound.prepared.direct
-    may_write, is_one_read = (
-        bound.effects(sql.session.catalog).may_write,
-        direct is not None and direct.read is not None,
-    )
-    return None if bound.frames else Bound(bound.statement, bound.keys, may_write, is_one_read)
+    may_write = bound.effects(sql.session.catalog).may_write
+    return None if bound.frames else Bound(bound.statement, bound.keys, may_write, _is_one_read(bound.prepared))
+
+
+def _is_one_read(prepared: Prepared | None) -> bool:
+    direct = None if prepared is None else prepared.direct
+    if direct is None or direct.apply is not None or direct.query is None:
+        return False
+    root = direct.query.query.plan
+    return not facts(root).traits & AGGREGATE and sum(isinstance(part, plan.Scan) for part in walk(root)) == 1
 
 
 def route_in(sql: BaseSqlSession, statement: plan.Statement) -> Route | None:

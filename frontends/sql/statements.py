@@ -418,7 +418,11 @@ class Statements:
     def open_cursor(self, name: str, description: Description, values: Sequence[object]) -> Cursor:
         """Opens a cursor of a query for the rest of the transaction, as DECLARE makes it."""
         self.begin()
-        return cursors.declare(self._sql, name, description.statement, descriptions.typed(description, values))
+        cursor = cursors.declare(self._sql, name, description.statement, descriptions.typed(description, values))
+        prepared = None if description.bound is None else description.bound.prepared
+        if prepared is not None and prepared.direct is not None and prepared.direct.query is not None:
+            prepared.direct.query.row_plan()  # a cursor has a plan of its own, and an inline run cannot make one
+        return cursor
 
     def cursor(self, name: str) -> Cursor | None:
         cursor = self.session.cursors.get(name)

@@ -21,6 +21,7 @@ from phantomdb.protocol._ext.fast_answers import FastAnswers
 from phantomdb.protocol._ext.messagepack import Codec, Extension
 from phantomdb.protocol._ext.mutex import Mutex
 from phantomdb.protocol._ext.zmtp import Frames
+from phantomdb.protocol.answers import Rows
 from phantomdb.protocol.values import codec, packed, unpacked
 
 EDGES = [
@@ -235,8 +236,9 @@ class Server:
             self.unsent.extend,
             SimpleNamespace(generation=0),
             (GiveUp,),
+            lambda error: ("error", type(error).__name__),
         )
-        self.quick.learn(3, None, self.read, b"", "SELECT", lambda *_: None)
+        self.quick.calls["run"] = self.run, 2, 2
         self.quick.is_ready = True
 
     def __enter__(self) -> Server:
@@ -246,13 +248,15 @@ class Server:
         self.client.close()
         self.connection.close()
 
-    def read(self, _: None, parameters: list[Any], version: bytes) -> Any:
+    def run(self, _number: int, statement: object, parameters: Any) -> Any:
         self.calls += 1
         if parameters == ["fail"]:
             raise GiveUp
         if parameters == ["typo"]:
             raise TypeError("a fault")
-        return None if parameters == ["other"] else [tuple(parameters)]
+        if statement != 3 or type(parameters) is not list or parameters == ["other"]:
+            return None
+        return Rows(None, None, [(object(),) if parameters == ["odd"] else tuple(parameters)], "SELECT", 1).wire()
 
     def serve(self, data: bytes) -> Any:
         self.client.sendall(data)
@@ -268,6 +272,12 @@ def answer_of(received: Frames, connection: socket.socket, number: int) -> list[
 def test_a_fault_of_the_fast_path_is_raised() -> None:
     with Server() as server, pytest.raises(TypeError, match="a fault"):
         server.serve(frames.message(packed([1, "run", 3, ["typo"]])))
+
+
+def test_a_call_whose_answer_cannot_be_sent_gets_an_error_and_does_not_run_again() -> None:
+    with Server() as server:
+        assert server.serve(frames.message(packed([1, "run", 3, ["odd"]]))) is None
+        assert (answer_of(Frames(100), server.client, 1), server.calls) == ([1, "error", "NotSendable"], 1)
 
 
 def test_known_statements_are_answered_in_their_order() -> None:
@@ -333,12 +343,12 @@ def test_answers_are_kept_for_a_client_that_does_not_read() -> None:
     """What it has not taken is kept for it."""
     with Server() as server:
         server.connection.setblocking(False)
-        call, calls = frames.message(packed([1, "run", 3, ["x" * 50_000]])), 0
+        call, calls = frames.message(packed([1, "run", 3, ["x" * 4000]])), 0
         while not server.unsent:
-            server.serve(call)
+            assert server.serve(call) is None
             calls += 1
         unsent, client = bytes(server.unsent), Frames(1 << 20)
         server.connection.setblocking(True)
         threading.Thread(target=server.connection.sendall, args=(unsent,)).start()
         for _ in range(calls):
-            assert answer_of(client, server.client, 1)[4] == [("x" * 50_000,)]
+            assert answer_of(client, server.client, 1)[4] == [("x" * 4000,)]

@@ -66,8 +66,8 @@ cdef class RowReader:
     cdef int open(self, TransactionCore core, bytes version, uint64_t *snapshot) except -1
     cdef int close(self, TransactionCore core, uint64_t snapshot) except -1
     cdef int read(self, TransactionCore core, uint64_t snapshot, const char *key, size_t size, Buffer *out) except -1
-    # The row whose key has these values, or None. With `key`, its values are those of these expressions over `values`.
-    cdef tuple point(self, TransactionCore core, uint64_t snapshot, object values, tuple key=*)
+    # The row whose key has these values, or None.
+    cdef tuple point(self, TransactionCore core, uint64_t snapshot, tuple values)
     cdef tuple point_at(self, TransactionCore core, uint64_t snapshot, const char *key, size_t size)
     # Like read(), for a key that an index has given. CorruptionError: the row is not there.
     cdef int read_indexed(self, TransactionCore core, uint64_t snapshot, const char *key, size_t size,

@@ -38,8 +38,6 @@ class RowReader:
         records: RecordCodec,
         outputs: Sequence[tuple[int, int, object, Callable[[Any], object] | FieldPath | None]],
     ) -> Self: ...
-    def get(self, core: TransactionCore | None, values: Sequence[object], version: bytes | None = None) -> Any:
-        """A list with the row whose key has `values` (a list or tuple), an empty list, or STALE."""
     def range(
         self,
         core: TransactionCore | None,
@@ -50,15 +48,3 @@ class RowReader:
         version: bytes | None = None,
     ) -> Any:
         """The rows with start <= key < stop in key order, or backwards; at most `limit`. Or STALE."""
-    def through(
-        self,
-        core: TransactionCore | None,
-        index: KeyCodec,
-        start: bytes,
-        stop: bytes,
-        limit: int | None = None,
-        reverse: bool = False,
-        version: bytes | None = None,
-    ) -> Any:
-        """The rows to which the entries with start <= key < stop of an index with these columns lead, in the order of
-        the entries; at most `limit`. Or STALE. CorruptionError: a row is not there."""

@@ -1,8 +1,7 @@
 """Rows read one at a time: from values of a key to a tuple of values in one call.
 
-    get        values of a key -> key -> own write, or the version at the snapshot -> row
+    point      values of a key -> key -> own write, or the version at the snapshot -> row
     range      rows between two keys, in their order
-    through    entries of an index between two keys -> row keys -> rows
 
 Inside a transaction (`core`) a read sees its snapshot and its own writes, and is remembered for the commit as by
 TransactionKeySpace. Without one it takes the newest snapshot, and the caller may pass the catalog version that it
@@ -44,7 +43,6 @@ from ..values.key_values cimport KeyReader, read_int
 from ..values.record cimport (FIELD_MISSING, FIELD_NULL, FIELD_VALUE, Record, RecordCodec, record_get, record_open,
                               value_to_python)
 from ..values.scalars cimport VALUE_INT, Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve, int_get
-from .row_expressions cimport RowExpression
 from .undecoded cimport copied, undecoded
 
 FROM_KEY = ROW_FROM_KEY
@@ -275,37 +273,20 @@ cdef class RowReader:
 
     # ---- points
 
-    def get(self, TransactionCore core, values, bytes version=None):
-        """A list with the row whose key has `values` (a list or tuple), an empty list, or STALE."""
-        cdef uint64_t snapshot
-        cdef tuple row
-        if not self.open(core, version, &snapshot):
-            return _stale
-        try:
-            row = self.point(core, snapshot, values)
-            return [] if row is None else [row]
-        finally:
-            self.close(core, snapshot)
-
-    cdef tuple point(self, TransactionCore core, uint64_t snapshot, object values, tuple key=None):
+    cdef tuple point(self, TransactionCore core, uint64_t snapshot, tuple values):
         cdef char key_storage[KEY_STACK_BYTES]
         cdef char storage[ROW_STACK_BYTES]
         cdef Buffer whole, record
         cdef size_t start = PyBytes_GET_SIZE(self.prefix)
         cdef uint32_t i
-        if key is None and type(values) is not tuple:
-            if type(values) is not list:
-                raise TypeError(f"values of a key must be a tuple or list, not {type(values).__name__}")
-            values = tuple(<list> values)
-        if (count := len(<tuple> values if key is None else key)) != self.keys.count:
-            raise ValueError(f"{count} values for a key of {self.keys.count}")
+        if len(values) != self.keys.count:
+            raise ValueError(f"{len(values)} values for a key of {self.keys.count}")
         buffer_init(&whole, key_storage, KEY_STACK_BYTES)
         buffer_init(&record, storage, ROW_STACK_BYTES)
         try:
             checked(buffer_append(&whole, PyBytes_AS_STRING(self.prefix), start))
             for i in range(self.keys.count):
-                value = (<tuple> values)[i] if key is None else (<RowExpression> key[i]).value(values)
-                key_append_object(&self.keys.column_array[i], value, &whole)
+                key_append_object(&self.keys.column_array[i], values[i], &whole)
             if whole.size > MAX_KEY_BYTES + PREFIX_BYTES:
                 key_too_long()
             if self.read(core, snapshot, whole.data, whole.size, &record) == 0:
@@ -351,29 +332,6 @@ cdef class RowReader:
                     checked(fail(CORRUPTION, "a key is shorter than its prefix", NULL, <uint64_t> NO_OFFSET))
                 result.append(self.decode(rows.scan.buffer + row.key_offset + skipped, row.key_size - skipped,
                                           rows.scan.buffer + row.value_offset, row.value_size))
-            rows.end()
-            return result
-        finally:
-            self.close(core, snapshot)
-
-    def through(self, TransactionCore core, KeyCodec index not None, start, stop, limit=None, bint reverse=False,
-                bytes version=None):
-        """The rows to which the entries with start <= key < stop of an index with these columns lead, in the order of
-        the entries; at most `limit`. Or STALE. CorruptionError: a row is not there."""
-        cdef _Rows rows = _Rows.__new__(_Rows)
-        cdef _RowKeys keys = _RowKeys.__new__(_RowKeys)
-        cdef uint64_t snapshot
-        cdef uint32_t i
-        cdef list result = []
-        if not self.open(core, version, &snapshot):
-            return _stale
-        try:
-            rows.begin(self.engine, core, snapshot, start, stop, limit, reverse)
-            while keys.gather(rows, self.prefix, index):
-                keys.prefetch(self.engine)
-                for i in range(keys.count):
-                    result.append(self.point_at(core, snapshot, keys.bytes.data + keys.ends[i],
-                                                keys.ends[i + 1] - keys.ends[i]))
             rows.end()
             return result
         finally:

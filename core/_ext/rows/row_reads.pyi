@@ -1,6 +1,6 @@
 """Operators that read tables: a row by its key, a row by a unique index, the rows of a range."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable
 from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import RowExpression
@@ -8,8 +8,6 @@ from phantomdb.core._ext.rows.row_operators import Operator
 from phantomdb.core._ext.rows.row_reader import RowReader
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core._ext.values.key_tuple import KeyCodec
-from phantomdb.core.indexes.keys import OrderedKeys
-from phantomdb.core.query.fast.parts import Operand
 
 class PointRead(Operator):
     """The row of a table whose key has the values of `key`, at `base` of the frame, if all `tests` are true.
@@ -75,28 +73,6 @@ class RangeRead(Operator):
     @property
     def is_one_scan(self) -> bool:
         """Whether it looks up no rows by their keys, and so sees no writes that follow its start."""
-
-class RangeQuery:
-    """A query that is one range of `keys`, which are those of an index or of the table. `equal` gives the leading
-    values from the parameters; `low` and `high` bound the next value."""
-
-    def __init__(
-        self,
-        reader: RowReader,
-        keys: OrderedKeys,
-        is_index: bool,
-        equal: Callable[[Sequence[object]], tuple[object, ...]],
-        low: Operand | None,
-        high: Operand | None,
-        low_inclusive: bool,
-        high_inclusive: bool,
-        limit: Operand | None,
-        is_reverse: bool,
-    ) -> None: ...
-    def __call__(self, core: TransactionCore | None, parameters: Sequence[object], version: bytes | None) -> Any:
-        """The rows, or STALE as from RowReader. None: the limit is invalid."""
-    def few(self, core: TransactionCore | None, parameters: Sequence[object], version: bytes | None) -> Any:
-        """The same for callers that must not block; None also if there are more than 100 rows."""
 
 def sample_rows(
     reader: RowReader, core: TransactionCore | None, start: bytes, stop: bytes, most: int, sample_size: int

@@ -6,7 +6,7 @@ join. Rows are decoded outside of the read guard, as row_reader.pyx explains.
 cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.object cimport PyObject
-from libc.stdint cimport INT64_MAX, int64_t, uint32_t, uint64_t
+from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memcpy
 
@@ -27,7 +27,6 @@ from .row_reader cimport GROUP_ROWS, ROW_STACK_BYTES, ROWS_PREFIX, RowReader, _R
 cdef enum:
     STACK_BYTES = 256
     MILESTONE_ROWS = 1024
-    FEW_ROWS = 100                   # that may be read while others wait
     CACHED_ROWS = 100_000            # of a PointRead, at most
     TRIED_STARTS = 64                # after so many starts a PointRead checks whether its cache pays off
 
@@ -573,64 +572,6 @@ cdef tuple decoders_for(RowReader reader, object tested):
         decoders.append(reader.only(added) if added else None)
         decoded |= added
     return tuple(decoders)
-
-
-@cython.final
-cdef class RangeQuery:
-    """A query that is one range of the primary key or of an index, and so needs no operators and no frame."""
-
-    cdef RowReader reader
-    cdef bytes prefix
-    cdef object keys, encode, index, equal, low, high, limit
-    cdef bint low_inclusive, high_inclusive, is_reverse
-
-    def __init__(self, RowReader reader not None, keys, bint is_index, equal, low, high, bint low_inclusive,
-                 bint high_inclusive, limit, bint is_reverse):
-        self.reader, self.keys, self.prefix, self.encode = reader, keys, keys.prefix, keys.encode
-        self.index = keys.codec if is_index else None
-        self.equal, self.low, self.high, self.limit = equal, low, high, limit
-        self.low_inclusive, self.high_inclusive, self.is_reverse = low_inclusive, high_inclusive, is_reverse
-
-    def __call__(self, core, parameters, version):
-        return self.read(core, parameters, version, None)
-
-    def few(self, core, parameters, version):
-        rows = self.read(core, parameters, version, FEW_ROWS + 1)
-        return None if type(rows) is list and len(rows) > FEW_ROWS else rows
-
-    cdef object read(self, core, parameters, version, most):
-        cdef tuple equal = self.equal(parameters)
-        low = None if self.low is None else self.low.of(parameters)
-        high = None if self.high is None else self.high.of(parameters)
-        limit = None if self.limit is None else self.limit.of(parameters)
-        if limit is not None and (type(limit) is not int or not 0 <= limit <= INT64_MAX):
-            return None
-        if most is not None:
-            limit = most if limit is None else min(most, limit)
-        if has_null(equal) or (low is None and self.low is not None) or (high is None and self.high is not None):
-            limit = 0                # nothing equals NULL; the read still checks the other values and the catalog
-        if low is None and high is None:
-            start = self.prefix + self.encode(equal, len(equal)) if equal else self.prefix
-            stop = prefix_end(start)
-        elif low is not None and high is not None and not self.keys.reversed[len(equal)]:
-            start = self.prefix + self.encode(equal + (low,), len(equal) + 1)
-            stop = self.prefix + self.encode(equal + (high,), len(equal) + 1)
-            start = start if self.low_inclusive else prefix_end(start)
-            stop = max(start, prefix_end(stop) if self.high_inclusive else stop)
-        else:
-            start, stop = self.keys.range(equal, low, high, low_inclusive=self.low_inclusive,
-                                          high_inclusive=self.high_inclusive)
-        if self.index is None:
-            return self.reader.range(core, start, stop, limit, self.is_reverse, version)
-        return self.reader.through(core, self.index, start, stop, limit, self.is_reverse, version)
-
-
-cdef inline bint has_null(tuple values) noexcept:
-    """Not `None in values`, which would ask a user's object to compare itself."""
-    for value in values:
-        if value is None:
-            return True
-    return False
 
 
 cdef bytes prefix_end(bytes prefix):

@@ -7,7 +7,7 @@ are, so it has a limit for those too (_ext/rows/work_limit.pyx).
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
@@ -17,14 +17,17 @@ from phantomdb.core._ext.values.giving_up import WouldBlock
 from phantomdb.core.functions.properties import ARITHMETIC, COMPARISONS, Operation, Source
 from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.facts import CONTEXT, ELSEWHERE, ROUTINE, facts
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.fast.parameters import FALLBACK_ERRORS
+from phantomdb.core.query.planning.access import choose
 from phantomdb.core.storage.sharding.router import NotNow
 from phantomdb.core.values import JSON_TEXT, Kind
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.sessions.state import SessionState
 
 _PARTS = (
@@ -128,11 +131,25 @@ def brief_query(prepared: PreparedRun, root: plan.Node, rows_max: int) -> BriefQ
     return BriefQuery(prepared, min(rows_max, STEPS_MAX // len(list(walk(root)))))
 
 
-def is_brief(node: plan.Node | plan.Expression, *, is_in_session: bool = False) -> bool:
-    """`is_in_session`: it may use sequences, and call users' functions, whose bodies give up by themselves."""
-    if is_in_session:
-        return _is_brief(node, lambda part: _is_cheap(part) or _limits_itself(part))
-    return not facts(node).traits & ROUTINE and _is_brief(node, _is_cheap)
+def is_brief(node: plan.Node | plan.Expression, catalog: Catalog | None = None, *, is_in_session: bool = False) -> bool:
+    """With a `catalog`, it may search by the methods of indexes, which give up by themselves. `is_in_session`: it may
+    call users' functions, whose bodies do so too."""
+    if facts(node).traits & ROUTINE and not is_in_session:
+        return False
+    searched = [] if catalog is None else list(_searched(node, catalog))
+    return _is_brief(node, lambda part: _is_cheap(part) or part in searched or _limits_itself(part))
+
+
+def _searched(node: plan.Node | plan.Expression, catalog: Catalog) -> Iterator[plan.Part]:
+    """The conditions that the method of an index serves, with the casts of their given values."""
+    for part in walk(node):
+        match part:
+            case plan.Filter(input=plan.Scan(as_of=None) as scan):
+                if all(index.is_ordered for index in catalog.table(scan.table).indexes):
+                    continue
+                for condition in choose(catalog.table(scan.table), scan, conjuncts(part.condition)).searched:
+                    yield condition.whole
+                    yield from (value for value in condition.arguments if isinstance(value, plan.Cast))
 
 
 def _limits_itself(part: plan.Part) -> bool:

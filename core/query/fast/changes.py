@@ -5,28 +5,30 @@ A direct run finds its rows by the row executor, and only if these are few, sinc
 
 from __future__ import annotations
 
-from contextlib import suppress
+import datetime
+import re
+from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.row_changes import RowChange
 from phantomdb.core._ext.rows.row_expressions import ColumnValue, FunctionValue, RowExpression
-from phantomdb.core._ext.rows.runs.changes import KeyChange, KeyQuery, ScanChange, ValuesChange
+from phantomdb.core._ext.rows.runs.changes import ScanChange, ValuesChange
+from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import CONTEXT, PARAMETER, SUBQUERY, facts
+from phantomdb.core.plans.facts import CONTEXT, PARAMETER, facts
 from phantomdb.core.query.changes.as_query import is_plain
 from phantomdb.core.query.changes.programs import ChangeProgram, over_row
 from phantomdb.core.query.fast.needs import needs_session
 from phantomdb.core.query.fast.parameters import fitting
-from phantomdb.core.query.fast.parts import ISO_PARSERS, NotFast, Preparer, expressions_of, iso_parser, simple_scan_of
 from phantomdb.core.query.fast.statements import Prepared, direct_run
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.rows.executor import MOST_COST
 from phantomdb.core.tables.rules import takes_values
-from phantomdb.core.values import Kind
+from phantomdb.core.values import Kind, Type
+from phantomdb.core.values.casts import Caster, caster
 
 if TYPE_CHECKING:
     from phantomdb.core.query.fast.prepared import PreparedQueries
-    from phantomdb.core.values import Type
 
 
 def prepare_change(result: Prepared, statement: plan.Change, queries: PreparedQueries) -> None:
@@ -34,9 +36,6 @@ def prepare_change(result: Prepared, statement: plan.Change, queries: PreparedQu
         return
     program = result.program = queries.change(statement, result.catalog)
     query = None if program.query is None else queries.of(program.query, result.catalog)
-    if query is not None:
-        with suppress(NotFast):
-            result.key_query = _read_by_key(query.query, Preparer(queries.engine, result.catalog))
     if not isinstance(change := program.change, RowChange) or _has_work_for_session(program):
         return
     # Subqueries and the checks of policies would pass the parameters on to other executors.
@@ -55,8 +54,6 @@ def prepare_change(result: Prepared, statement: plan.Change, queries: PreparedQu
         raw = _raw_cells(program, change)
         values = direct.apply = ValuesChange(change, fits, _cells(program) if raw is None else (raw,), raw is not None)
         direct.apply_many = values.apply_many if program.takes_many else None
-    elif result.key_query is not None:
-        direct.apply = KeyChange(change, fits, result.key_query, shaped)
     else:
         direct.apply, direct.query = ScanChange(change, fits, query, MOST_COST, shaped, program.is_streamed), query
     direct.table, direct.fits, direct.takes_numbers = program.table, fits, change.takes_numbers
@@ -115,33 +112,47 @@ def _without_checked_cast(cell: plan.Expression, column_type: Type) -> plan.Expr
 def _iso_conversion(cell: plan.Expression) -> RowExpression | None:
     """Returns the conversion of a text parameter to a date or timestamp, or None if the cell is something else. The
     conversion accepts only the ISO format, since any other depends on settings."""
-    if (
-        isinstance(cell, plan.Cast)
-        and isinstance(cell.argument, plan.Parameter)
-        and (cell.argument.type.kind is Kind.TEXT and cell.type.kind in ISO_PARSERS and cell.type.is_primitive)
-    ):
-        return FunctionValue(iso_parser(cell.type), [ColumnValue(cell.argument.index)], True)
-    return None
+    if not (isinstance(cell, plan.Cast) and isinstance(cell.argument, plan.Parameter) and cell.type.is_primitive):
+        return None
+    if cell.argument.type.kind is not Kind.TEXT or (parse := _ISO_PARSERS.get(cell.type.kind)) is None:
+        return None
+    value = FunctionValue(parse, [ColumnValue(cell.argument.index)], True)
+    whole = Type(cell.type.kind)
+    return value if cell.type == whole else FunctionValue(caster(whole, cell.type), [value], True)
 
 
-# -------------------------------------------------------------------- queries
+def _iso_date(text: str | None) -> datetime.date | None:
+    """Parses a date in ISO format. Raises GiveUp for any other text, which may be "today" or depend on a setting."""
+    if text is None:
+        return None
+    if not _DATE.fullmatch(text):
+        raise GiveUp
+    try:
+        return datetime.date.fromisoformat(text)
+    except ValueError:  # there is no such day
+        raise GiveUp from None
 
 
-def _read_by_key(query: plan.Query, preparer: Preparer) -> KeyQuery:
-    """Returns what runs a query for one row by key with one call of the row reader, without operators. Raises NotFast
-    for any other query."""
-    if not isinstance(query.plan, plan.Project) or facts(query.plan).traits & SUBQUERY:
-        raise NotFast
-    simple = simple_scan_of(query.plan.input)
-    if simple.limit is not None:
-        raise NotFast
-    key = expressions_of(preparer.key_operands(simple))
-    items = {item.column.id: item.expression for item in query.plan.items}
-    used = frozenset[int]().union(*[facts(expression).columns for expression in items.values()])
-    sources = {item.column.id: item.source for item in simple.scan.columns if item.column.id in used}
-    if len(sources) < len(used):  # the query uses columns of an inner projection
-        raise NotFast
-    reader = preparer.layout(simple.scan.table).reader(preparer.engine, list(sources.values()))
-    positions = {number: position for position, number in enumerate(sources)}
-    expressions = tuple([over_row(items[column.id], positions, len(positions)) for column in query.columns])
-    return KeyQuery(reader, key, expressions)
+def _iso_timestamp(text: str | None, *, has_zone: bool) -> datetime.datetime | None:
+    """Parses a timestamp in ISO format, with or without an offset. Raises GiveUp as _iso_date() does."""
+    if text is None:
+        return None
+    match = _TIMESTAMP.fullmatch(text)
+    if match is None or (match[1] is not None) is not has_zone:
+        raise GiveUp
+    try:
+        timestamp = datetime.datetime.fromisoformat(text)
+        return timestamp.astimezone(datetime.UTC) if has_zone else timestamp
+    except (ValueError, OverflowError):
+        raise GiveUp from None
+
+
+_DATE = re.compile(r"\d{4}-\d\d-\d\d", re.ASCII)
+_TIMESTAMP = re.compile(
+    _DATE.pattern + r"[ T]\d\d:\d\d(?::\d\d(?:\.\d{1,6})?)?(Z|[+-](?:0\d|1[0-5])(?::[0-5]\d)?)?", re.ASCII
+)
+_ISO_PARSERS: dict[Kind, Caster] = {
+    Kind.DATE: _iso_date,
+    Kind.TIMESTAMP: partial(_iso_timestamp, has_zone=False),
+    Kind.TIMESTAMPTZ: partial(_iso_timestamp, has_zone=True),
+}

@@ -9,9 +9,10 @@ from phantomdb.core.plans.facts import ELSEWHERE, ROUTINE, VOLATILE, facts
 from phantomdb.core.plans.rewrite import walk
 
 
-def needs_session(part: plan.Part, *, tries_functions: bool = False) -> bool:
+def needs_session(part: plan.Part, *, tries_functions: bool = False, takes_numbers: bool = False) -> bool:
     """Whether computing the part may have an effect, wait, or read more than rows of tables. With `tries_functions`,
-    calls of user-defined functions do not count, nor do those that only take their arguments apart, as unnest()."""
+    calls of user-defined functions do not count, nor do those that only take their arguments apart, as unnest().
+    With `takes_numbers`, nextval() and its kin do not."""
     traits = facts(part).traits
     if not tries_functions and traits & (ROUTINE | ELSEWHERE):
         return True
@@ -19,7 +20,7 @@ def needs_session(part: plan.Part, *, tries_functions: bool = False) -> bool:
         bool(traits & VOLATILE)
         and any(
             isinstance(call, plan.Call)
-            and not call.overload.is_traceless
+            and not (call.overload.is_traceless or (takes_numbers and call.overload.is_undoable))
             and call.operation is not Operation.ROUTINE
             and call.overload.volatility is Volatility.VOLATILE
             for call in walk(part)

@@ -1,7 +1,6 @@
 """Prepares a bound plan (statements.py), and decides from its facts what a run needs.
 
-one call of the row reader                a direct run without operators (reads.py)
-any other query without effects           a direct run of the row executor's plan
+a query without effects but nextval()     a direct run of the row executor's plan
 a change without triggers or effects      a direct run of the row writer (changes.py)
 all else                                  the session
 """
@@ -13,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import AGGREGATE, CONTEXT, ROUTINE, SCANS, VOLATILE, facts, only_reads
+from phantomdb.core.plans.facts import CONTEXT, ROUTINE, VOLATILE, facts, only_reads
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.fast.needs import needs_session
 from phantomdb.core.query.fast.parameters import FALLBACK_ERRORS, fitting, parameter_count
@@ -69,27 +68,15 @@ def _find_direct_run(result: Prepared, statement: plan.Statement, queries: Prepa
     query = queries.of(statement, result.catalog)
     root = query.query.plan
     traits = facts(root).traits
-    direct = direct_run(result.catalog, Result(query.names, query.types, tag=result.tag))
-    direct.is_sampled = True
-    if traits & SCANS and not traits & AGGREGATE:
-        from phantomdb.core.query.fast.parts import NotFast
-        from phantomdb.core.query.fast.reads import ReadPreparer
-
-        reads = ReadPreparer(queries.engine, result.catalog)
-        try:
-            direct.read, result.is_exact = reads.query(query.query)
-        except NotFast:
-            result.is_search = reads.is_search(query.query)
-        else:
-            direct.read_inline, direct.parameter_count = getattr(direct.read, "few", direct.read), parameter_count(root)
-            result.direct = direct
-            return
-    if needs_session(root, tries_functions=True) or (fits := fitting(root)) is None:
+    if needs_session(root, tries_functions=True, takes_numbers=True) or (fits := fitting(root)) is None:
         return
-    if traits & VOLATILE and any(isinstance(part, plan.Scan | plan.With | plan.TableFunction) for part in walk(root)):
+    takes_numbers = needs_session(root, tries_functions=True)
+    reads_rows = (isinstance(part, plan.Scan | plan.With | plan.TableFunction) for part in walk(root))
+    if traits & VOLATILE and not takes_numbers and any(reads_rows):
         return  # it would not give up, however many rows it reads
-    direct.query, direct.fits = query, fits
-    result.direct, result.needs_context = direct, bool(traits & CONTEXT)
+    direct = result.direct = direct_run(result.catalog, Result(query.names, query.types, tag=result.tag))
+    direct.query, direct.fits, direct.is_sampled, direct.takes_numbers = query, fits, True, takes_numbers
+    result.needs_context = takes_numbers or bool(traits & CONTEXT)
 
 
 def _with_policy_values(

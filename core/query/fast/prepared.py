@@ -349,7 +349,7 @@ class PreparedQuery(PreparedRun):
         """Whether its time grows only with the rows that it reads. Each connection of a server asks."""
         from phantomdb.core.query.fast.brevity import is_brief
 
-        return is_brief(self.query.plan)
+        return is_brief(self.query.plan, self.catalog)
 
     def brief(self, rows_max: int) -> BriefQuery | None:
         if rows_max not in self._brief:

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple, cast
 
+from phantomdb.core._ext.rows.row_expressions import ParameterTypes
 from phantomdb.core.plans import plan
 from phantomdb.core.query.fast.parameters import parameter_count
 from phantomdb.core.query.fast.statements import Apply, Parameters, Prepared, add_relations, direct_run
 from phantomdb.core.query.result import Result
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.rows.row_expressions import ParameterTypes
     from phantomdb.core._ext.rows.runs.statements import DirectRun
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.changes.programs import ChangeProgram
@@ -36,8 +36,17 @@ class FastRead(FastStatement):
         self, catalog: Catalog, tag: str, is_exact: bool, query: plan.Query, read: Callable[..., object]
     ) -> None:
         super().__init__(catalog, tag, is_exact, Result(query.names, tuple(one.type for one in query.columns), tag=tag))
-        self.direct.read = self.direct.read_inline = read
-        self.direct.parameter_count = parameter_count(query.plan)
+        self.direct.query = cast("PreparedQuery", _Read(read))
+        self.direct.fits = ParameterTypes([(None, True, 0, None, None)] * parameter_count(query.plan))
+
+
+class _Read(NamedTuple):
+    """A function of a transaction, parameters and the catalog's version, in the place of a query."""
+
+    read: Callable[..., object]
+
+    def rows(self, core: object, parameters: Parameters, _rows: object, version: object, _check: object) -> object:
+        return self.read(core, parameters, version)
 
 
 class FastQuery(FastStatement):

@@ -2,7 +2,7 @@
 
     the plan                                    runs
     reads, or changes few rows                  directly: at a snapshot, or in a bare TransactionCore
-    ... and asks for now(), a setting, ...      the same, with a context
+    ... and asks for now(), nextval(), ...      the same, with a context
     locks rows, calls routines, has effects     in the session, as a statement that others can see
 
 A direct run (_ext/rows/runs/statements.pyx) neither waits nor fails. After a conflict, a broken constraint or too many
@@ -36,12 +36,12 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ELSEWHERE, MODIFIES, traits_of
 from phantomdb.core.query.fast.parameters import FALLBACK_ERRORS, exactly
 from phantomdb.core.query.result import Result
+from phantomdb.core.query.sessions.services import SessionSequences
 from phantomdb.core.query.sessions.session import Session, StalePlan
 from phantomdb.core.values.parameters import bound_value
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_expressions import ParameterTypes
-    from phantomdb.core._ext.rows.runs.changes import KeyQuery
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.access.effects import Effects
     from phantomdb.core.access.guard import Guarded
@@ -83,11 +83,8 @@ class Prepared:
 
     direct: DirectRun | None = None  # None: it always needs the session
     bare: DirectRun | None = None  # the same, if it needs neither a context nor the values of policies
-    is_exact = True  # it tests the classes of its parameters itself; else they must be those of the first run
-    is_search = False  # it only reads what the method of an index finds
     needs_context = False  # in a direct run
     program: ChangeProgram | None = None  # of a change that is no node of a query
-    key_query: KeyQuery | None = None  # finds the row of such a change by its key
     guarded: Guarded[plan.Statement] | None = None  # with the policies of the role
     policy_values: Callable[[Session, Parameters], Parameters | None] | None = None  # the parameters of `direct`
     # Without these two, run() has only the direct way.
@@ -100,6 +97,11 @@ class Prepared:
 
     def is_for(self, catalog: Catalog) -> bool:
         return catalog.version == self.catalog.version
+
+    def takes(self, parameters: Parameters) -> bool:
+        """Whether run() takes parameters of these types."""
+        fits = self._fitting if self.bare is None or self.bare.fits is None else self.bare.fits
+        return fits(parameters) is not None
 
     @cached_property
     def effects(self) -> Effects:
@@ -131,12 +133,11 @@ class Prepared:
         Session.execute()."""
         if is_inline() and not self.may_run_inline:
             raise WouldBlock
-        if self.is_exact or not values:
-            try:
-                if (result := self._run_directly(session, values)) is not None:
-                    return result
-            except OutOfTime:
-                _time_out(session, values)
+        try:
+            if (result := self._run_directly(session, values)) is not None:
+                return result
+        except OutOfTime:
+            _time_out(session, values)
         return self._execute_in(session, values)
 
     def run_many(self, session: Session, rows: Sequence[Parameters]) -> int | None:
@@ -164,9 +165,24 @@ class Prepared:
             return direct.run(session, parameters)
         if self._is_seeded(session):
             return None
+        if direct.takes_numbers and direct.apply is None:
+            return self._run_with_sequences(direct, session, parameters)
         token = context.enter(session.direct_context(self.catalog))
         try:
             return direct.run(session, parameters)
+        finally:
+            context.leave(token)
+
+    def _run_with_sequences(self, direct: DirectRun, session: Session, parameters: Parameters) -> Result | None:
+        """A query that calls nextval() runs as if inline, so that it reads few rows and can give its numbers back."""
+        if session.call_stack.depth or not session.may_run_inline:
+            return None
+        sequences = SessionSequences(session, session.transaction_state.rows, self.catalog)
+        token = context.enter(session.direct_context(self.catalog, sequences))
+        try:
+            return session.run_inline(partial(_or_give_up, direct, session, parameters))
+        except WouldBlock:
+            return None
         finally:
             context.leave(token)
 
@@ -213,11 +229,7 @@ class Prepared:
         if rows.catalog.version != self.catalog.version:
             raise StalePlan
         rows.use_tables(self.used)
-        try:
-            source = None if self.key_query is None else self.key_query.read(rows.transaction.core, values)
-        except FALLBACK_ERRORS:
-            source = None
-        result = session.executor.change(program, rows, values, source)
+        result = session.executor.change(program, rows, values)
         rows.fence_all(self.used, writes=True)
         return result
 
@@ -248,7 +260,7 @@ class Prepared:
         if self.guarded is not None and not self.guarded.has_brief_values:
             return False
         if direct is not None:
-            return direct.apply is not None or direct.query is None or self.is_search or direct.query.is_brief
+            return direct.apply is not None or direct.query is None or direct.query.is_brief
         if isinstance(statement, plan.Query) and not traits_of(statement) & MODIFIES:
             return is_brief(statement.plan, is_in_session=True)
         return not traits_of(statement) & ELSEWHERE
@@ -281,6 +293,12 @@ class Prepared:
     def _counter(self) -> RunCounter:
         assert self.source is not None
         return RunCounter("sql", self.source.text, is_sampled=False)
+
+
+def _or_give_up(direct: DirectRun, session: Session, parameters: Parameters) -> Result:
+    if (result := direct.run(session, parameters)) is None:
+        raise WouldBlock
+    return result
 
 
 def _one_by_one(

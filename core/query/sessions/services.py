@@ -9,7 +9,8 @@ from math import inf
 from msgspec import Struct
 
 from phantomdb.core._ext.rows.work_limit import is_inline
-from phantomdb.core.catalog.catalog import relation_named
+from phantomdb.core._ext.values.giving_up import WouldBlock
+from phantomdb.core.catalog.catalog import Catalog, relation_named
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.errors import OwnSessionNeeded, RetryableConflict
@@ -46,22 +47,32 @@ def _missing(name: str) -> QueryError:
 
 
 class SessionSequences(Struct, eq=False):
-    """nextval() and related functions for one statement: sequences by name, and this session's last values."""
+    """nextval() and related functions for one statement: sequences by name, and this session's last values. A direct
+    run outside a transaction has no `rows`, and gives its `catalog`."""
 
     session: SessionState
-    rows: RowTransaction
+    rows: RowTransaction | None
+    catalog: Catalog | None = None
 
-    def _find(self, name: str) -> SequenceObject:
-        """The sequence of this name. The session keeps it, as long as names mean the same."""
+    @property
+    def _catalog(self) -> Catalog:
+        catalog = self.catalog if self.rows is None else self.rows.catalog
+        assert catalog is not None
+        return catalog
+
+    def _find(self, name: str, catalog: Catalog, *privileges: str) -> SequenceObject:
+        """The sequence of this name. The session keeps it, as long as names mean the same. Raises InsufficientPrivilege
+        if the session's role has none of the privileges."""
         session = self.session
-        version, scope = self.rows.catalog.version, (session.scope, session.identity.definer)
+        version, scope = catalog.version, (session.scope, session.identity.definer)
         found = session.sequences_by_name.get(name)
         if found is None or found[0] != version or found[1] != scope:
-            found = session.sequences_by_name.put(name, (version, scope, self._look_up(name)))
+            found = session.sequences_by_name.put(name, (version, scope, self._look_up(name, catalog)))
+        if (rights := session.identity.limited_rights(catalog)) is not None:
+            rights.require_one(privileges, found[2])
         return found[2]
 
-    def _look_up(self, name: str) -> SequenceObject:
-        catalog = self.rows.catalog
+    def _look_up(self, name: str, catalog: Catalog) -> SequenceObject:
         database = catalog.database(self.session.name)
         searched = *self.session.usable_path(catalog), *self.session.search_path  # a sequence needs no USAGE
         relation = None if database is None else relation_named(catalog, database.id, searched, name)
@@ -76,19 +87,17 @@ class SessionSequences(Struct, eq=False):
             raise WrongObjectType(f'"{name}" is not a sequence')
         return relation
 
-    def _allowed(self, sequence: SequenceObject, *privileges: str) -> SequenceObject:
-        """Returns the sequence. Raises InsufficientPrivilege if the session's role has none of the privileges."""
-        if (rights := self.session.identity.limited_rights(self.rows.catalog)) is not None:
-            rights.require_one(privileges, sequence)
-        return sequence
-
     def next_value(self, name: str) -> int:
-        self.session.identity.require_writing("take values of sequences")
-        sequence = self._allowed(self._find(name), "usage", "update")
-        self.session.transaction_state.require_movable("nextval()", sequence.id, self.rows.catalog)
-        self.rows.use_for_writing(sequence.id)
-        value = self.rows.sequences.next(sequence)
-        if is_inline() and (journal := self.rows.sequences.journal()) is not None:
+        session, catalog, sequences = self.session, self._catalog, self.session.engine.tables.sequences
+        session.identity.require_writing("take values of sequences")
+        sequence = self._find(name, catalog, "usage", "update")
+        session.transaction_state.require_movable("nextval()", sequence.id, catalog)
+        if self.rows is not None:
+            self.rows.use_for_writing(sequence.id)
+        elif sequence.id in session.engine.store.term.locks.strong:
+            raise WouldBlock
+        value = sequences.next(sequence)
+        if is_inline() and (journal := sequences.journal()) is not None:
             journal.append((sequence, value))
         last = self._last_values()
         last[sequence.id] = last[0] = value
@@ -98,11 +107,11 @@ class SessionSequences(Struct, eq=False):
         """The values that the session has taken last, with those of the rows that it is writing now: a default, a
         trigger or RETURNING may ask for the number of its own row."""
         if self.session.running_changes:
-            self.session.sequence_values.update(self.rows.sequences.noted())
+            self.session.sequence_values.update(self.session.engine.tables.sequences.noted())
         return self.session.sequence_values
 
     def current_value(self, name: str) -> int:
-        sequence = self._allowed(self._find(name), "usage", "select")
+        sequence = self._find(name, self._catalog, "usage", "select")
         return self._taken(sequence.id, f'currval of sequence "{sequence.name}"')
 
     def _taken(self, sequence: int, what: str) -> int:
@@ -118,8 +127,10 @@ class SessionSequences(Struct, eq=False):
 
     def state(self, sequence: int, *others: str) -> tuple[int, int, bool]:
         """last_value, log_cnt and is_called of the sequence with this id. It takes SELECT, or one of `others`."""
-        allowed = self._allowed(self.rows.catalog.sequence(sequence), "select", *others)
-        value, is_called = self.rows.sequences.current(allowed)
+        found = self._catalog.sequence(sequence)
+        if (rights := self.session.identity.limited_rights(self._catalog)) is not None:
+            rights.require_one(("select", *others), found)
+        value, is_called = self.session.engine.tables.sequences.current(found)
         return value, 0, is_called
 
     def last_value(self) -> int:
@@ -127,9 +138,9 @@ class SessionSequences(Struct, eq=False):
 
     def set_value(self, name: str, value: int, is_called: bool) -> int:
         self.session.identity.require_writing("set sequences")
-        sequence = self._allowed(self._find(name), "update")
-        self.session.transaction_state.require_movable("setval()", sequence.id, self.rows.catalog)
-        self.rows.sequences.set(sequence, value, is_called)
+        sequence = self._find(name, self._catalog, "update")
+        self.session.transaction_state.require_movable("setval()", sequence.id, self._catalog)
+        self.session.engine.tables.sequences.set(sequence, value, is_called)
         if is_called:
             self._last_values()[sequence.id] = value
         return value

@@ -21,7 +21,7 @@ from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core._ext.sessions.session_fields import SessionFields
 from phantomdb.core.activity.backends import Backend, Backends
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA
-from phantomdb.core.context import WITHOUT_TRANSACTION, Configuration, StatementContext
+from phantomdb.core.context import WITHOUT_TRANSACTION, Configuration, Sequences, StatementContext
 from phantomdb.core.errors import TransactionClosed
 from phantomdb.core.query.sessions.call_stack import CallStack
 from phantomdb.core.query.sessions.identity import Identity
@@ -254,13 +254,13 @@ class SessionState(SessionFields):
             functions=self.engine.functions,
         )
 
-    def direct_context(self, catalog: Catalog) -> StatementContext:
+    def direct_context(self, catalog: Catalog, sequences: Sequences = WITHOUT_TRANSACTION) -> StatementContext:
         """Returns the context of a direct run (fast/statements.py), which has no Transaction."""
         identity, scope, rows, engine = self.identity, self.scope, self.transaction_state.rows, self.engine
         return StatementContext(  # by position: twenty names would take three times as long
             self._tables.clock() if rows is None else rows.now, None, scope.timezone, identity.user,
             identity.session_user, identity.role, self.name, scope.search_path, self.backend.number,
-            self.configuration or self._configuration(), WITHOUT_TRANSACTION, WITHOUT_TRANSACTION, WITHOUT_TRANSACTION,
+            self.configuration or self._configuration(), sequences, WITHOUT_TRANSACTION, WITHOUT_TRANSACTION,
             catalog, engine.statistics.size_of, self.cancellation, None, engine.functions, engine.has_older_nodes, 0,
             scope.styles,
         )  # fmt: skip

@@ -272,16 +272,10 @@ def _fast_path(sql: BaseSqlSession, bound: BoundStatement, parameters: Parameter
     """Returns the way that the statement takes when it is repeated. `is_for_rows`: the row executor runs its query."""
     if not sql.session.engine.shortcuts.are_on:
         return "none (switched_off)"
-    if (
-        (prepared := bound.prepared) is None
-        or fast_key("", parameters) is None
-        or not sql.is_repeatable(bound, parameters)
-    ):
+    if (prepared := bound.prepared) is None or fast_key("", parameters) is None or not sql.is_repeatable(bound):
         return "none (sql_indirect)"
     if (direct := prepared.direct) is None:
         return "none (sql_context)"
-    if direct.read is not None:
-        return "read"
     return (
         "none (sql_many_rows)" if prepared.has_many_rows() or not is_for_rows else "change" if direct.apply else "query"
     )

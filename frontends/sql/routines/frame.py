@@ -144,7 +144,7 @@ class Frame(FrameFields):
         assert type_ is not None
         if _other_widths(source, type_):
             return None
-        return 0, None if source is type_ else _needed(_converter(source, type_))
+        return 0, None if source is type_ else _needed(converter(source, type_))
 
     def assign_column(self, target: Target, row: Row, types: Sequence[Type], position: int) -> None:
         """Assigns a value of a query's row, or NULL if the row is shorter."""
@@ -180,7 +180,7 @@ class Frame(FrameFields):
                 raise DatatypeMismatch("cannot return non-composite value from function returning composite type")
             if source.composite and result.composite and len(source.composite.types) != len(result.composite.types):
                 raise DatatypeMismatch("returned record type does not match expected record type")
-        return _needed(_with_bound_lost(_converter(source, result), source, result))
+        return _needed(_with_bound_lost(converter(source, result), source, result))
 
     def guard(self, slot: int, domain: int | None) -> None:
         """Has assignments to a variable tested against its domain, and against those of its fields."""
@@ -235,7 +235,7 @@ def sql_value(value: Any, type_: Type) -> Any:
 
 def converted(value: object, source: Type, target: Type) -> object:
     """Returns a held value as one of another type: by the cast for assignments, or else by way of its text."""
-    return value if value is None or source is target else _converter(source, target)(value)
+    return value if value is None or source is target else converter(source, target)(value)
 
 
 def _needed(convert: Conversion) -> Conversion | None:
@@ -256,7 +256,7 @@ def _field_converter(source: Type, target: Type) -> Conversion:
     """Returns a function that makes a field of a row of a held value that is not NULL."""
     if target.composite is None:
         return (
-            caster(source, target) if source is target else _with_bound_lost(_converter(source, target), source, target)
+            caster(source, target) if source is target else _with_bound_lost(converter(source, target), source, target)
         )
     return lambda value: sql_value(converted(value, source, target), target)
 
@@ -268,7 +268,7 @@ def _styled_text(source: Type, plain: Conversion, fit: Conversion, held: object)
 
 
 @lru_cache(maxsize=1024)
-def _converter(source: Type, target: Type) -> Conversion:
+def converter(source: Type, target: Type) -> Conversion:
     if 0 < dimensions(target) < dimensions(source):  # a cast would make texts of the inner arrays
         raise FeatureNotSupported(
             f"an array of {dimensions(source)} dimensions is not of type {target}; declare {source}"

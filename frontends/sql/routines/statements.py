@@ -52,6 +52,7 @@ from phantomdb.frontends.sql.routines.frame import (
     Target,
     Variable,
     converted,
+    converter,
     dimensions,
     held_value,
     sql_value,
@@ -675,11 +676,9 @@ def _as_results(frame: Frame, result: Result, row: Type) -> list[object]:
     if len(result.types) != (1 if wanted.composite is None else len(wanted.composite.types)):
         raise DatatypeMismatch("structure of query does not match function result type")
     rows, first = result.fetchall(), result.types[0]
-    return (
-        [converted(values, row, wanted) for values in rows]
-        if wanted.composite is not None
-        else [converted(held_value(value, first), first, wanted) for (value,) in rows]
-    )
+    if wanted.composite is None:
+        return [converted(held_value(value, first), first, wanted) for (value,) in rows]
+    return list(map(converter(row, wanted), rows))
 
 
 def _no_case(_frame: Frame) -> None:

@@ -13,5 +13,5 @@ cdef class Answering(Sender):
     cdef int take_bytes(self, bytes data) except -1
     # The caller of these three holds the mutex. False: the bytes need a thread.
     cdef bint take_at_once(self, bytes data) except -1
-    cdef object answer(self, bytes data, bint has_grant)
+    cdef object answer(self, bytes data)
     cdef int put_answer(self, answer) except -1

@@ -32,7 +32,7 @@ class Answering(Sender):
     def take(self, data: bytes) -> None:
         """Answers bytes of the client at once. Else a hosted peer may keep them by `_wait_in_loop(data)`, under the
         mutex. Else receive() gets them."""
-    def _answer_at_once(self, data: bytes, has_grant: bool) -> bytes | None:
+    def _answer_at_once(self, data: bytes) -> bytes | None:
         """Returns the conversation's answer, if the host allows that and it has one."""
     def receive(self, data: bytes) -> None:
         """Leaves bytes to the connection's thread, and takes one from the pool if it has none."""

@@ -49,7 +49,7 @@ cdef class Answering(Sender):
     cdef bint take_at_once(self, bytes data) except -1:
         if self.limit is not None and len(data) > self.limit:                # a thread tells the size of each message
             return False
-        if (answer := self.answer(data, False)) is None:
+        if (answer := self.answer(data)) is None:
             return self._host is not None and self._wait_in_loop(data)
         if self._end_commit is None:
             self.put_answer(answer)
@@ -57,13 +57,13 @@ cdef class Answering(Sender):
             self._held, self._committing = answer, data
         return True
 
-    def _answer_at_once(self, bytes data not None, bint has_grant):
-        return self.answer(data, has_grant)
+    def _answer_at_once(self, bytes data not None):
+        return self.answer(data)
 
-    cdef object answer(self, bytes data, bint has_grant):
+    cdef object answer(self, bytes data):
         if self._host is None:                               # its conversation checks and counts by itself
             return self._own_answer(data)
-        if not self._host.may_answer_at_once(has_grant) or (answer := self._own_answer(data)) is None:
+        if not self._host.may_run_inline() or (answer := self._own_answer(data)) is None:
             return None
         self._fast_count += 1
         return answer

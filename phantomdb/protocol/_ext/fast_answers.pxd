@@ -1,5 +1,4 @@
 # The calls of a server's connection that can be answered at once.
-from phantomdb.core._ext.storage.replicas.replication cimport Replica
 from phantomdb.core._ext.values.scalars cimport Buffer
 from .mutex cimport Mutex
 from .messagepack cimport Codec
@@ -13,25 +12,17 @@ cdef class FastAnswers:
     cdef bytearray unsent
     cdef object waiting
     cdef object put
-    cdef object keys
+    cdef object keys, failure
     cdef tuple refusals
     cdef public long long generation_checked
     cdef public bint is_sealed
-    cdef dict statements
     cdef public bint is_ready
     cdef public bint is_busy
-    cdef public bint is_inside
-    cdef public int state
     cdef public dict calls
     cdef public size_t count         # of the calls answered here, until its reader resets it
-    cdef public Replica replica
-    cdef public object has_leases, term
+    cdef public object is_current
     cpdef bint finish(self, bytes message) except -1
     cdef bint is_free(self) except -1
-    cdef bint is_current(self) except -1
     cdef bint next(self, Frame *frame) except -1
     cdef int send(self, const char *data, size_t size) except -1
-    cdef bint answer(self, const Frame *frame, bint is_current, Buffer *out) except -1
-    cdef bint run(self, object number, object name, object parameters, size_t size, Buffer *out) except -1
-    cdef bint answer_by(self, object function, tuple arguments, Buffer *out) except -1
-    cdef int write(self, object number, list rows, str tag, Buffer *out) except -1
+    cdef bint answer(self, const Frame *frame, Buffer *out) except -1

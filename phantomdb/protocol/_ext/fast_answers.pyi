@@ -1,10 +1,8 @@
-"""The server's fast path: answers calls of known statements, from frame to frame."""
+"""Calls that run inline, from frame to frame."""
 
 from collections.abc import Callable, Sized
 from typing import Any, Protocol, TypeAlias
 
-from phantomdb.core._ext.storage.replicas.replication import Replica
-from phantomdb.core.storage.term import Term
 from phantomdb.protocol._ext.messagepack import Codec
 from phantomdb.protocol._ext.mutex import Mutex
 from phantomdb.protocol._ext.zmtp import Frames
@@ -17,15 +15,11 @@ class _Keys(Protocol):
 class FastAnswers:
     """The fast path of one connection.
 
-    is_ready            the learned statements are still valid, and nothing else is running
+    is_ready            the session allows inline runs, and nothing else is running
     is_busy             a call is running that is not answered here
-    is_inside           the session is in a transaction
-    state               the session's state
     is_sealed           the connection is encrypted, so other code reads and writes the socket
-    calls               other calls that return at once, by name, each with the least and the most of its arguments
-    replica             of a cluster node, whose data may be stale while this has no lease
-    term                with which the session ends
-    has_leases          takes `term` and `is_inside`, and says whether a follower may answer all the same
+    calls               by name, each with the least and the most of its arguments
+    is_current          in a cluster, Dispatcher.is_current
     generation_checked  the gate's `generation` when the client's access was last checked
     handle              the socket's descriptor; -1 when it is closed
 
@@ -36,16 +30,12 @@ class FastAnswers:
 
     is_ready: bool
     is_busy: bool
-    is_inside: bool
     is_sealed: bool
-    state: int
     count: int
     generation_checked: int
     handle: int
     calls: dict[str, tuple[_Call, int, int]]
-    replica: Replica | None
-    term: Term | None
-    has_leases: Callable[[Term | None, bool], bool] | None
+    is_current: Callable[[], bool] | None
     def __init__(
         self,
         frames: Frames,
@@ -57,32 +47,20 @@ class FastAnswers:
         put: Callable[[bytes], object],
         keys: _Keys,
         refusals: tuple[type[Exception], ...],
+        failure: Callable[[Exception], tuple[object, ...]],
     ) -> None:
         """`mutex` guards the other arguments: the bytes not yet sent, the calls that wait, and the function that queues
-        more bytes. A call that raises one of `refusals` is left to the general path."""
+        more bytes. A call that raises one of `refusals` is left to the general path. `failure` gives the answer
+        in place of one that cannot be sent."""
     @property
     def may_answer(self) -> bool:
         """Under the mutex: whether the next call may be answered here, if it is known. False while output is unsent."""
-    def learn(
-        self,
-        number: int,
-        classes: tuple[type, ...] | None,
-        read: Callable[..., Any] | None,
-        version: bytes,
-        tag: str,
-        other: _Call,
-    ) -> None:
-        """Registers a statement for parameters of these classes (None: any). `read` runs a query outside of
-        transactions: it takes (None, parameters, version) and returns a list of rows, or anything else if it cannot.
-        `other`: the call for all other cases."""
-    def forget(self) -> None:
-        """Forgets all statements."""
     def serve(self) -> int | None:
         """Reads what has arrived, and answers. None: everything was answered. Otherwise the number of bytes received,
         and the frames hold the rest for the general path. 0: the client is gone; -1: nothing was read, because
         everything needs the general path. OSError; CorruptionError, LimitExceeded."""
     def finish(self, message: bytes) -> bool:
         """From any thread: sends the answer to the running call. False: the general path must send it."""
-    def answer_message(self, message: bytes, has_tick: bool = False) -> bytes | None:
+    def answer_message(self, message: bytes) -> bytes | None:
         """The answer to a message, when other code owns the socket. Empty: it comes later. None: the message needs the
-        general path. `has_tick`: the node's data is not stale for this message."""
+        general path."""

@@ -154,10 +154,10 @@ cdef class ShadowEnd(Answering):
                 self._take_body(body)
         return 0
 
-    cdef object answer(self, bytes data, bint has_grant):
+    cdef object answer(self, bytes data):
         if self._image is not None:
             self._take_over()
-        if (answer := Answering.answer(self, data, has_grant)) is not None:
+        if (answer := Answering.answer(self, data)) is not None:
             self._handled_bytes += len(data)
         return answer
 

@@ -3,9 +3,9 @@
     loop.py    sockets and frames: one thread reads for all connections
     server_state.py  what the connections share
     workers.py the threads that run calls
-    fast_calls.py  the requests that this thread answers itself
-    changes.py ... and the commits that it begins
-    across_nodes.py  ... and those that need a timestamp grant, or another node
+    dispatcher.py  where a request runs, whatever its protocol: inline in that thread, or in one of those
+    changes.py, brief_waits.py, across_nodes.py   what an inline request may wait for: its commit, a row, other nodes
+    fast_calls.py  the calls that can run inline
     gate.py    the server's key, for encrypted connections
     peer.py    one connection: its session, its transaction, its requests
     placement.py whether its calls may run at this node

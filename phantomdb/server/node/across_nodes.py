@@ -1,4 +1,4 @@
-"""The fast path (fast_calls.py) where other nodes take part. No thread waits for them.
+"""Inline requests (dispatcher.py) where other nodes take part. No thread waits for them.
 
 calls at a follower --> its lease on the root, or else one grant for all --> the loop's thread runs them
     a commit in one group that this node leads --> that group's next batch
@@ -71,17 +71,18 @@ class AcrossNodes:
 
     def run_granted(self) -> None:
         while self._granted:
-            arrived, has_tick = self._granted.popleft()
+            arrived, has_grant = self._granted.popleft()
             for resume in arrived:
-                resume(has_tick)
+                resume(has_grant)
 
-    def commit(self, core: TransactionCore, done: Done) -> bool:
+    def commit(self, core: TransactionCore, done: Done, *, needs_grant: bool) -> bool:
         """Begins to commit, and ends the transaction. The node's loop then calls `done`. After any error but
-        CommitUnknown nothing was committed. False: it is too large for this way."""
+        CommitUnknown nothing was committed. False: it is too large for this way. For `needs_grant` see
+        LocalCommits.add()."""
         routing = core.engine.routing
         assert routing is not None
         self.has_work = True
-        if (small := routing.small_commit(core)) and self._local_commits.add(small, done, True):
+        if (small := routing.small_commit(core)) and self._local_commits.add(small, done, needs_grant):
             core.rollback()
             return True
         work = routing.work_of(core)
@@ -95,9 +96,8 @@ class AcrossNodes:
         small = None if routing is None else routing.small_commit(core)
         return small if small and self._local_commits.leads(small.group) else None
 
-    def commit_local(self, commit: SmallCommit, done: Done, needs_grant: bool) -> None:
-        """Begins to commit as commit() does. The transaction stays open, and keeps its locks. For `needs_grant` see
-        LocalCommits.add()."""
+    def commit_local(self, commit: SmallCommit, done: Done, *, needs_grant: bool) -> None:
+        """Begins to commit as commit() does. The transaction stays open, and keeps its locks."""
         self.has_work = True
         if not self._local_commits.add(commit, done, needs_grant):
             done(NotLeader())

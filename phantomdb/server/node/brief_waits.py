@@ -1,4 +1,4 @@
-"""Statements of the fast path that have met a locked row, and wait for it without a thread.
+"""Inline statements that have met a locked row, and wait for it without a thread.
 
     UPDATE of row k --> the queue of k --> its holder ends --> the loop runs the first again, then the next, ...
                                        '-> that takes long --> the pool runs all of them

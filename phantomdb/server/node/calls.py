@@ -64,7 +64,6 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
     from phantomdb.core.query.sessions.settings import SettingsSnapshot
     from phantomdb.core.support.shortcuts import Reason
-    from phantomdb.protocol._ext.fast_answers import FastAnswers
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState
 
@@ -123,7 +122,6 @@ _DOCUMENTS = frozenset(
 class Connection(Holder, FastPeer, Protocol):
     """A connection, as far as its calls are concerned."""
 
-    fast: FastAnswers
     client: Client
     message_bytes_max: int
 
@@ -154,7 +152,7 @@ class Calls(SessionCalls):
         self._window = 1
         self._is_fence_deferred = False  # hello has left it to the first call that may write
         self._resends_sql = False
-        self._fast = FastCalls(self, peer.fast, server, peer, self.placement)
+        self.fast = FastCalls(self, peer, self.placement)
         self._by_name: dict[str, Callable[..., Answer]] = {
             name.removeprefix("call_"): getattr(self, name) for name in dir(self) if name.startswith("call_")
         }
@@ -241,7 +239,7 @@ class Calls(SessionCalls):
     def after_call(self) -> None:
         """Called between two calls."""
         if self._session is not None:
-            self._fast.after_call()
+            self.fast.after_call()
 
     def expect(self) -> None:
         """Called before a call is handed to a thread, so that interrupt() ends it even before it has begun."""
@@ -434,14 +432,14 @@ class Calls(SessionCalls):
         """Called when an answer sends the columns of a statement. Also registers the statement for the fast path."""
         columns = result.names, result.types
         if self._columns.get(number, columns) != columns:
-            self._peer.fast.forget()  # with other parameters it has other columns
+            self.fast.statements.pop(number, None)  # with other parameters it has other columns
         self._columns[number] = columns
         self._learn(number, parameters, result)
 
     def _learn(self, number: int, parameters: object, result: Result) -> None:
         """The fast path sends values as they are stored."""
         if self._takes_json_text or documents_reader(result.types) is None:
-            self._fast.learn(number, self._by_number[number], parameters)
+            self.fast.learn(number, self._by_number[number], parameters)
 
     def call_many(self, text: str, rows: list[Any], has_result: bool = False) -> Answer:
         if has_result:

@@ -8,64 +8,20 @@ consensus reports the commit.
 
 from __future__ import annotations
 
-import socket
 import threading
 from collections import deque
 from collections.abc import Callable
-from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.transactions.transaction import finish_commits
-from phantomdb.core.storage.transactions import KeyTransaction
 from phantomdb.core.support.events import Waker
 from phantomdb.protocol._ext.commit_waiter import CommitWaiter
-from phantomdb.protocol.answers import Rows
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.engine import Engine
     from phantomdb.core._ext.storage.replicas.replication import Replica
-    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
-    from phantomdb.core.query.fast.statements import Prepared
-    from phantomdb.core.query.sessions.session import Session
-    from phantomdb.protocol._ext.fast_answers import FastAnswers
 
-# Who awaits a commit: the connection, the call and its answer, or a function that takes its error.
-Awaiting = tuple["FastAnswers", Any, Any, bytes] | Callable[[Exception | None], None]
-Begun = tuple[tuple[int, int], Awaiting]  # with its position
-
-
-class DeferredCommit:
-    """Takes a session's transaction instead of committing it."""
-
-    def __init__(self) -> None:
-        self.transaction: TransactionCore | None = None
-        self.with_locks: KeyTransaction | None = None  # the same, unless it is that of a direct run
-
-    def begin(self) -> None:
-        pass
-
-    def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool) -> bool:
-        if isinstance(transaction, KeyTransaction):
-            self.with_locks, transaction = transaction, transaction.core
-        if transaction.write_count and is_all:
-            self.transaction = transaction
-        return self.transaction is not None
-
-
-def run_deferred(
-    session: Session, change: Prepared, parameters: list[object]
-) -> tuple[Rows, TransactionCore | None] | None:
-    """Returns a change's answer, and the transaction that must be committed before it is sent, if it has written.
-    None: use the general path; nothing has happened."""
-    session.commits = commits = DeferredCommit()
-    try:
-        result = change.run_inline(session, parameters)
-    finally:
-        session.commits = None
-    if result is None:
-        return None
-    rows = result.fetchall() if result.has_rows else None
-    return Rows(None, None, rows, result.tag, result.row_count), commits.transaction
+Begun = tuple[tuple[int, int], Callable[[Exception | None], None]]  # a commit's position, and what gets its outcome
 
 
 class Changes:
@@ -109,16 +65,16 @@ class Changes:
         except Exception as failure:  # noqa: BLE001 - the clients get it
             error = failure
         for _, awaiting in begun:
-            _answer(awaiting, error)
+            awaiting(error)
 
     def answer_ended(self) -> None:
         """Answers the commits that have an outcome, for better or worse. In a cluster any thread may call this."""
         if self._replica is None:
             for error in self._waiter.take_outcomes():
-                _answer(self._waiting.popleft()[1], error)
+                self._waiting.popleft()[1](error)
         else:
             for awaiting, error in self._replica.take_outcomes():
-                _answer(awaiting, error)
+                awaiting(error)
 
     def close(self) -> None:
         """Returns when all begun commits are on disk."""
@@ -129,18 +85,3 @@ class Changes:
         if self._replica is not None:  # waiting clients retry with the next leader
             self._replica.set_outcome_fd(-1)
         self.waker.close()
-
-
-def _answer(awaiting: Awaiting, error: Exception | None) -> None:
-    if callable(awaiting):
-        awaiting(error)
-        return
-    fast, peer, number, message = awaiting
-    try:
-        if error is not None:
-            peer.finish(peer.written([number, *peer.calls.failed(error)]))
-        elif not fast.finish(message):
-            peer.finish(message)
-    except Exception:  # noqa: BLE001 - as in NodeServer: keep serving the others
-        with suppress(OSError):
-            peer.connection.shutdown(socket.SHUT_RDWR)

@@ -1,11 +1,10 @@
-"""The fast path: calls that the loop's thread runs itself. It answers at once, or when the commit is on disk.
+"""The calls of the node protocol that can run inline (dispatcher.py).
 
-    a statement that has run before    a row or a few, also in a transaction; a change
+    a statement that has run before    as in PostgreSQL's protocol: docs/internals/queries.md
     other calls                        a document by its _id, a key; the beginning and end of transactions
 
-Handing a call to the pool costs several times as much as any of these. A call that may be slow, has to read a file or
-ends in an error is left to the pool: the function here then returns None or raises one of AT_ONCE_ERRORS, and
-nothing has happened.
+A call that may be slow, has to read a file or ends in an error gives up: its function returns None or raises one of
+AT_ONCE_ERRORS, and nothing has happened.
 """
 
 from __future__ import annotations
@@ -14,53 +13,48 @@ from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core._ext.rows.documents.rows import STALE
-from phantomdb.core.errors import CommitUnknown, PhantomError
+from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.instance import KV_PREFIX
 from phantomdb.core.query.fast.statements import Prepared
-from phantomdb.protocol._ext.fast_changes import FastChanges
-from phantomdb.protocol.answers import Done, Failure, Message, Rows, Wire
-from phantomdb.protocol.errors import described
-from phantomdb.protocol.values import codec
-from phantomdb.server.node.changes import run_deferred
-from phantomdb.server.node.receipt_store import PREFIX as RECEIPTS_PREFIX
-from phantomdb.server.node.receipts import Receipts
+from phantomdb.protocol.answers import Done, Message, Rows, Wire
 
 if TYPE_CHECKING:
+    from phantomdb.core.query.result import Result
+    from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.protocol._ext.fast_answers import FastAnswers
+    from phantomdb.server.node.dispatcher import Dispatcher
     from phantomdb.server.node.placement import Placement
-    from phantomdb.server.node.server_state import ServerState
     from phantomdb.server.node.session_calls import SessionCalls
 
 _CONTROL = frozenset(("BEGIN", "COMMIT", "ROLLBACK"))
+_Outcome = Wire | bool | None  # True: the answer follows when the call's commit has an outcome
 
 
 class FastPeer(Protocol):
-    """A connection, as far as begun commits are concerned."""
+    """A connection, as far as inline calls are concerned."""
 
-    def written(self, answer: Message) -> bytes: ...
-    def finish(self, message: bytes) -> None: ...
-    def hang_up(self) -> None: ...
-    def run_again(self, call: Message) -> None: ...
+    fast: FastAnswers
+    dispatcher: Dispatcher
+
+    def commit(self, call: Message, transaction: KeyTransaction | TransactionCore, answer: Wire) -> bool: ...
 
 
 class FastCalls:
-    """The fast path of one connection."""
+    """Those of one connection."""
 
-    def __init__(
-        self, calls: SessionCalls, answers: FastAnswers, server: ServerState, peer: FastPeer, placement: Placement
-    ) -> None:
-        self._calls, self._answers, self._peer = calls, answers, peer
-        self._store, self._placement = calls.database.store, placement
-        self._changes = FastChanges(
-            self._store.engine, self._answers, codec, peer, server.changes.begun, KV_PREFIX, RECEIPTS_PREFIX
-        )
-        if server.across_nodes is not None:
-            self._changes.commit_routed, self._changes.routed_failed = server.across_nodes.commit, self._routed_failed
-        self._session: Receipts | None = None  # those that fast changes write to
-        self._scope: object = None  # the scope in which the statements were learned
+    def __init__(self, calls: SessionCalls, peer: FastPeer, placement: Placement) -> None:
+        self._calls, self._peer, self._placement = calls, peer, placement
+        self._answers, self._dispatcher, self._store = peer.fast, peer.dispatcher, calls.database.store
+        self._keys = KeySpace(self._store.engine, KV_PREFIX)
+        self.statements: dict[int, Prepared | str] = {}  # by their numbers; a text controls the transaction
+        self._scope: object = None  # in which these were learned
+        self._state = 0  # of the session
+        self._is_inside = False  # it is in a transaction
         self._answers.calls = {
+            "run": (self._run, 2, 2),
             "documents": (self._documents, 4, 4),
-            "kv": (self._changes.key_value, 2, 3),
+            "kv": (self._key_value, 2, 3),
             "begin": (self._begin, 0, 3),
             "commit": (self._commit, 0, 0),
             "rollback": (self._rollback, 0, 0),
@@ -73,18 +67,13 @@ class FastCalls:
         session, inner = calls.session, calls.inner
         if self._scope is not session.scope:  # the same texts may now mean something else
             self._scope = session.scope
-            answers.forget()
-        if calls.receipts is not None and calls.receipts is not self._session:
-            self._session = calls.receipts
-            self._changes.leave_receipts(*calls.receipts.session_state)
-        self._changes.may_write = session.identity.may_write
+            self.statements.clear()
         if isinstance(session.identity.role, str):  # the general path asks whether it may use keys and values
             answers.calls.pop("kv", None)
-        answers.state, answers.generation_checked = calls.state, calls.generation_checked
-        answers.term = self._placement.bound_term
-        answers.has_leases = self._placement.has_leases if self._store.is_sharded else None
-        answers.is_inside = inner is not None or session.in_transaction
-        if not answers.is_inside:
+        self._state, answers.generation_checked = calls.state, calls.generation_checked
+        self._dispatcher.session, self._dispatcher.term = inner or session, self._placement.bound_term
+        self._is_inside = inner is not None or session.in_transaction
+        if not self._is_inside:
             calls.client.set_in_transaction(False)
         transaction = calls.transaction or session.transaction_state.transaction
         answers.is_ready = (
@@ -95,67 +84,68 @@ class FastCalls:
         )  # its statements may wait for locks
 
     def learn(self, number: int, text: str, parameters: object) -> None:
-        """Register a statement that has run, so that next time it may take the fast path."""
-        if type(parameters) is not list:
-            return
-        fast: Prepared | None = self._calls.sql.cached(text, parameters)
-        classes = None if fast is None or fast.is_exact else tuple(map(type, parameters))
-        direct = None if fast is None or fast.policy_values is not None else fast.direct
-        if fast is not None and direct is not None and direct.read is not None:
-            counted = partial(direct.rows_inline, self._calls.session)
-            self._answers.learn(number, classes, counted, direct.version_row, fast.tag, partial(self._inside, fast))
-        elif fast is not None and direct is not None and direct.apply is not None:
-            is_sharded = self._store.is_sharded and bool(fast.catalog.table(direct.table).spread_by)
-            routed = number if is_sharded or self._store.term.is_remote else None
-            self._answers.learn(number, classes, None, b"", "", partial(self._change, fast, routed))
+        """Called when a statement has run. A run with such parameters may then be inline, and has the same columns."""
+        prepared: Prepared | None = self._calls.sql.cached(text, parameters) if type(parameters) is list else None
+        if prepared is not None and prepared.may_run_inline:
+            self.statements[number] = prepared
         elif text in _CONTROL:
-            self._answers.learn(number, classes, None, b"", "", partial(self._control, text))
+            self.statements[number] = text
 
-    # ---------------------------------------------------------------- statements: (number of the call, parameters)
+    def is_brief(self, call: Message) -> bool:
+        """Whether the call reads or changes rows, and may run inline."""
+        match call:
+            case [_, "run", int(number), _]:
+                return isinstance(self.statements.get(number), Prepared)
+            case [_, "documents", _, "find_one", *_] | [_, "kv", "get" | "put" | "delete", *_]:
+                return not self._is_inside
+        return False
 
-    def _inside(self, fast: Prepared, _number: object, parameters: list[object]) -> Wire | None:
-        """In a transaction."""
-        session = self._calls.inner or self._calls.session
-        if self._store.term.is_remote and session.transaction_state.takes_lasting_snapshot:
+    # ---------------------------------------------------------------- the calls; each takes its number first
+
+    def _run(self, number: int, statement: object, parameters: object) -> _Outcome:
+        prepared = self.statements.get(statement) if type(statement) is int else None
+        if prepared is None or type(parameters) is not list:
             return None
-        result = fast.run_inline(session, parameters)
+        if isinstance(prepared, str):
+            return self._control(prepared)
+        calls, direct = self._calls, prepared.direct
+        if self._is_inside or (direct is not None and direct.apply is None):
+            result = prepared.run_inline(calls.inner or calls.session, parameters)
+            return None if result is None else self._answer(result)
+        if calls.receipts is not None and calls.receipts.has(number):
+            return None
+        result, transaction = self._dispatcher.run_change(partial(prepared.run_inline, calls.session, parameters))
         if result is None:
             return None
-        rows = result.fetchall() if result.has_rows else None
-        return Rows(None, None, rows, result.tag, result.row_count, state=self._answers.state).wire()
+        if transaction is not None:
+            return self._peer.commit([number, "run", statement, parameters], transaction, self._answer(result)) or None
+        if direct is not None and (self._store.is_sharded or self._store.term.is_remote):
+            return None  # it has found nothing to write, but the leader of its rows may know better
+        return self._answer(result)
 
-    def _change(
-        self, change: Prepared, routed: int | None, number: object, parameters: list[object]
-    ) -> Wire | bool | None:
-        """`routed`: the statement's number, if other nodes may commit it. True: the answer comes as soon as the disk
-        has the change."""
-        answers = self._answers
-        if answers.is_inside:
-            return self._inside(change, number, parameters)
-        if (receipts := self._calls.receipts) is not None and receipts.has(number):
-            return None
-        if (begun := run_deferred(self._calls.session, change, parameters)) is None:
-            return None
-        answer, transaction = begun
-        if transaction is None and routed is not None:  # the leader of its rows may know better
-            return None
-        answer.state, answer.taken_values = answers.state, self._calls.take_values()
-        if transaction is None:
-            return answer.wire()
-        if routed is None:
-            return self._changes.begin(number, transaction, answer.wire())
-        return self._changes.begin_routed(number, routed, parameters, transaction, answer.wire())
+    def _answer(self, result: Result) -> Wire:
+        rows, taken = result.fetchall() if result.has_rows else None, self._calls.take_values()
+        return Rows(None, None, rows, result.tag, result.row_count, None, (), self._state, None, None, taken).wire()
 
-    def _routed_failed(self, call: Message, error: PhantomError) -> None:
-        peer = self._peer
-        if not isinstance(error, CommitUnknown):
-            peer.run_again(call)
+    def _key_value(self, number: int, method: object, key: object, value: object = None) -> _Outcome:
+        if self._is_inside or type(key) is not bytes:
+            return None
+        if method == "get" and value is None:
+            return Done.status, self._keys.get(key)
+        session, receipts = self._calls.session, self._calls.receipts
+        if not session.identity.may_write or (receipts is not None and receipts.has(number)):
+            return None
+        if method == "put" and type(value) is bytes and len(value) <= self._store.options.value_threshold_bytes:
+            call, written = [number, "kv", method, key, value], value
+        elif method == "delete" and value is None:
+            call, written = [number, "kv", method, key], None
         else:
-            if self._calls.receipts is not None:  # the client comes again, and its receipt tells
-                peer.hang_up()
-            peer.finish(peer.written([call[0], *Failure(described(error)).wire()]))
+            return None
+        core = TransactionCore(self._store.engine, True, 0, session.engine.transaction_bytes)
+        TransactionKeySpace(core, KV_PREFIX).write([(key, written)])
+        return self._peer.commit(call, core, (Done.status, None)) or None
 
-    def _control(self, text: str, _number: object, _parameters: list[object]) -> Wire | None:
+    def _control(self, text: str) -> Wire | None:
         """BEGIN, and the end of a transaction that has changed nothing."""
         session = self._calls.session
         if (
@@ -176,7 +166,7 @@ class FastCalls:
                 session.rollback()
             raise
         if text == "BEGIN":  # it changes nothing else
-            self._answers.is_inside, self._answers.state = True, self._calls.state
+            self._is_inside, self._state = True, self._calls.state
         else:
             self.after_call()
         return Rows(
@@ -186,17 +176,15 @@ class FastCalls:
             result.tag,
             result.row_count,
             notices=list(map(str, self._calls.sql.notices)),
-            state=self._answers.state,
+            state=self._state,
         ).wire()
-
-    # ---------------------------------------------------------------- other calls: (number, arguments)
 
     def _documents(
         self, _number: object, collection: object, method: str, arguments: list[object], named: dict[str, object]
     ) -> Wire | None:
         cached = self._calls.collections.get(collection) if type(collection) is str else None
         if (
-            self._answers.is_inside
+            self._is_inside
             or method != "find_one"
             or cached is None
             or named
@@ -211,13 +199,14 @@ class FastCalls:
     def _begin(
         self, _number: object, isolation: str = "serializable", turn: int | None = None, holds: bool = False
     ) -> Wire | None:
-        if type(isolation) is not str or turn is not None or holds or self._answers.is_inside:
+        if type(isolation) is not str or turn is not None or holds or self._is_inside:
             return None
         if self._store.term.is_remote:  # its snapshot lasts, and so needs a timestamp grant
             return None
         self._calls.client.set_in_transaction(True)  # as in _control()
         answer, inner = self._calls.call_begin(isolation), self._calls.inner
-        self._answers.is_inside, self._answers.is_ready = True, inner is not None and inner.scope == self._scope
+        self._is_inside, self._answers.is_ready = True, inner is not None and inner.scope == self._scope
+        self._dispatcher.session = inner
         return Done.status, answer.value
 
     def _commit(self, _number: object) -> Wire | None:
@@ -238,6 +227,7 @@ class FastCalls:
         """The part of after_call() that the end of a transaction by a call can change."""
         if self._calls.session.outlives_joined:  # its role and settings may be others now
             self.after_call()
-        is_inside = self._answers.is_inside = self._calls.session.transaction_state.rows is not None
+        is_inside = self._is_inside = self._calls.session.transaction_state.rows is not None
         self._calls.client.set_in_transaction(is_inside)
+        self._dispatcher.session = self._calls.session
         return Done.status, answer.value

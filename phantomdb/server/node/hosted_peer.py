@@ -1,9 +1,6 @@
 """One client of a plug-in that runs its requests through a Host (hosting.py), such as PostgreSQL's protocol.
 
-The loop's thread runs what the conversation can answer at once. Three kinds of such requests have to wait, and need no
-thread for that: a commit, whose answer is held back until the disk has it (changes.py); a change of a locked row, which
-runs again when the row is free (brief_waits.py); and in a cluster a transaction's statement that needs a timestamp
-grant (across_nodes.py). The connection is busy meanwhile.
+The dispatcher decides where each request runs. The answer to a commit is held back until the commit has an outcome.
 """
 
 from __future__ import annotations
@@ -15,7 +12,7 @@ from typing import TYPE_CHECKING
 from phantomdb.core.errors import CommitUnknown
 from phantomdb.core.errors.statements import SessionTerminated
 from phantomdb.core.frontends.moving import MovingConversation
-from phantomdb.core.storage.sharding.router import WouldBlock
+from phantomdb.server.node.dispatcher import Dispatcher
 from phantomdb.server.node.mongo.peer import Conversation, WirePeer
 
 if TYPE_CHECKING:
@@ -23,7 +20,6 @@ if TYPE_CHECKING:
 
     from phantomdb.core.frontends import interfaces
     from phantomdb.core.frontends.interfaces import HostedFrontend
-    from phantomdb.core.storage.locks.holder import Obstacle
     from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.hosting import NodeHost
     from phantomdb.server.node.server_state import ServerState
@@ -73,15 +69,14 @@ class HostedPeer(WirePeer):
         super().__init__(server, connection, origin, plugin)
         self._hosted = plugin
         self._moving: MovingConversation | None = None  # the conversation, if it can do more in a cluster
-        self._blocked: bytes | None = None  # the request that waits for a row or a grant
-        self.has_grant = False  # the loop runs a request with a grant that was asked for after it came
+        self._dispatcher = Dispatcher(server, self)
 
     def _begin(self) -> Conversation:
         from phantomdb.core.activity.messages import Tls
         from phantomdb.server.node.hosting import NodeHost
 
         cipher = self.connection.cipher() if hasattr(self.connection, "cipher") else None
-        self._host = NodeHost(self._server, self.client, self, Tls(*cipher or ()))
+        self._host = NodeHost(self._server, self.client, self, self._dispatcher, Tls(*cipher or ()))
         own = self._hosted.converse(self._host)
         if self._server.across_nodes is not None and isinstance(own, MovingConversation):
             self._moving = own
@@ -91,16 +86,8 @@ class HostedPeer(WirePeer):
         """Lets a request that has got no answer wait for a row or a grant. Returns False if it needs a thread. The
         caller holds the mutex."""
         self._host.note_request(True)  # a cancellation may come before a thread has taken the request
-        if (obstacle := self._host.take_obstacle()) is None:
-            return self._await_grant(data)
-        self._blocked, self._is_busy = data, True
-        self._server.soon(partial(self._server.brief_waits.add, self, obstacle))
-        return True
-
-    @property
-    def has_waited(self) -> bool:
-        """Whether the request that the loop runs has waited for a row."""
-        return self._blocked is not None and not self.has_grant
+        self._is_busy = self._host.is_settled and self._dispatcher.wait(data)
+        return self._is_busy
 
     def announce_stop(self) -> None:
         """Tells an idle client why its connection ends. A busy one gets no error, which would deny a commit that may
@@ -113,7 +100,7 @@ class HostedPeer(WirePeer):
     def leave(self) -> None:
         if self._end_commit is not None:  # the commit goes on without its session
             self._answer_commit(CommitUnknown())
-        self.take_thread()
+        self._dispatcher.take_thread()
         super().leave()
 
     def _end_request(self, answer: bytes) -> None:
@@ -126,33 +113,14 @@ class HostedPeer(WirePeer):
         if has_more:
             self._server.submit(self._work)
 
-    # ---------------------------------------------------------------- commits
+    def stop_waiting(self) -> None:
+        """Has the loop move the waiting request to a thread. Any thread may call this."""
+        self._server.soon(self._dispatcher.take_thread)
 
-    def await_commit(self, position: tuple[int, int], end: Callable[[Exception | None], None]) -> None:
-        """Called inside answer_at_once(): under the mutex, or while the connection is busy already."""
+    def await_commit(self, end: Callable[[Exception | None], None]) -> None:
+        """Called inside answer_at_once(): under the mutex, or while the connection is busy already. `end` gets the
+        outcome, unless the request runs again."""
         self._end_commit, self._is_busy = end, True
-        self._server.changes.begun.append((position, self._note_outcome))
-
-    def await_outcome(self, end: Callable[[Exception | None], None]) -> Callable[[Exception | None], None]:
-        """Does what await_commit() does, for a commit in a group. Returns the function that takes its error, in any
-        thread. After any error but CommitUnknown the request runs again in a thread, and `end` is not called."""
-        self._end_commit, self._is_busy = end, True
-        return self._note_outcome_in_group
-
-    def _note_outcome_in_group(self, error: Exception | None) -> None:
-        if error is None or isinstance(error, CommitUnknown):
-            self._note_outcome(error)
-        else:
-            self._server.soon(self._commit_again)
-
-    def _commit_again(self) -> None:
-        if self._end_commit is not None:  # else the client has left
-            self._end_commit, self._held, self._blocked = None, b"", self._committing
-            self.take_thread()
-
-    def _note_outcome(self, error: Exception | None) -> None:
-        """Has the loop answer a commit that has ended. Any thread may call this."""
-        self._server.soon(partial(self._answer_commit, error))
 
     def _answer_commit(self, error: Exception | None) -> None:
         end, self._end_commit, answer, self._held = self._end_commit, None, self._held, b""
@@ -166,57 +134,30 @@ class HostedPeer(WirePeer):
             raise
         self._end_request(answer if error is None else b"")
 
-    # ---------------------------------------------------------------- timestamp grants
+    # ---------------------------------------------------------------- the Line of dispatcher.py
 
-    def _await_grant(self, data: bytes) -> bool:
-        """Lets a request wait for the node's next grant, if it lacks nothing else. Returns whether it waits."""
-        across, moving = self._server.across_nodes, self._moving
-        if across is None or moving is None or not (self._host.lacks_only_grant() and moving.is_brief(data)):
+    def is_brief(self, request: bytes) -> bool:
+        return self._moving is not None and self._moving.is_brief(request)
+
+    def run_inline(self, request: bytes) -> bool:
+        if (answer := self._answer_at_once(request)) is None:
             return False
-        self._blocked, self._is_busy = data, True
-        across.await_tick(partial(self._run_with_grant, data))
+        self._host.note_request(False)
+        if self._end_commit is None:
+            self._end_request(answer)
+        else:
+            self._held, self._committing = answer, request
         return True
 
-    def _run_with_grant(self, data: bytes, has_grant: bool) -> None:
-        if data is not self._blocked:  # it has taken a thread, and the grant is too old for a later request
-            return
-        if (obstacle := self.run_again(has_grant)) is not None:
-            self._server.brief_waits.add(self, obstacle)
+    def run_in_thread(self, request: bytes) -> None:
+        with self._mutex:
+            self._received[:0] = request
+        self._server.submit(self._work)
 
-    # ---------------------------------------------------------------- a Waiter of brief_waits.py
+    def note_outcome(self, error: Exception | None) -> None:
+        self._server.soon(partial(self._answer_commit, error))
 
-    def run_again(self, has_grant: bool = False) -> Obstacle | None:
-        if self._blocked is None:
-            return None
-        answer, self.has_grant = None, has_grant
-        try:
-            answer = self._answer_at_once(self._blocked, has_grant)
-        except WouldBlock:  # it needs another node, and so a thread
-            pass
-        except Exception:  # noqa: BLE001 - as in NodeServer: keep serving the others
-            self._blocked = b""
-            self.hang_up()
-        self.has_grant = False
-        if answer is not None:
-            data, self._blocked = self._blocked, None
-            self._host.note_request(False)
-            if self._end_commit is None:
-                self._end_request(answer)
-            else:
-                self._held, self._committing = answer, data
-        elif (obstacle := self._host.take_obstacle()) is not None:
-            return obstacle
-        else:
-            self.take_thread()
-        return None
-
-    def stop_waiting(self) -> None:
-        """Has the loop move the waiting request to a thread. Any thread may call this."""
-        self._server.soon(self.take_thread)
-
-    def take_thread(self) -> None:
-        data, self._blocked = self._blocked, None
-        if data is not None:
-            with self._mutex:
-                self._received[:0] = data
-            self._server.submit(self._work)
+    def commit_again(self) -> None:
+        if self._end_commit is not None:  # else the client has left
+            self._end_commit, self._held = None, b""
+            self.run_in_thread(self._committing)

@@ -8,7 +8,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
-from phantomdb.core._ext.storage.transactions.open_commits import end_commit, log_commit
+from phantomdb.core._ext.storage.transactions.open_commits import end_commit
 from phantomdb.core.activity.messages import Tls
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
 from phantomdb.core.errors.statements import StatementCancelled, UndefinedDatabase
@@ -16,22 +16,18 @@ from phantomdb.core.query.sessions.partial_commits import note_partial_commit
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.protocol.errors import Unauthorized
 from phantomdb.server.admission.client import Kind
-from phantomdb.server.node.changes import DeferredCommit
 from phantomdb.server.scram import Exchange
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.frontends.interfaces import RequestKind, Scram
     from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.storage.locks.holder import Obstacle
-    from phantomdb.core.storage.term import Term
-    from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.server.admission.client import Client
+    from phantomdb.server.node.dispatcher import Dispatcher
     from phantomdb.server.node.server_state import ServerState
 
 T = TypeVar("T")
-EXACT_LOCK_S, EXACT_STATEMENT_S = 1.0, 10.0  # shorter limits leave no time for a wait without a thread
 AT_ONCE_WRITES_MAX = 1000  # of a transaction that the loop ends
 _KINDS = {kind.value: kind for kind in Kind}
 _TERM_OVER = "the cluster's leader has changed, and what this session held is lost; connect again"
@@ -41,42 +37,31 @@ log = logging.getLogger("phantomdb.server")
 class Line(Protocol):
     """The connection (hosted_peer.py)."""
 
-    has_grant: bool
-
-    @property
-    def has_waited(self) -> bool: ...
     def send_when_read(self, data: bytes, running: Cancellation | None) -> None: ...
     def wake(self) -> None: ...
     def stop_waiting(self) -> None: ...
-    def await_commit(self, position: tuple[int, int], end: Callable[[Exception | None], None]) -> None: ...
-    def await_outcome(self, end: Callable[[Exception | None], None]) -> Callable[[Exception | None], None]: ...
-
-
-def _has_short_timeout(session: Session) -> bool:
-    return (session.settings.statement_timeout_s or EXACT_STATEMENT_S) < EXACT_STATEMENT_S
+    def await_commit(self, end: Callable[[Exception | None], None]) -> None: ...
 
 
 class NodeHost:
     """Belongs to one connection, which has one session. In a cluster that session ends with a term, unless it is idle
     and has no transaction, lock, cursor or temporary table then."""
 
-    def __init__(self, server: ServerState, client: Client, line: Line, tls: Tls) -> None:
-        self._server, self._client, self._line, self._tls = server, client, line, tls
+    def __init__(self, server: ServerState, client: Client, line: Line, dispatcher: Dispatcher, tls: Tls) -> None:
+        self._server, self._client, self._line, self._dispatcher, self._tls = server, client, line, dispatcher, tls
         self.is_exposed = client.origin.is_remote and tls.cipher is None
         self.file_bytes_max = server.admission.options.file_bytes_max
-        self._keys, self._replica = server.admission.keys, server.database.store.replica
+        self._keys = server.admission.keys
         self._generation = -1  # of the keys when the caller was last known
         self._session: Session | None = None
         self._running: Cancellation | None = None
         # A cancellation also counts before and between the runs of one request, as in a batch or after a brief wait.
         self._has_request = self._is_cancelled = False
         self.ending: PhantomError | None = None
-        self._term: Term | None = None
         self._has_term = True  # False: the term of its last request is over
         self._term_over: NotLeader | None = None  # the ending, if its reason is the end of the term
         self.is_shadow = False  # its client is at another node
-        member = self._member = None if server.host is None else server.host.member
-        self._has_leases = None if member is None else member.has_leases
+        member = None if server.host is None else server.host.member
         # It is in there while a request runs in its term. One that still waits to be let in can run in the next.
         self._working: set[object] = set() if member is None else member.handover.working
         self._forget_term: Callable[[], object] = lambda: None
@@ -117,7 +102,7 @@ class NodeHost:
 
     def begin_session(self, session: Session) -> Session:
         """Makes it the session of this connection, and returns it."""
-        self._session = session
+        self._session = self._dispatcher.session = session
         session.backend.connect(self._client.protocol, self._client.origin.address, self.end)
         session.backend.wake, session.backend.tls = self._line.wake, None if self.is_shadow else self._tls
         return session
@@ -135,11 +120,11 @@ class NodeHost:
         term = self._server.host.require(
             in_transaction=in_transaction, defers_grant=in_transaction, is_taken=self.is_shadow
         )
-        if term is not self._term and term is not None:
-            if self._term is not None and self._may_hold_locks():
+        if term is not self._dispatcher.term and term is not None:
+            if self._dispatcher.term is not None and self._may_hold_locks():
                 raise NotLeader(_TERM_OVER)
             self._forget_term()
-            self._term, self._forget_term = term, term.watch(self._note_end_of_term)
+            self._dispatcher.term, self._forget_term = term, term.watch(self._note_end_of_term)
         self._has_term = term is None or not term.is_over
 
     def _note_end_of_term(self) -> None:
@@ -218,43 +203,13 @@ class NodeHost:
         """Returns those of the open transaction."""
         return None if self._session is None else self._session.transaction_state.rows
 
-    def may_answer_at_once(self, has_grant: bool = False) -> bool:
-        """Whether the caller's key is as it was at its last request, and this node has all commits that a statement
-        can read without asking another node. `has_grant`: a timestamp grant was asked for after the request came, and
-        is here."""
-        if self._generation != self._keys.generation or not self._has_term or self.ending is not None:
-            return False
-        if self._replica is None or self._replica.strict_ts():
-            return True
-        if self._session is None or self._has_leases is None:
-            return False
-        state = self._session.transaction_state
-        # A snapshot that lasts needs a grant, since later statements may read any group.
-        if not has_grant and state.takes_lasting_snapshot:
-            return False
-        return self._has_leases(self._term, state.rows is not None, has_grant)
+    @property
+    def is_settled(self) -> bool:
+        """Whether the caller's key and the session's term are as they were at its last request."""
+        return self._generation == self._keys.generation and self._has_term and self.ending is None
 
-    def lacks_only_grant(self) -> bool:
-        """Whether the next statement needs a timestamp grant, and may wait for it without a thread. It needs one for a
-        snapshot that lasts, after each new entry of the root, and when the lease on the root has run out."""
-        session = self._session
-        return (
-            session is not None
-            and not _has_short_timeout(session)
-            and (session.transaction_state.takes_lasting_snapshot or not self.may_answer_at_once())
-            and self.may_answer_at_once(True)
-        )
-
-    def take_obstacle(self) -> Obstacle | None:
-        """What a change has just met in answer_at_once(), if it may wait for that without a thread."""
-        session = self._session
-        if session is None or session.transaction_state.rows is None:
-            return None
-        obstacle = session.transaction_state.rows.transaction.take_obstacle()
-        if obstacle is None or session.settings.lock_timeout_s < EXACT_LOCK_S or _has_short_timeout(session):
-            return None
-        self.note_request(True)
-        return obstacle
+    def may_run_inline(self) -> bool:
+        return self.is_settled and self._dispatcher.is_current()
 
     def begin(self, start: Callable[[], object] | None = None) -> None:
         self._client.set_in_transaction(True)
@@ -287,59 +242,19 @@ class NodeHost:
             return False
         if not core.write_count:
             self._end_transaction()
-        elif self._line.has_waited:  # the loop has handed over the commits of this round
-            return False
-        elif (position := log_commit(core)) is not None:
-            self._line.await_commit(position, partial(self._end_commit, core, done))
+        elif self._dispatcher.commit_open(core):
+            self._line.await_commit(partial(self._end_commit, core, done))
         else:
-            return self._commit_in_group(core, core, done)
-        return True
-
-    def _commit_in_group(
-        self, core: TransactionCore, ending: TransactionCore | None, done: Callable[[], object]
-    ) -> bool:
-        """Begins a commit in a group that this node leads. Returns False if the transaction is not such a one."""
-        across = self._server.across_nodes
-        if across is None or (commit := across.prepare_local(core)) is None:
             return False
-        needs_grant = not self._line.has_grant  # that of an earlier request may lie below the snapshots of others
-        across.commit_local(commit, self._line.await_outcome(partial(self._end_commit, ending, done)), needs_grant)
         return True
 
     def commit_after(self, change: Callable[[], T | None], done: Callable[[], object]) -> T | None:
-        session = self._session
-        assert session is not None
-        session.commits = deferred = DeferredCommit()
-        try:
-            result = change()
-        finally:
-            session.commits = None
-        if deferred.transaction is None:
-            return result
-        if deferred.with_locks is not None:
-            return result if self._commit_with_locks(deferred.with_locks, done) else None
-        if self._member is not None and self._commit_in_group(deferred.transaction, None, done):
-            deferred.transaction.rollback()
-            return result
-        if (position := deferred.transaction.begin_commit()) is None:
-            return None
-        self._line.await_commit(position, partial(self._end_commit, None, done))
+        result, transaction = self._dispatcher.run_change(change)
+        if transaction is not None:
+            if not self._dispatcher.commit(transaction):
+                return None
+            self._line.await_commit(partial(self._end_commit, None, done))
         return result
-
-    def _commit_with_locks(self, transaction: KeyTransaction, done: Callable[[], object]) -> bool:
-        """Begins the commit of a statement's own transaction, whose locks last until the disk has it. Returns False if
-        that would have to wait; the transaction is then rolled back."""
-
-        def ended(error: Exception | None) -> None:
-            end_commit(transaction.core, error is None)
-            transaction.rollback()
-            self._end_commit(None, done, error)
-
-        if (position := log_commit(transaction.core)) is None:
-            transaction.rollback()
-            return False
-        self._line.await_commit(position, ended)
-        return True
 
     def _end_commit(self, core: TransactionCore | None, done: Callable[[], object], error: Exception | None) -> None:
         if core is not None:

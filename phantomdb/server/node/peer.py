@@ -7,25 +7,27 @@ from __future__ import annotations
 
 import threading
 from collections import deque
-from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors import CorruptionError, InvalidArgument, LimitExceeded, PhantomError
+from phantomdb.core.errors import CommitUnknown, CorruptionError, InvalidArgument, LimitExceeded
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.protocol import frames
 from phantomdb.protocol._ext.fast_answers import FastAnswers
 from phantomdb.protocol._ext.sending import STRANGER_BYTES_MAX, UNREAD_BYTES, Sender
 from phantomdb.protocol._ext.zmtp import Frames
-from phantomdb.protocol.answers import MESSAGE_BYTES_MAX, Failure, Message
+from phantomdb.protocol.answers import MESSAGE_BYTES_MAX, Failure, Message, Wire
 from phantomdb.protocol.errors import NotSendable, described
 from phantomdb.protocol.values import codec, packed, unpacked
 from phantomdb.server.admission.client import Client
 from phantomdb.server.node import gate, unreadable
 from phantomdb.server.node.calls import Calls
+from phantomdb.server.node.dispatcher import Dispatcher
 
 if TYPE_CHECKING:
     import socket
 
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.protocol import curve
     from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.server_state import ServerState
@@ -33,7 +35,6 @@ if TYPE_CHECKING:
 SEAL_BYTES = 64  # that encryption adds to a message, at most
 WAITING_MAX = 10_000  # calls that a client may send without waiting for answers
 WAITING_BYTES = 64 << 20  # of such calls; beyond it reading pauses until half of them have run
-_FAST_CALLS = ("run", "documents", "kv")
 
 
 class Peer(Sender):
@@ -58,8 +59,12 @@ class Peer(Sender):
             self._put,
             server.admission.keys,
             (*AT_ONCE_ERRORS, NotSendable),
+            _failure,
         )
-        self.fast.replica = server.database.store.replica
+        self.dispatcher = Dispatcher(server, self)
+        self.fast.is_current = None if server.database.store.replica is None else self.dispatcher.is_current
+        self._committing: Message = []  # the call whose commit has begun inline, and its answer
+        self._held = b""
         self._handshake: curve.Server | None = None  # of an encrypted connection
         self._channel: curve.Channel | None = None
         self._sealing = threading.Lock()  # messages must be sent in the order they were sealed
@@ -116,8 +121,10 @@ class Peer(Sender):
                 continue
             if len(body) > self.message_bytes_max:
                 self._called(unreadable.call_for(body, unreadable.too_large(len(body), self.message_bytes_max)), 0)
-            elif not ((self._handshake is not None and self._is_answered(body)) or self._awaits_grant(body)):
-                self._called(_call_of(body), len(body))
+            elif self._handshake is None or not self._is_answered(body):
+                call = _call_of(body)
+                if not self._waits_inline(call, body):
+                    self._called(call, len(body))
 
     def _has_skipped(self) -> bool:
         """Whether no message that is too large is still arriving. Raises LimitExceeded if it is encrypted: its number
@@ -132,7 +139,7 @@ class Peer(Sender):
             self._called(unreadable.call_for(oversized.head, error), 0)
             return True
         if self._channel is not None:
-            self._send_sealed(packed([None, *Failure(described(error)).wire()]))
+            self._send_sealed(packed([None, *_failure(error)]))
         raise error
 
     def _is_answered(self, body: bytes) -> bool:
@@ -143,41 +150,14 @@ class Peer(Sender):
             self._send_sealed(answer)
         return answer is not None
 
-    def _awaits_grant(self, body: bytes) -> bool:
-        """At a follower, lets a call wait for the next timestamp grant instead of taking a thread; returns whether it
-        does."""
-        across, fast = self._server.across_nodes, self.fast
-        if across is None or fast.is_inside or fast.state or not self.calls.placement.needs_only_tick():
-            return False
-        call = _call_of(body)
+    def _waits_inline(self, call: Message, body: bytes) -> bool:
+        """Lets a call wait for a row or a grant instead of taking a thread; returns whether it does."""
         with self._mutex:
-            if not fast.is_ready or fast.is_busy or self._unsent or call[1] not in _FAST_CALLS:
+            if not (self.fast.may_answer and self.calls.fast.is_brief(call) and self.dispatcher.wait(body)):
                 return False
-            fast.is_busy = True
+            self.fast.is_busy = True
             self._begin(call)
-        across.await_tick(partial(self._resume, call, body))
         return True
-
-    def _resume(self, call: Message, body: bytes, has_tick: bool) -> None:
-        answer, fast, keys = None, self.fast, self._server.admission.keys
-        try:
-            with self._mutex:
-                if has_tick and not self._is_gone and fast.generation_checked == keys.generation:
-                    answer = fast.answer_message(body, has_tick=True)
-        except PhantomError as error:  # the call has run, and must not run again
-            answer = packed([call[0], *self.calls.failed(error)])
-        if answer is None:
-            self.calls.placement.has_tick = has_tick
-            self._server.submit(self._work, call)
-        elif answer:
-            self.finish(frames.message(answer) if self._channel is None else answer)
-
-    def run_again(self, call: Message) -> None:
-        """Hands a call whose fast commit has failed to the general path. Any thread may call this, instead of
-        finish()."""
-        with self._mutex:
-            self._begin(call)
-        self._server.submit(self._work, call)
 
     def _greet(self, mechanism: bytes) -> None:
         """Raises CorruptionError if this mechanism is not accepted, after telling the client which one is."""
@@ -243,6 +223,7 @@ class Peer(Sender):
             with self._mutex:
                 if self.fast.is_busy and call[2:] == [self._running]:
                     self.calls.interrupt()
+                    self._server.soon(self.dispatcher.take_thread)
                 elif any(call[2:] == waiting[:1] for waiting in self._waiting) and call[2] not in self._cancelled:
                     self._cancelled.append(call[2])
             return
@@ -291,14 +272,61 @@ class Peer(Sender):
         if call is not None:
             self._server.submit(self._work, call)
 
-    def written(self, answer: Message) -> bytes:
-        """Encode an answer for finish()."""
-        message = self._message(answer)
-        return frames.message(message) if self._channel is None else message
+    # ---------------------------------------------------------------- the Line of dispatcher.py
 
-    def finish(self, message: bytes) -> None:
-        """Send the answer to a begun commit, which can no longer be interrupted, encoded as FastChanges does. Any
-        thread may call this."""
+    def is_brief(self, request: bytes) -> bool:
+        return self.calls.fast.is_brief(_call_of(request))
+
+    def run_inline(self, request: bytes) -> bool:
+        with self._mutex:
+            is_settled = not self._is_gone and self.fast.generation_checked == self._server.admission.keys.generation
+            answer = self.fast.answer_message(request) if is_settled else None
+        if answer:
+            self._finish(frames.message(answer) if self._channel is None else answer)
+        return answer is not None
+
+    def run_in_thread(self, request: bytes) -> None:
+        self._server.submit(self._work, _call_of(request))
+
+    def commit(self, call: Message, transaction: KeyTransaction | TransactionCore, answer: Wire) -> bool:
+        """Begins the commit of an inline call, with its receipt. False: it is rolled back. The caller holds the
+        mutex."""
+        try:
+            message = packed([call[0], *answer])
+            if (receipts := self.calls.receipts) is not None:
+                receipts.add(call[0], transaction, answer)
+        except BaseException:
+            transaction.rollback()
+            raise
+        if not self.dispatcher.commit(transaction):
+            return False
+        self._committing, self._held = call, frames.message(message) if self._channel is None else message
+        self.fast.is_ready, self.fast.is_busy = False, True
+        return True
+
+    def note_outcome(self, error: Exception | None) -> None:
+        try:
+            if error is None:
+                if not self.fast.finish(self._held):
+                    self._finish(self._held)
+                return
+            store = self._server.database.store
+            if isinstance(error, CommitUnknown) and self.calls.receipts and (store.is_sharded or store.term.is_remote):
+                self.hang_up()  # the client comes again behind a fence, and its receipt tells
+            message = self._message([self._committing[0], *self.calls.failed(error)])
+            self._finish(frames.message(message) if self._channel is None else message)
+        except Exception:  # noqa: BLE001 - as in NodeServer: keep serving the others
+            self.hang_up()
+
+    def commit_again(self) -> None:
+        with self._mutex:
+            self._begin(self._committing)
+        self._server.submit(self._work, self._committing)
+
+    # ---------------------------------------------------------------- answers
+
+    def _finish(self, message: bytes) -> None:
+        """Sends the answer to a call that has waited: a frame, unless it has to be sealed. Any thread may call this."""
         fast, call, is_gone = self.fast, None, False
         with self._sealing, self._mutex:
             is_last = not self._waiting or self._is_gone
@@ -339,7 +367,7 @@ class Peer(Sender):
         try:
             data = packed(answer)
         except Exception as error:  # noqa: BLE001 - the client must get an answer, and later ones wait for it
-            data = packed([answer[0], *Failure(described(error)).wire()])
+            data = packed([answer[0], *_failure(error)])
         return data
 
     # ---------------------------------------------------------------- the end
@@ -352,11 +380,16 @@ class Peer(Sender):
             is_busy = self.fast.is_busy and not self._is_stalled
             if is_busy:
                 self.calls.interrupt()
+        self.dispatcher.take_thread()
         self.connection.close()
         self.count_fast_calls()
         self.client.close()
         if not is_busy:
             self._server.submit(self.calls.close)
+
+
+def _failure(error: Exception) -> Wire:
+    return Failure(described(error)).wire()
 
 
 def _call_of(body: bytes) -> Message:

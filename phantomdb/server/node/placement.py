@@ -30,7 +30,6 @@ class Placement:
         self.bound_term: Term | None = None
         self.is_loose = False  # the last call had a term, and the session outlives it
         self._changes_told = -1  # see has_new_routes()
-        self.has_tick = False  # one was taken for the next call after it had arrived
 
     def greet(self, greeting: dict[str, object]) -> None:
         staleness, unreachable = greeting.get("max_staleness_s") or 0, greeting.get("unreachable")
@@ -50,32 +49,9 @@ class Placement:
         member = None if self._host is None else self._host.member
         return not self._reads_anywhere and self._unreachable is None and (member is None or not member.is_sharded)
 
-    def needs_only_tick(self, *, in_transaction: bool = False) -> bool:
-        """Whether a call of a session without locks may run at this follower once the node has a timestamp grant."""
-        term, host = self._term, self._host
-        return (
-            self._forget_term is not None
-            and term is not None
-            and term.is_remote
-            and not term.is_over
-            and host is not None
-            and host.failure is None
-            and host.member is not None
-            and host.member.is_sound
-            and (in_transaction or not host.member.is_paused)
-        )
-
-    @property
-    def has_leases(self) -> Callable[[Term | None, bool], bool] | None:
-        """In a cluster, FollowerLeases.hold(): it tells whether a call may run without a timestamp grant."""
-        return None if self._host is None or self._host.member is None else self._host.member.has_leases
-
     def require(self, *, in_transaction: bool = False) -> None:
         """Called before each call. Raises NotLeader."""
         host, unreachable = self._host, self._unreachable
-        has_tick, self.has_tick = self.has_tick, False
-        if has_tick and self.needs_only_tick(in_transaction=in_transaction):
-            return
         if host is None or (member := host.member) is None:
             if host is not None:
                 host.require()

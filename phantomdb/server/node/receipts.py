@@ -128,10 +128,10 @@ class Receipts:
         """Whether this call, which has just run, has ended a transaction with writes before its own end."""
         return number == self._number and self._is_split
 
-    @property
-    def session_state(self) -> tuple[bytes, int, dict[int, Wire | None], bytes | None, bytes | None]:
-        """Returns what FastChanges needs to write receipts itself."""
-        return self._identity, self._window, self._answers, self._fence_key and self._fence_key[1:], self._fence
+    def add(self, number: int, transaction: KeyTransaction | TransactionCore, answer: Wire) -> None:
+        """Adds the receipt of a call that has run inline, and whose caller commits. Raises NotLeader."""
+        self._number, self._is_split = number, False
+        self._write(transaction, answer)
 
     def run(self, number: int, work: Callable[[], Wire], failed: Callable[[BaseException], Wire]) -> Wire:
         """Runs a call, or returns its stored answer; `failed` turns an error into an answer. Raises Superseded, the

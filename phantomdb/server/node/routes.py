@@ -28,7 +28,7 @@ def of_statement(sql: SqlSession, text: str, parameters: Parameters, *, may_leav
     if not may_leave_state:
         prepared = sql.cached(text, parameters) if isinstance(parameters, list) else None
         direct = None if prepared is None or prepared.policy_values is not None else prepared.direct
-        if direct is None or direct.takes_numbers or (direct.read or direct.apply) is None:
+        if direct is None or direct.takes_numbers:
             return None
     try:
         statements = split(text)

@@ -613,7 +613,7 @@ def test_a_commit_that_has_to_run_again_brings_the_session_back(
 ) -> None:
     refused: list[object] = []
     monkeypatch.setattr(
-        AcrossNodes, "commit_local", lambda _self, commit, done, _grant: (refused.append(commit), done(NotLeader()))
+        AcrossNodes, "commit_local", lambda _self, commit, done, **_: (refused.append(commit), done(NotLeader()))
     )
     ids = itertools.count()
     eventually(

@@ -355,7 +355,7 @@ def test_a_grant_serves_only_the_statement_that_has_asked_for_it(shop: Shop, mon
         far.execute(TAKE, [shop.far, 0])
         second, peer = eventually(waiting_read, PATIENCE_S), held[0].func.__self__
         peer._server.soon(lambda: held[0](True))
-        peer._server.soon(lambda: held.append(peer._blocked))
+        peer._server.soon(lambda: held.append(peer.waiting))
         eventually(lambda: len(held) == 3)
         peer._server.soon(lambda: held[1](False))
         assert held[2] is not None and second.result(PATIENCE_S).fetchall() == [(100,)]

@@ -208,7 +208,7 @@ def test_a_server_s_loop_may_run_a_narrow_search_but_no_wide_one(db: phantomdb.D
     for _ in range(2):
         assert sql.execute(query, [["7"]]).fetchall() == [(7,)]
     fast = sql.cached(query, [["7"]])
-    assert fast is not None and fast.is_search and fast.may_run_inline
+    assert fast is not None and fast.may_run_inline
     assert fast.run_inline(sql.session, [["8", "all"]]).fetchall() == [(8,)]
     assert fast.run_inline(sql.session, [["all"]]) is None, "too many rows"
     fast.run_inline(sql.session, [["8"]])  # one run is not tried after another has given up

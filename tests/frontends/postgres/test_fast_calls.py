@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, suppress
 from functools import partial
+from types import SimpleNamespace
 from typing import Any
 
 import psycopg
@@ -655,7 +656,9 @@ def blocked(db: phantomdb.Database, admission: Admission, monkeypatch: pytest.Mo
         def count() -> int:
             return sum(len(queue.waiters) for queue in list(server.brief_waits.queues.values()))
 
-        until(lambda: not any(peer.is_answering for peer in list(server._peers.values()) if not peer._blocked))
+        until(
+            lambda: not any(peer.is_answering for peer in list(server._peers.values()) if not peer._dispatcher.waiting)
+        )
         before = count()
         client.socket.sendall(text if isinstance(text, bytes) else request("simple", text, *values))
         until(lambda: count() == before + 1)
@@ -854,7 +857,7 @@ def test_a_fault_of_a_known_statement_is_not_hidden(
     if not db.stats()["shortcuts"]:
         pytest.skip("fast paths are off")
     for direct in [item.direct for item in gc.get_objects() if type(item) is Prepared and item.direct]:
-        monkeypatch.setattr(direct, "read_inline", fail)
+        monkeypatch.setattr(direct, "query", SimpleNamespace(rows=fail, is_brief=True))
     with suppress(Exception):  # the connection ends, or the client gets an internal error
         ask(client, way, READ, 1)
     until(lambda: "planted" in caplog.text)

@@ -5,7 +5,6 @@ from typing import Any, TypeAlias
 
 from phantomdb.core._ext.rows.row_changes import RowChange
 from phantomdb.core._ext.rows.row_expressions import ParameterTypes, RowExpression
-from phantomdb.core._ext.rows.row_reader import RowReader
 from phantomdb.core._ext.rows.runs.statements import Change
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.query.fast.prepared import PreparedQuery
@@ -13,16 +12,6 @@ from phantomdb.core.tables.rows import RowTransaction
 
 _Row: TypeAlias = tuple[Any, ...]
 _Shape: TypeAlias = Callable[[Iterable[_Row], _Row], Iterable[_Row]]
-
-class KeyQuery:
-    """Computes expressions over the row that `reader` finds by its key, and the parameters. `key`: expressions over the
-    parameters."""
-
-    def __init__(
-        self, reader: RowReader, key: Iterable[RowExpression], expressions: Iterable[RowExpression]
-    ) -> None: ...
-    def read(self, core: TransactionCore, parameters: Sequence[object]) -> list[_Row]:
-        """Raises GiveUp if the key needs a conversion."""
 
 class ValuesChange(Change):
     """Writes the rows of VALUES. `is_raw`: the writer tests the parameters, not `fits`."""
@@ -37,13 +26,9 @@ class ValuesChange(Change):
         rows: RowTransaction | None = None,
     ) -> int | None: ...
 
-class KeyChange(Change):
-    """Writes the row of `query`, if there is one, which `shaped` turns into a source row unless it is one already."""
-
-    def __init__(self, change: RowChange, fits: ParameterTypes, query: KeyQuery, shaped: _Shape | None) -> None: ...
-
 class ScanChange(Change):
-    """The same for the rows of a prepared query, whose plan may cost `most_cost`."""
+    """Writes the rows of a prepared query, whose plan may cost `most_cost`. `shaped` turns them into source rows,
+    unless they are such already."""
 
     def __init__(
         self,

@@ -1,7 +1,6 @@
 """From the parameters of a direct change (core/query/fast/changes.py) to the source rows of the row writer.
 
     ValuesChange   the rows of VALUES
-    KeyChange      the row of a KeyQuery, which finds it by the primary key
     ScanChange     the few rows of a prepared query
 """
 cimport cython
@@ -13,31 +12,7 @@ from ...storage.transactions.transaction cimport TransactionCore
 from ..row_changes cimport RowChange
 from ..row_expressions cimport ParameterTypes, RowExpression, computed
 from ..row_expressions import computed_rows
-from ..row_reader cimport RowReader
 from .statements cimport Change
-
-
-cdef tuple checked(expressions):
-    return tuple([<RowExpression?> expression for expression in expressions])
-
-
-@cython.final
-cdef class KeyQuery:
-    """Computes expressions over one stored row and the parameters."""
-
-    cdef RowReader reader
-    cdef tuple key, expressions
-
-    def __init__(self, RowReader reader not None, key, expressions):
-        self.reader, self.key, self.expressions = reader, checked(key), checked(expressions)
-
-    cpdef list read(self, TransactionCore core, parameters):
-        cdef tuple row
-        if core is None:
-            raise TypeError("a change needs a transaction")
-        core.require_open()
-        row = self.reader.point(core, core.snapshot_ts, parameters, self.key)
-        return [] if row is None else [computed(self.expressions, row + tuple(parameters))]
 
 
 @cython.final
@@ -51,7 +26,7 @@ cdef class ValuesChange(Change):
 
     def __init__(self, RowChange change not None, ParameterTypes fits not None, cells, bint is_raw):
         self.change, self.fits, self.is_raw = change, fits, is_raw
-        self.cells = tuple([checked(expressions) for expressions in cells])
+        self.cells = tuple([tuple([<RowExpression?> cell for cell in row]) for row in cells])
 
     cdef object apply(self, TransactionCore core, parameters, RowsFields rows):
         cdef list source
@@ -76,27 +51,6 @@ cdef class ValuesChange(Change):
         if len(self.cells) == 1:
             return computed_rows(tails, self.cells[0])
         return [computed(expressions, tail) for tail in tails for expressions in self.cells]
-
-
-@cython.final
-cdef class KeyChange(Change):
-    """Writes the row of a KeyQuery."""
-
-    cdef RowChange change
-    cdef ParameterTypes fits
-    cdef KeyQuery query
-    cdef object shaped
-
-    def __init__(self, RowChange change not None, ParameterTypes fits not None, KeyQuery query not None, shaped):
-        self.change, self.fits, self.query, self.shaped = change, fits, query, shaped
-
-    cdef object apply(self, TransactionCore core, parameters, RowsFields rows):
-        if (values := self.fits.values(parameters)) is None:
-            return None
-        source = self.query.read(core, values)
-        if self.shaped is not None:
-            source = list(self.shaped(source, tuple(values)))
-        return self.change.attempt(core, rows, source, values, False)
 
 
 @cython.final

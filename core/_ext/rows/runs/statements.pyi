@@ -1,11 +1,10 @@
 """Runs a prepared statement (core/query/fast/statements.py) that needs no Transaction, without Python's interpreter."""
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypeAlias, TypeVar, final
 
 from phantomdb.core._ext.rows.result_fields import TextRuns
-from phantomdb.core._ext.rows.row_expressions import ParameterTypes, RowExpression
-from phantomdb.core._ext.rows.row_reader import RowReader
+from phantomdb.core._ext.rows.row_expressions import ParameterTypes
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.query.fast.prepared import PreparedQuery
@@ -43,16 +42,12 @@ class Change:
 
 @final
 class DirectRun(RunCounter):
-    """Runs one of `read`, `query` and `apply` at a snapshot, in a bare TransactionCore, or in the open transaction. It
+    """Runs `query`, or else `apply`, at a snapshot, in a bare TransactionCore, or in the open transaction. It
     neither waits nor fails: it gives up without an effect, also after one of `errors`. Results are like `empty`."""
 
     used: frozenset[int]  # the relations that it names
     fences: tuple[bytes, ...]  # the internal keys of their definitions
     fits: ParameterTypes | None
-    # (transaction, parameters, version row) -> rows, STALE, or None to give up
-    read: Callable[[TransactionCore | None, Sequence[object], bytes | None], object] | None
-    read_inline: Callable[[TransactionCore | None, Sequence[object], bytes | None], object] | None  # of few rows
-    parameter_count: int  # of `read`
     query: PreparedQuery | None  # of a change: that for its rows, if it needs estimates
     table: int  # that it changes
     apply: Callable[..., int | list[_Row] | None] | None  # as a Change
@@ -67,31 +62,8 @@ class DirectRun(RunCounter):
     def version_row(self) -> bytes: ...
     def run(self, session: SessionState, parameters: Sequence[object]) -> Result | None:
         """Returns the result, which it counts, or None if it gives up. Raises OutOfTime after statement_timeout."""
-    def rows_inline(
-        self, session: SessionState, core: TransactionCore | None, parameters: Sequence[object], version: bytes | None
-    ) -> object:
-        """Calls `read_inline`, for a caller outside a transaction that needs no Result."""
     def change(self, session: SessionState, apply: Callable[..., _T | None], argument: object) -> _T | None:
         """Calls another `apply` in the open transaction or in one of its own, and counts nothing."""
-
-class KeyRead:
-    """The row whose key the expressions `key` take from the parameters. With `other` it is joined with the row of that
-    reader whose key it has at the positions `links`; `picks` are then the positions to return, over both rows."""
-
-    def __init__(
-        self,
-        reader: RowReader,
-        key: Iterable[RowExpression],
-        other: RowReader | None = None,
-        links: tuple[int, ...] = (),
-        picks: tuple[int, ...] = (),
-    ) -> None: ...
-    def __call__(self, core: TransactionCore | None, parameters: Sequence[object], version: bytes | None) -> Any:
-        """As RowReader.get()."""
-
-class ComparedRead:
-    def __init__(self, get: Callable[..., object], key: tuple[int, ...], compared: int, kind: type) -> None: ...
-    def read(self, core: TransactionCore | None, parameters: Sequence[object], version: bytes | None) -> Any: ...
 
 class ParameterOrder:
     """Which of the user's parameters are $1, $2, ... of a plan: `keys` are their names, or their indexes. `count`: how

@@ -3,7 +3,6 @@
     RunCounter               counts its runs for pg_stat_statements
     DirectRun                tests the session and its transaction, reads or changes, and makes the Result
     Change                   what a DirectRun applies; changes.pyx has the subclasses
-    KeyRead, ComparedRead    what it may read without operators
     KnownTexts               from a text to its prepared statement
     ParameterOrder           from named or reordered parameters to those of a plan
 """
@@ -19,13 +18,12 @@ from ..call_checks cimport give_up_at, watch_request
 from ..call_checks import check_call
 from .change_counts cimport ChangeCount, ChangeCounts
 from ..result_fields cimport ResultFields, TextRuns, are_plain, new_result
-from ..row_expressions cimport ParameterTypes, RowExpression
-from ..row_reader cimport RowReader, is_current
+from ..row_expressions cimport ParameterTypes
+from ..row_reader cimport is_current
 from ..row_reader import STALE as _STALE
 from ..rows_fields cimport RowsFields
 from ...sessions.session_fields cimport SessionFields
 from ...sessions.statement_statistics cimport monotonic_s
-from ..work_limit cimport is_inline
 from ..writes import LoneChanges
 
 cdef object _stale = _STALE, _check_call = check_call
@@ -95,8 +93,7 @@ cdef class DirectRun(RunCounter):
     cdef public frozenset used
     cdef public tuple fences
     cdef public ParameterTypes fits
-    cdef public object read, read_inline, query, table, apply, apply_many
-    cdef public Py_ssize_t parameter_count
+    cdef public object query, table, apply, apply_many
     cdef public bint takes_numbers
     cdef object stored_version
     cdef ResultFields empty
@@ -135,15 +132,6 @@ cdef class DirectRun(RunCounter):
         add_run(self, session, began_s, result.row_count)
         return result
 
-    def rows_inline(self, SessionFields session not None, core, parameters, version):
-        cdef double began_s = start_of_run(self)
-        if len(parameters) != self.parameter_count or must_wait_for(session, self.used):
-            return None
-        rows = rows_of(self.read_inline, core, parameters, version)
-        if type(rows) is list:
-            add_run(self, session, began_s, len(<list> rows))
-        return rows
-
     def change(self, SessionFields session not None, apply not None, argument):
         try:
             return self.in_time(session, apply, argument)
@@ -171,20 +159,17 @@ cdef class DirectRun(RunCounter):
 
     cdef object found(self, SessionFields session, parameters):
         cdef RowsFields rows = session.transaction_state.rows
-        if self.query is not None:
-            if (parameters := self.fits.values(parameters)) is None:
-                return None
-        elif len(parameters) != self.parameter_count:
+        if (parameters := self.fits.values(parameters)) is None:
             return None
         try:
             if rows is None:
                 if must_wait_for(session, self.used):
                     return None
-                found = self.rows_at(None, None, parameters, self.version_row)
+                found = self.query.rows(None, parameters, None, self.version_row, _check_call)
             else:
                 if not may_run_in(self, session, rows, None):
                     return None
-                found = self.rows_at(rows.core, rows, parameters, None)
+                found = self.query.rows(rows.core, parameters, rows, None, _check_call)
                 fence(self, rows, False)
                 if is_holding(rows.core) and not rows.transaction.validate_and_lock():
                     return None
@@ -192,15 +177,10 @@ cdef class DirectRun(RunCounter):
             return None
         if found is None or found is _stale:
             return None
-        if self.query is not None and rows is not None and not session.call_stack.is_enclosed:
+        if rows is not None and not session.call_stack.is_enclosed:
             rows.awaits_snapshot = False                     # also if it has read no table
             session.transaction_state.has_queried = True
         return found
-
-    cdef inline object rows_at(self, TransactionCore core, RowsFields rows, parameters, bytes version):
-        if self.query is not None:
-            return self.query.rows(core, parameters, rows, version, _check_call)
-        return rows_of(self.read_inline if is_inline() else self.read, core, parameters, version)
 
     cdef object applied(self, SessionFields session, apply, parameters):
         cdef RowsFields rows = session.transaction_state.rows
@@ -268,12 +248,6 @@ cdef inline bint must_wait_for(SessionFields session, frozenset used) except -1:
         return False
     cdef dict strong = session.transaction_state.store.term.locks.strong
     return strong and not strong.keys().isdisjoint(used)
-
-
-cdef inline object rows_of(read, TransactionCore core, parameters, bytes version):
-    if type(read) is KeyRead:
-        return (<KeyRead> read).rows(core, parameters, version)
-    return read(core, parameters, version)
 
 
 cdef inline bint may_run_in(DirectRun statement, SessionFields session, RowsFields rows, object written) except -1:
@@ -345,72 +319,6 @@ cdef inline int fence(DirectRun statement, RowsFields rows, bint writes) except 
         if not is_pessimistic(rows.core):
             statement.fenced_epoch = rows.core.reads_epoch
     return 0
-
-
-# -------------------------------------------------------------------- reads
-
-@cython.final
-cdef class KeyRead:
-    """The row whose key the expressions `key` take from the parameters. With `other` it is joined with the row of that
-    reader whose key it has at the positions `links`; `picks` are then the positions to return, over both rows."""
-
-    cdef RowReader reader, other
-    cdef tuple key, links, picks
-
-    def __init__(self, RowReader reader not None, key, RowReader other=None, tuple links=(), tuple picks=()):
-        self.reader, self.key = reader, tuple([<RowExpression?> expression for expression in key])
-        self.other, self.links, self.picks = other, links, picks
-
-    def __call__(self, TransactionCore core, parameters, bytes version):
-        return self.rows(core, parameters, version)
-
-    cdef object rows(self, TransactionCore core, parameters, bytes version):
-        cdef uint64_t snapshot
-        cdef tuple row
-        if not self.reader.open(core, version, &snapshot):
-            return _stale
-        try:
-            row = self.reader.point(core, snapshot, parameters, self.key)
-            if row is not None and self.other is not None:
-                row = self.joined(core, snapshot, row)
-            return [] if row is None else [row]
-        finally:
-            self.reader.close(core, snapshot)
-
-    cdef tuple joined(self, TransactionCore core, uint64_t snapshot, tuple row):
-        cdef tuple key = tuple([row[position] for position in self.links]), second
-        for value in key:
-            if value is None:
-                return None
-        if (second := self.other.point(core, snapshot, key)) is None:
-            return None
-        row += second
-        return tuple([row[position] for position in self.picks])
-
-
-@cython.final
-cdef class ComparedRead:
-    """A read by key under a policy `column = value`. `get` gives that column last. `key`, `compared`: the positions of
-    the parameters. It gives up if the value is not a `kind`."""
-
-    cdef object get, kind
-    cdef tuple key
-    cdef Py_ssize_t compared
-
-    def __init__(self, get, tuple key not None, Py_ssize_t compared, kind):
-        self.get, self.key, self.compared, self.kind = get, key, compared, kind
-
-    def read(self, core, parameters, version):
-        cdef tuple row
-        value = parameters[self.compared]
-        if type(value) is not self.kind:
-            return None
-        found = self.get(core, (parameters[self.key[0]],) if len(self.key) == 1 else tuple(
-            [parameters[index] for index in self.key]), version)
-        if type(found) is list and found:
-            row = (<list> found)[0]
-            return [row[:len(row) - 1]] if row[len(row) - 1] == value else []
-        return found
 
 
 # -------------------------------------------------------------------- texts

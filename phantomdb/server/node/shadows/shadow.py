@@ -79,10 +79,10 @@ class ShadowPeer(LinkedPeer, HostedPeer):
         self._host.session.backend.is_away = False
         self._counterpart.take_over(image)
 
-    def _commit_again(self) -> None:
+    def commit_again(self) -> None:
         if self._end_commit is not None:  # its request is handled once more
             self._handled_bytes -= len(self._committing)
-        super()._commit_again()
+        super().commit_again()
 
     def _next(self, conversation: Conversation, answer: bytes, limit: int | None) -> bytes | None:
         if data := super()._next(conversation, answer, limit):

@@ -138,7 +138,6 @@ class Prepared:
 @pytest.mark.parametrize(
     ("text", "field"),
     [
-        ("SELECT name FROM item WHERE id = ?", "read"),
         ("SELECT max(name) FROM item WHERE id = ?", "query"),
         ("UPDATE item SET grp = 5 WHERE id = ?", "apply"),
         ("UPDATE item SET seen = now() WHERE id = ?", "apply"),

@@ -102,26 +102,6 @@ FAST: list[tuple[str, Any]] = [
     ("DELETE FROM doc WHERE _id = ?", (1,)),
     ("DELETE FROM doc WHERE _id = ? RETURNING _id, n", (2,)),
 ]
-NOT_FAST = [
-    "SELECT count(*) FROM item WHERE id = ?",
-    "SELECT id + 1 FROM item WHERE id = ?",
-    "SELECT id FROM item WHERE id = ? AND price > 1",
-    "SELECT id FROM item WHERE price = ?",
-    "SELECT id FROM item WHERE grp = ? ORDER BY price",
-    "SELECT id FROM item WHERE id = ? FOR UPDATE",
-    "SELECT DISTINCT name FROM item WHERE id = ?",
-    "SELECT id FROM item WHERE id >= ? ORDER BY id OFFSET 1",
-    "SELECT line.qty, item.name FROM line LEFT JOIN item ON item.id = line.item_id WHERE line.id = ?",
-    "SELECT a.name FROM item a JOIN item b ON b.id = a.grp WHERE a.grp = ?",
-    "INSERT INTO item (id) VALUES (?) ON CONFLICT (code) DO UPDATE SET grp = 1",
-    "INSERT INTO line VALUES (?, 1, 1) RETURNING now()",
-    "UPDATE item SET grp = random() * ? WHERE id = 1",
-    "UPDATE item SET grp = (SELECT max(id) FROM line) WHERE id = ?",
-    "INSERT INTO line VALUES (?, 1, 1), (2, 2, 2)",
-    "INSERT INTO line SELECT id, 1, 1 FROM item WHERE id = ?",
-    "UPDATE item SET grp = 1 WHERE grp = ?",
-    "DELETE FROM item WHERE grp = ?",
-]
 
 
 @pytest.mark.slow
@@ -159,14 +139,6 @@ def test_a_fast_statement_gives_the_result_of_the_general_path(
             sql.execute("COMMIT")
         sql._fast.clear()
     assert outcomes[0] == outcomes[1]
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("text", NOT_FAST)
-def test_other_statements_take_the_general_path(db: phantomdb.Database, text: str) -> None:
-    sql = opened(db)
-    direct = direct_of(sql, text, (1,))
-    assert direct is None or direct.read is None  # the row executor's
 
 
 def test_only_functions_with_effects_need_a_session(db: phantomdb.Database) -> None:

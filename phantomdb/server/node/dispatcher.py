@@ -1,0 +1,219 @@
+"""Decides where the requests of one connection run, whatever their protocol.
+
+    request --> inline, in the loop's thread --+--> the answer
+                   ^                           +--> its commit, until a disk or a majority has it      changes.py
+                   +-- a locked row  <---------+                                                       brief_waits.py
+                   +-- a timestamp grant  <----+                                                       across_nodes.py
+                                               '--> a thread of the pool
+
+A thread and its admission cost about twice as much as a short statement, so none of these three waits takes one. The
+connection is busy meanwhile. An inline run that gives up has had no effect, and the same request runs in the thread.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING, Protocol, TypeVar
+
+from phantomdb.core._ext.storage.transactions.open_commits import end_commit, log_commit
+from phantomdb.core.errors import CommitUnknown
+from phantomdb.core.storage.sharding.router import WouldBlock
+from phantomdb.core.storage.transactions import KeyTransaction
+
+if TYPE_CHECKING:
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.storage.locks.holder import Obstacle
+    from phantomdb.core.storage.term import Term
+    from phantomdb.server.node.server_state import ServerState
+
+T = TypeVar("T")
+EXACT_LOCK_S, EXACT_STATEMENT_S = 1.0, 10.0  # shorter limits leave no time for a wait without a thread
+
+
+class Line(Protocol):
+    """A connection, which decodes requests and encodes answers. Methods are for the loop's thread unless they say
+    otherwise."""
+
+    def is_brief(self, request: bytes) -> bool:
+        """Whether the request is one that may run inline."""
+
+    def run_inline(self, request: bytes) -> bool:
+        """Runs a request that has waited, and answers it unless it has begun a commit. False: it has given up."""
+
+    def run_in_thread(self, request: bytes) -> None:
+        """Hands a request that has waited to the pool."""
+
+    def note_outcome(self, error: Exception | None) -> None:
+        """Answers the request whose commit has ended. Any thread may call this."""
+
+    def commit_again(self) -> None:
+        """Hands the request whose commit has been refused to the pool."""
+
+    def hang_up(self) -> None: ...
+
+
+class _DeferredCommit:
+    """Takes a session's transaction instead of committing it. That of a direct run is a bare TransactionCore."""
+
+    transaction: KeyTransaction | TransactionCore | None = None
+
+    def begin(self) -> None:
+        pass
+
+    def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool) -> bool:
+        if is_all and (transaction.core if isinstance(transaction, KeyTransaction) else transaction).write_count:
+            self.transaction = transaction
+        return self.transaction is not None
+
+
+class Dispatcher:
+    """Methods are for the loop's thread. The connection keeps `session` and `term` up to date."""
+
+    def __init__(self, server: ServerState, line: Line) -> None:
+        self._server, self._line = server, line
+        self._store, self._across = server.database.store, server.across_nodes
+        self._replica = self._store.replica
+        self._member = None if server.host is None else server.host.member
+        self.session: Session | None = None  # in which the next statement runs
+        self.term: Term | None = None  # with which that session ends
+        self.waiting: bytes | None = None  # the request that waits for a row or a grant
+        self._has_grant = False  # the running request has one that was asked for after it came
+
+    # ---------------------------------------------------------------- inline
+
+    def is_current(self) -> bool:
+        """Whether this node has all commits that a statement can read without asking another node."""
+        return self._replica is None or bool(self._replica.strict_ts()) or self._has_leases(self._has_grant)
+
+    def _has_leases(self, has_grant: bool) -> bool:
+        if self.session is None or self._member is None:
+            return False
+        state = self.session.transaction_state
+        # A snapshot that lasts needs a grant, since later statements may read any group.
+        if not has_grant and state.takes_lasting_snapshot:
+            return False
+        return self._member.has_leases(self.term, state.rows is not None, has_grant)
+
+    # ---------------------------------------------------------------- rows and grants
+
+    def wait(self, request: bytes) -> bool:
+        """Lets a request that has got no answer inline wait for a row or a grant. Returns False if it needs a thread.
+
+        It needs a grant for a snapshot that lasts, after each new entry of the root, and when the lease on the root has
+        run out."""
+        session = self.session
+        if session is None:
+            return False
+        if (obstacle := self._take_obstacle()) is not None:
+            self._server.soon(partial(self._server.brief_waits.add, self, obstacle))
+        elif self._across is not None and self._lacks_only_grant(session) and self._line.is_brief(request):
+            self._across.await_tick(partial(self._run_with_grant, request))
+        else:
+            return False
+        self.waiting = request
+        return True
+
+    def _lacks_only_grant(self, session: Session) -> bool:
+        return not self.is_current() and self._has_leases(True) and not _has_short_timeout(session)
+
+    def _take_obstacle(self) -> Obstacle | None:
+        """What a change has just met, if it may wait for that without a thread."""
+        if (session := self.session) is None or (rows := session.transaction_state.rows) is None:
+            return None
+        obstacle = rows.transaction.take_obstacle()
+        if obstacle is None or session.settings.lock_timeout_s < EXACT_LOCK_S or _has_short_timeout(session):
+            return None
+        return obstacle
+
+    def _run_with_grant(self, request: bytes, has_grant: bool) -> None:
+        # If it has taken a thread meanwhile, the grant is too old for a later request.
+        if request is self.waiting and (obstacle := self.run_again(has_grant)) is not None:
+            self._server.brief_waits.add(self, obstacle)
+
+    def run_again(self, has_grant: bool = False) -> Obstacle | None:
+        """Runs the request that waits. Returns what is in its way now, or None if it waits no more."""
+        if (request := self.waiting) is None:
+            return None
+        is_done, self._has_grant = False, has_grant
+        try:
+            is_done = self._line.run_inline(request)
+        except WouldBlock:  # it needs another node, and so a thread
+            pass
+        except Exception:  # noqa: BLE001 - as in NodeServer: keep serving the others
+            self.waiting = b""
+            self._line.hang_up()
+        self._has_grant = False
+        if is_done:
+            self.waiting = None
+        elif (obstacle := self._take_obstacle()) is not None:
+            return obstacle
+        else:
+            self.take_thread()
+        return None
+
+    def take_thread(self) -> None:
+        """Lets the request that waits, if any, go on in a thread."""
+        request, self.waiting = self.waiting, None
+        if request is not None:
+            self._line.run_in_thread(request)
+
+    # ---------------------------------------------------------------- commits
+
+    def run_change(self, change: Callable[[], T]) -> tuple[T, KeyTransaction | TransactionCore | None]:
+        """Runs a change outside a transaction. Returns its result, and if it has written, what commit() must get."""
+        session = self.session
+        assert session is not None
+        session.commits = deferred = _DeferredCommit()
+        try:
+            return change(), deferred.transaction
+        finally:
+            session.commits = None
+
+    def commit(self, transaction: KeyTransaction | TransactionCore) -> bool:
+        """Begins the commit of a request's own transaction; the line gets its outcome. Returns False if that would have
+        to wait, and has rolled the transaction back."""
+        if isinstance(transaction, KeyTransaction):  # its locks last until the disk has it
+            if (position := log_commit(transaction.core)) is not None:
+                self._server.changes.begun.append((position, partial(self._end_soon, transaction)))
+                return True
+        elif self._across is not None and (self._store.term.is_remote or transaction.written_hash_slot() >= 0):
+            if self._across.commit(transaction, self._note_routed, needs_grant=not self._has_grant):
+                return True
+        elif (position := transaction.begin_commit()) is not None:
+            self._server.changes.begun.append((position, self._line.note_outcome))
+            return True
+        transaction.rollback()
+        return False
+
+    def commit_open(self, core: TransactionCore) -> bool:
+        """Does what commit() does for the session's transaction, which stays open until the line has ended it. Returns
+        False if it has done nothing."""
+        if self.waiting is not None and not self._has_grant:  # the loop has handed over the commits of this round
+            return False
+        if (position := log_commit(core)) is not None:
+            self._server.changes.begun.append((position, self._line.note_outcome))
+            return True
+        if self._across is None or (commit := self._across.prepare_local(core)) is None:
+            return False
+        self._across.commit_local(commit, self._note_routed, needs_grant=not self._has_grant)
+        return True
+
+    def _end_soon(self, transaction: KeyTransaction, error: Exception | None) -> None:
+        def end() -> None:
+            end_commit(transaction.core, error is None)
+            transaction.rollback()
+            self._line.note_outcome(error)
+
+        self._server.soon(end)
+
+    def _note_routed(self, error: Exception | None) -> None:
+        if error is None or isinstance(error, CommitUnknown):
+            self._line.note_outcome(error)
+        else:  # nothing is committed
+            self._server.soon(self._line.commit_again)
+
+
+def _has_short_timeout(session: Session) -> bool:
+    return (session.settings.statement_timeout_s or EXACT_STATEMENT_S) < EXACT_STATEMENT_S
