@@ -21,6 +21,7 @@ from phantomdb.protocol.answers import Done, Message, Rows, Wire
 
 if TYPE_CHECKING:
     from phantomdb.core.query.result import Result
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.transactions import KeyTransaction
     from phantomdb.protocol._ext.fast_answers import FastAnswers
     from phantomdb.server.node.dispatcher import Dispatcher
@@ -41,7 +42,9 @@ class FastPeer(Protocol):
 
 
 class FastCalls:
-    """Those of one connection."""
+    """Those of one connection. None of them runs before after_call() has been called."""
+
+    _session: Session  # in which statements run
 
     def __init__(self, calls: SessionCalls, peer: FastPeer, placement: Placement) -> None:
         self._calls, self._peer, self._placement = calls, peer, placement
@@ -71,7 +74,8 @@ class FastCalls:
         if isinstance(session.identity.role, str):  # the general path asks whether it may use keys and values
             answers.calls.pop("kv", None)
         self._state, answers.generation_checked = calls.state, calls.generation_checked
-        self._dispatcher.session, self._dispatcher.term = inner or session, self._placement.bound_term
+        self._session = self._dispatcher.session = inner or session
+        self._dispatcher.term = self._placement.bound_term
         self._is_inside = inner is not None or session.in_transaction
         if not self._is_inside:
             calls.client.set_in_transaction(False)
@@ -110,11 +114,11 @@ class FastCalls:
             return self._control(prepared)
         calls, direct = self._calls, prepared.direct
         if self._is_inside or (direct is not None and direct.apply is None):
-            result = prepared.run_inline(calls.inner or calls.session, parameters)
+            result = prepared.run_inline(self._session, parameters)
             return None if result is None else self._answer(result)
         if calls.receipts is not None and calls.receipts.has(number):
             return None
-        result, transaction = self._dispatcher.run_change(partial(prepared.run_inline, calls.session, parameters))
+        result, transaction = self._dispatcher.run_change(partial(prepared.run_inline, self._session, parameters))
         if result is None:
             return None
         if transaction is not None:
@@ -124,7 +128,8 @@ class FastCalls:
         return self._answer(result)
 
     def _answer(self, result: Result) -> Wire:
-        rows, taken = result.fetchall() if result.has_rows else None, self._calls.take_values()
+        rows = result.fetchall() if result.names else None
+        taken = self._calls.take_values() if self._session.sequence_values else None
         return Rows(None, None, rows, result.tag, result.row_count, None, (), self._state, None, None, taken).wire()
 
     def _key_value(self, number: int, method: object, key: object, value: object = None) -> _Outcome:
@@ -132,7 +137,7 @@ class FastCalls:
             return None
         if method == "get" and value is None:
             return Done.status, self._keys.get(key)
-        session, receipts = self._calls.session, self._calls.receipts
+        session, receipts = self._session, self._calls.receipts
         if not session.identity.may_write or (receipts is not None and receipts.has(number)):
             return None
         if method == "put" and type(value) is bytes and len(value) <= self._store.options.value_threshold_bytes:
@@ -206,7 +211,7 @@ class FastCalls:
         self._calls.client.set_in_transaction(True)  # as in _control()
         answer, inner = self._calls.call_begin(isolation), self._calls.inner
         self._is_inside, self._answers.is_ready = True, inner is not None and inner.scope == self._scope
-        self._dispatcher.session = inner
+        self._session = self._dispatcher.session = inner or self._session
         return Done.status, answer.value
 
     def _commit(self, _number: object) -> Wire | None:
@@ -229,5 +234,5 @@ class FastCalls:
             self.after_call()
         is_inside = self._is_inside = self._calls.session.transaction_state.rows is not None
         self._calls.client.set_in_transaction(is_inside)
-        self._dispatcher.session = self._calls.session
+        self._session = self._dispatcher.session = self._calls.session
         return Done.status, answer.value
