@@ -50,8 +50,11 @@ nav:
       - data/collections.md
       - data/comparisons.md
       - data/graphql.md
+      - data/graphql-queries.md
       - data/graphql-mutations.md
+      - data/graphql-subscriptions.md
       - data/graphql-functions.md
+      - data/graphql-migrations.md
       - data/key-value.md
       - data/transactions.md
       - data/locks.md
@@ -74,6 +77,7 @@ nav:
       - guides/postgresql.md
       - guides/mongodb.md
       - guides/graphql-server.md
+      - guides/hasura.md
       - guides/applications.md
       - guides/spark.md
       - guides/node.md

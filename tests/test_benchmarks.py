@@ -37,8 +37,15 @@ OTHER_MODES = [
     "peers.search text",
 ]
 NEEDS = {  # by the beginning of a command
-    "postgresql": ("postgresql.", "graphql.over_http", "graphql.policies", "server.workers", "report"),
-    "node": ("graphql.over_http", "graphql.policies", "report"),
+    "postgresql": (
+        "postgresql.",
+        "graphql.over_http",
+        "graphql.policies",
+        "graphql.tracker",
+        "server.workers",
+        "report",
+    ),
+    "node": ("graphql.over_http", "graphql.policies", "graphql.tracker", "report"),
     "etcd": ("clusters.etcd", "report"),
     "git": ("report",),
     "valgrind": ("embedded.instructions",),

@@ -56,8 +56,10 @@ def with_flights(url: str, folder: Path, source: phantomdb.Database) -> str:
     return url
 
 
-def postgraphile(stack: ExitStack, folder: Path, database_url: str, *more: str) -> str:
-    subprocess.run(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", folder, PEER], check=True)
+def postgraphile(stack: ExitStack, folder: Path, database_url: str, *more: str, plugins: Sequence[str] = ()) -> str:
+    subprocess.run(
+        ["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", folder, PEER, *plugins], check=True
+    )
     port = free_port()
     command = [
         str(folder / "node_modules" / ".bin" / "postgraphile"),

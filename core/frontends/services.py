@@ -10,7 +10,7 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from functools import cache
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, Literal, Protocol, overload
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol, overload
 
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.frontends import loading
@@ -55,6 +55,26 @@ class Inliner(Protocol):
         """The new plan, and the ids of the objects that the bodies use."""
 
 
+class BoundChange(NamedTuple):
+    """The plan of a change, and the ids of the relations that it names."""
+
+    change: plan.Change
+    used: tuple[int, ...]
+
+
+class ChangeBinder(Protocol):
+    """Binds an INSERT, UPDATE or DELETE for a frontend that compiles its own conditions."""
+
+    def __call__(
+        self,
+        session: Any,
+        text: str,
+        types: Sequence[Type],
+        condition: Callable[[Builder, Sequence[plan.Expression]], plan.Expression | None],
+    ) -> BoundChange:
+        """`types`: of the text's parameters. `condition` makes the WHERE from the columns of the changed relation."""
+
+
 class Validator(Protocol):
     """The compiled validator of a collection."""
 
@@ -73,6 +93,8 @@ def service(name: Literal["settings"]) -> Callable[[Any], Configuration]: ...
 def service(name: Literal["collections"]) -> Callable[[Any, str], Collection]: ...
 @overload
 def service(name: Literal["validator"]) -> Callable[[Mapping[str, object]], Validator]: ...
+@overload
+def service(name: Literal["change binder"]) -> ChangeBinder: ...
 @overload
 def service(name: Literal["inliner"]) -> Inliner: ...
 @overload

@@ -613,6 +613,8 @@ class DataType:
     list_type: ClassVar[Type | None] = None
     takes_float_arrays: ClassVar[bool] = False  # its cast from `list_type` also takes a NumPy array of floats
     graphql_scalar: str = "String"  # "String" carries the text form, any other scalar the stored value
+    graphql_form: ClassVar[str] = ""  # "record", "range" or "multirange": a column also has a field with an object
+    graphql_operators: ClassVar[tuple[tuple[str, str], ...]] = ()  # (condition, SQL's operator) for two such values
 
     @classmethod
     def from_python(cls, instance: Any) -> str:

@@ -169,6 +169,7 @@ class Record(DataType):
     name, oid, array_oid = "record", 2249, 2287
     category, typtype = "P", "p"
     is_declarable = False
+    graphql_form = "record"
 
     @property
     def graphql_scalar(self) -> str:  # type: ignore[override]

@@ -30,6 +30,7 @@ _LEADING_ZEROS = pattern(r"(?<![0-9])0+(?=[0-9])")  # 010 is ten; the module ipa
 
 class _Address(DataType):
     category, is_guessed_like_text = "I", True
+    graphql_operators = (("contains", ">>="),)
 
     def format(self, value: str) -> str:
         return _shown(value)

@@ -9,7 +9,8 @@ GraphQLError is a defect of PhantomDB or of a resolver: the log has its text, th
 from __future__ import annotations
 
 import logging
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING
 
 from graphql import FieldNode, GraphQLError, GraphQLFormattedError
 
@@ -17,6 +18,10 @@ from phantomdb.core._ext.wire.json_writer import NotFinite, NullValue
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.support.budgets import explained
+from phantomdb.frontends.graphql.violations import subject_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.graphql.schema.model import Entity
 
 PARSE_FAILED = "GRAPHQL_PARSE_FAILED"
 VALIDATION_FAILED = "GRAPHQL_VALIDATION_FAILED"
@@ -49,14 +54,16 @@ def formatted(error: GraphQLError, code: str) -> GraphQLFormattedError:
     return entry
 
 
-def field_error(error: BaseException, nodes: Sequence[FieldNode], path: Sequence[str | int]) -> GraphQLFormattedError:
-    """An error while a field was run or written, as the response has it."""
+def field_error(
+    error: BaseException, nodes: Sequence[FieldNode], path: Sequence[str | int], entities: Iterable[Entity] = ()
+) -> GraphQLFormattedError:
+    """An error while a field was run or written, as the response has it. `entities`: those that it may be about."""
     extensions: dict[str, object] = {"code": INTERNAL}
     message, error = "internal error", explained(error)
     if isinstance(error, PhantomError):
         message, extensions["code"] = str(error), error.code
         if isinstance(error, QueryError):
-            extensions["sqlstate"] = error.sqlstate
+            extensions |= {"sqlstate": error.sqlstate, **subject_of(error, entities)}
     elif isinstance(error, GraphQLError):
         message = error.message
         extensions |= {"code": BAD_USER_INPUT, **(error.extensions or {})}

@@ -320,7 +320,7 @@ class GraphqlSession:
         extensions: Mapping[str, object] | None,
         may_change: bool,
     ) -> GraphqlResult | GraphqlSubscription:
-        is_new = False
+        is_new, cached = False, None
         while True:
             try:
                 variables = cast("Mapping[str, Any]", own_values(variables)) if variables else variables
@@ -341,6 +341,7 @@ class GraphqlSession:
             except StalePlan:
                 is_new = True
             except FieldMismatch as error:
+                assert cached is not None
                 cached.read_any(error.label)
             except RequestError as error:
                 if (
@@ -351,7 +352,8 @@ class GraphqlSession:
                     continue  # the request may be valid for the tables as they are now
                 return _response(None, error.errors)
             except (PhantomError, GraphQLError, MemoryError) as error:
-                return _response(None, [field_error(error, (), ())])
+                entities = () if cached is None else cached.schema.entities.values()  # for a deferred constraint
+                return _response(None, [field_error(error, (), (), entities)])
 
     def _subscribe(self, text: str, operation_name: str | None, variables: Mapping[str, object]) -> GraphqlSubscription:
         own = GraphqlSession(self.session.another())
@@ -451,7 +453,8 @@ class GraphqlSession:
                     raise
                 except Exception as error:  # noqa: BLE001 - a field may be a user's function
                     if operation.is_mutation:
-                        raise _MutationFailed([field_error(error, field.nodes, (field.name,))]) from None
+                        entities = cached.schema.entities.values()
+                        raise _MutationFailed([field_error(error, field.nodes, (field.name,), entities)]) from None
                     values.append(error)
             return use(values)
 

@@ -27,7 +27,10 @@ _ADVICE = {
     PAGE_TOO_LARGE: "ask for the next rows with `offset`, or use the connection",
 }
 READ_FEWER = "ask for fewer with limit, and for the next ones with offset, or use the connection"
-WRITE_FEWER = "a mutation answers with each of its rows, so nothing has changed; change fewer rows at a time"
+WRITE_FEWER = (
+    "a mutation answers with each of its rows, so nothing has changed; change fewer rows at a time, or use the field "
+    "that ends with Many, which only counts them"
+)
 
 
 class Limits(PublicStruct, frozen=True):

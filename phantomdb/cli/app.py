@@ -11,6 +11,7 @@ import typer
 import phantomdb
 from phantomdb.cli.cluster import nodes
 from phantomdb.cli.declared import AllHelp, BriefCommand, with_options
+from phantomdb.cli.graphql import commands as graphql_commands
 from phantomdb.core.options import Options
 from phantomdb.server.options import ServerOptions
 
@@ -553,6 +554,7 @@ def access(
 keys = typer.Typer(help="Who may use a database over the network.", no_args_is_help=True)
 app.add_typer(keys, name="keys")
 app.add_typer(nodes, name="cluster")
+app.add_typer(graphql_commands, name="graphql")
 KeyName = Annotated[str, typer.Argument(metavar="NAME", help="The program or person that uses the key.")]
 
 

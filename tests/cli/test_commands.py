@@ -329,3 +329,24 @@ def test_restore_gives_what_backup_has_saved(command: Command, folder: Path, tmp
     again = command("restore", saved, back)
     assert (again.status, again.errors.endswith("[file_exists]\n")) == (1, True)
     assert command("backup", tmp_path / "nothing", tmp_path / "other").status == 1
+
+
+def test_graphql_schema_prints_a_roles_schema_and_fails_on_a_breaking_change(command: Command, tmp_path: Path) -> None:
+    data, old = tmp_path / "data", tmp_path / "old.graphql"
+
+    def checked_after(migration: str) -> Result:
+        with phantomdb.open(data) as db:
+            db.sql(migration)
+        return command("graphql", "schema", data, "--role", "member", "--check", old)
+
+    old.write_text("type {")
+    setup = "CREATE TABLE a (id int, n int); CREATE TABLE secret (id int); CREATE ROLE member; GRANT ALL ON a TO member"
+    assert "is no GraphQL schema" in checked_after(setup).errors
+    printed = command("graphql", "schema", data, "--role", "member").output
+    assert "input AOrder @oneOf {" in printed and "Secret" not in printed
+    old.write_text(printed)
+    assert checked_after("ALTER TABLE a ADD done boolean; DROP TABLE secret").status == 0
+    broken = checked_after("ALTER TABLE a RENAME n TO m")
+    assert broken.status == 1 and "A.n was removed" in broken.output
+    assert checked_after("COMMENT ON COLUMN a.m IS '@name n'").status == 0
+    assert "nobody" in command("graphql", "schema", data, "--role", "nobody").errors

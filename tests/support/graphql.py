@@ -15,9 +15,35 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import msgspec
+from graphql import GraphQLSchema, build_schema, print_schema
 
 import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
+
+TRACKER = """
+CREATE TABLE person (id integer PRIMARY KEY, name text NOT NULL UNIQUE, country text);
+CREATE TABLE issue (id integer PRIMARY KEY, title varchar(20) NOT NULL, state text, points integer CHECK (points > 0),
+    author_id integer REFERENCES person, created_at timestamptz, due date, extra jsonb, notes json, tags text[]);
+CREATE TABLE labels (id serial PRIMARY KEY, name text NOT NULL UNIQUE, color text);
+CREATE TABLE issue_labels (issue_id integer REFERENCES issue ON DELETE CASCADE, label_id integer REFERENCES labels,
+    PRIMARY KEY (issue_id, label_id));
+CREATE TABLE follows (fan_id integer REFERENCES person, idol_id integer REFERENCES person, UNIQUE (fan_id, idol_id));
+CREATE FUNCTION issue_is_big(i issue, least_points integer DEFAULT 4) RETURNS boolean STABLE LANGUAGE sql
+    AS 'SELECT i.points >= least_points';
+CREATE FUNCTION person_load(p person) RETURNS integer STABLE LANGUAGE plpgsql
+    AS 'BEGIN RETURN (SELECT sum(points) FROM issue WHERE author_id = p.id); END';
+CREATE FUNCTION person_open(p person) RETURNS SETOF issue STABLE LANGUAGE sql
+    AS $$SELECT * FROM issue WHERE author_id = p.id AND state = 'open'$$;
+INSERT INTO person VALUES (1, 'Ada', 'UK'), (2, 'Bob', 'UK'), (3, 'Cy', NULL);
+INSERT INTO issue VALUES
+    (1, '100% a_b', 'open', 3, 1, '2020-01-31 23:30+00', '2020-01-05', '{"a": 1}', '{"z": 1}', '{x}'),
+    (2, '1000 axb', 'done', 5, 1, '2020-02-01 10:00+00', '2020-01-06', '[1]', NULL, NULL),
+    (3, 'back\\slash', 'open', 9, 2, '2021-02-01 10:00+00', NULL, NULL, NULL, NULL),
+    (4, 'nobody', 'done', 1, NULL, NULL, NULL, NULL, NULL, NULL);
+INSERT INTO labels (name) VALUES ('bug'), ('ui'), ('unused');
+INSERT INTO issue_labels VALUES (1, 1), (1, 2), (2, 1);
+INSERT INTO follows VALUES (1, 2), (3, 2);
+"""
 
 FLIGHTS = """
 CREATE TABLE airline (code text PRIMARY KEY, name text NOT NULL);
@@ -60,6 +86,11 @@ def codes_of(db: Any, text: str, variables: Mapping[str, Any] | None = None) -> 
     return [error["extensions"]["code"] for error in db.graphql(text, variables).errors or ()]
 
 
+def unchecked_schema(db: Any) -> GraphQLSchema:
+    """The schema as a client reads it from its text. The frontend's own is assumed to be valid."""
+    return build_schema(print_schema(db.frontend("graphql").schema.graphql))
+
+
 @dataclass(frozen=True)
 class Example:
     text: str
@@ -76,6 +107,20 @@ class Example:
         assert errors == self.errors, response.errors
         whole = json.loads(response.json, object_pairs_hook=list)
         assert dict(whole).get("data") == (None if self.data is None else json.loads(self.data, object_pairs_hook=list))
+
+    def check_without_effect(self, db: phantomdb.Database) -> None:
+        """A mutation is rolled back. A query runs three times, since a text that comes again gets other plans, and
+        then by the vector executor."""
+        if self.text.startswith("mutation"):
+            with db.transaction() as txn:
+                self.check(txn)
+                txn.rollback()
+            return
+        for _ in range(3):
+            self.check(db)
+        with db.session() as session:
+            session.sql("SET phantomdb.executor = vector")
+            self.check(session)
 
     def __str__(self) -> str:
         return " ".join(self.text.split())[:60]

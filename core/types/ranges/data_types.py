@@ -59,6 +59,7 @@ class SpanType(DataType):
     """What a range type and its multirange type share."""
 
     category = "R"
+    graphql_operators = (("contains", "@>"), ("containedIn", "<@"), ("overlaps", "&&"), ("adjacent", "-|-"))
     range_type: Type
     multirange_type: Type
     element_type: Type
@@ -203,7 +204,7 @@ def _split(data: bytes, at: int, count: int) -> list[bytes]:
 
 
 class RangeType(SpanType):
-    typtype = "r"
+    typtype, graphql_form = "r", "range"
     python_classes = (
         "phantomdb.core.types.ranges.values.Range",
         "psycopg.types.range.Range",
@@ -240,7 +241,7 @@ class RangeType(SpanType):
 
 
 class MultirangeType(SpanType):
-    typtype = "m"
+    typtype, graphql_form = "m", "multirange"
     python_classes = (
         "phantomdb.core.types.ranges.values.Multirange",
         "psycopg.types.multirange.Multirange",

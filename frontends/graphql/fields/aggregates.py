@@ -3,6 +3,7 @@
     flightAggregate(where: {month: {eq: 1}}) { count  avg { miles }  countDistinct { tail } }        one object
     flightGroups(where: ...) { key { carrier month }  count  sum { miles } }                         one for each group
     flightGroups(having: {count: {gt: 5}, sum: {miles: {lt: 900}}}) { ... }                          ... that passes
+    flightGroups { key { departure(by: MONTH)  airline { country } }  count }
 
 Rows are grouped by the attributes that the request selects below `key` or orders by. The rows of a relation have both
 fields, too: there they are a correlated subquery of the outer row.
@@ -13,13 +14,23 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from graphql import FieldNode, GraphQLArgument, GraphQLField, GraphQLInt, GraphQLList, GraphQLNonNull, GraphQLObjectType
+from graphql import (
+    FieldNode,
+    GraphQLArgument,
+    GraphQLEnumType,
+    GraphQLField,
+    GraphQLInt,
+    GraphQLList,
+    GraphQLNonNull,
+    GraphQLObjectType,
+    GraphQLString,
+)
 from msgspec import Struct
 
 from phantomdb.core._ext.wire.json_writer import ConvertedShape
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import outputs
-from phantomdb.core.values import INT
+from phantomdb.core.values import INT, Kind
 from phantomdb.frontends.graphql.fields.basic import rows_of
 from phantomdb.frontends.graphql.planning.calls import Origin
 from phantomdb.frontends.graphql.planning.compiler import (
@@ -34,15 +45,27 @@ from phantomdb.frontends.graphql.planning.compiler import (
 from phantomdb.frontends.graphql.planning.conditions import value_of
 from phantomdb.frontends.graphql.planning.groups import Groups
 from phantomdb.frontends.graphql.schema.aggregate_functions import FUNCTIONS, result_types, type_kind
-from phantomdb.frontends.graphql.schema.inputs import Inputs
-from phantomdb.frontends.graphql.schema.model import SEARCH, Entity
+from phantomdb.frontends.graphql.schema.base import SchemaBase
+from phantomdb.frontends.graphql.schema.model import SEARCH, Attribute, Entity
+
+_PARTS = "YEAR", "QUARTER", "MONTH", "WEEK", "DAY", "HOUR", "MINUTE"
+_BY = GraphQLArgument(
+    GraphQLEnumType("_DatePart", {part: part.lower() for part in _PARTS}), description="The start of this period."
+)
+_TIME_ZONE = GraphQLArgument(GraphQLString, description='In which the periods begin, such as "Europe/Paris".')
+
+
+def _key_arguments(item: Attribute) -> dict[str, GraphQLArgument]:
+    if item.type.kind is Kind.TIMESTAMPTZ:
+        return {"by": _BY, "timeZone": _TIME_ZONE}
+    return {"by": _BY} if item.type.kind in (Kind.DATE, Kind.TIMESTAMP) else {}
 
 
 class Aggregates:
     """Builds the types and fields of aggregates."""
 
-    def __init__(self, inputs: Inputs) -> None:
-        self._inputs = inputs
+    def __init__(self, schema: SchemaBase) -> None:
+        self._schema, self._inputs = schema, schema.inputs
         self._types: dict[tuple[str, int], Any] = {}
 
     def field(self, entity: Entity, origin: Origin) -> GraphQLField:
@@ -74,12 +97,9 @@ class Aggregates:
         if object_type is None:
             fields = {"count": GraphQLField(GraphQLNonNull(GraphQLInt), description="Rows.")}
             if is_grouped:
-                key = {
-                    name: GraphQLField(self._inputs.value_type(item.type)) for name, item in entity.attributes.items()
-                }
                 fields = {
                     "key": GraphQLField(
-                        GraphQLNonNull(GraphQLObjectType(entity.types.of(entity, "GroupKey"), key)),
+                        GraphQLNonNull(self._key_type(entity)),
                         description="Rows are grouped by the attributes selected here.",
                     ),
                     **fields,
@@ -93,6 +113,20 @@ class Aggregates:
                 entity.types.of(entity, kind), fields
             )
         return object_type
+
+    def _key_type(self, entity: Entity) -> GraphQLObjectType:
+        def fields() -> dict[str, GraphQLField]:
+            return {
+                name: GraphQLField(self._inputs.value_type(item.type), _key_arguments(item))
+                for name, item in entity.values.items()
+            } | {
+                name: GraphQLField(self._key_type(self._schema.entities[relation.target]))
+                for name, relation in entity.relations.items()
+                if not relation.is_list
+            }
+
+        name = entity.types.of(entity, "GroupKey")
+        return self._schema.once(name, lambda: GraphQLObjectType(name, fields))
 
     def _values(self, entity: Entity, function: str) -> GraphQLObjectType | None:
         """The type of sum, min, ...: a field for each attribute that the function takes."""
@@ -125,7 +159,7 @@ class AggregateField(SchemaField, Struct, frozen=True):
             compiler.meter.add_list(arguments.get("limit"))
         shape = groups.object(self.type, nodes)
         order, having = groups.order(arguments.get("orderBy") or ()), groups.having(arguments.get("having"))
-        node = target.node()
+        node = groups.related.with_joins(target.node())
         node = plan.Aggregate(
             node if test is None else plan.Filter(node, test),
             tuple(groups.keys.values()),

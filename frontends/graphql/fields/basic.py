@@ -15,7 +15,7 @@ Aggregates over a relation can filter and order rows:
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 
 from graphql import FieldNode, GraphQLError
@@ -25,7 +25,7 @@ from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, 
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, JSON_TEXT, Kind
-from phantomdb.frontends.graphql.planning.calls import Origin, result_of
+from phantomdb.frontends.graphql.planning.calls import Origin, ResultSource, result_of, rows_call, value_call
 from phantomdb.frontends.graphql.planning.compiler import (
     WHOLE_ROW,
     Arguments,
@@ -47,8 +47,12 @@ from phantomdb.frontends.graphql.planning.conditions import (
     value_of,
 )
 from phantomdb.frontends.graphql.planning.groups import GroupedSource, Groups
+from phantomdb.frontends.graphql.planning.records import ElementsSource, FieldsSource, planned_value
 from phantomdb.frontends.graphql.planning.searches import ScoredSource, criteria_of, searched_rows
+from phantomdb.frontends.graphql.schema.base import SchemaBase
+from phantomdb.frontends.graphql.schema.inputs import DISTINCT_ON, takes_distinct
 from phantomdb.frontends.graphql.schema.model import AGGREGATE, CONNECTIVES, Attribute, Entity, Key, Relation
+from phantomdb.frontends.graphql.schema.records import HAS, operators_of_record
 from phantomdb.frontends.graphql.schema.routines import Routine
 from phantomdb.frontends.graphql.schema.scalars import identity_shape_of, loose_shape_of, scalar_of, shape_of
 
@@ -115,13 +119,13 @@ class RowsField(SchemaField, Struct, frozen=True):
         self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
     ) -> Member:
         target, test = rows_of(source, self.entity, self.origin, arguments, is_list=True)
-        rows, node, shape = select_rows(Selection(target), nodes, arguments, test)
+        rows, node, shape = select_rows(Selection(target), self.origin, nodes, arguments, test)
         index = selection.output_index(selection.computed(rows.rows(node), self.entity.name))
         return Member(index, WHOLE_ROW, shape, False)
 
     def root(self, compiler: Compiler, name: str, nodes: Sequence[FieldNode], arguments: Arguments) -> CompiledField:
         source, test = rows_of(RowSource(compiler, None), self.entity, self.origin, arguments, is_list=True)
-        rows, node, shape = select_rows(Selection(source), nodes, arguments, test)
+        rows, node, shape = select_rows(Selection(source), self.origin, nodes, arguments, test)
         return CompiledField(
             name, nodes, rows.query(node), shape, False, lambda fetched: fetched, frozenset(compiler.tables)
         )
@@ -186,7 +190,7 @@ def rows_of(
     if isinstance(origin, Routine):
         source: RowSource = result_of(outer, entity, origin, arguments)
     elif criteria_of(entity, arguments):
-        count = _rows_read(compiler, arguments) if is_list else None
+        count = _rows_read(compiler, arguments) if is_list and not arguments.get(DISTINCT_ON) else None
         return searched_rows(compiler, entity, arguments, conditions, count), None
     else:
         source = RowSource(compiler, entity)
@@ -194,7 +198,7 @@ def rows_of(
 
 
 def select_rows(
-    rows: Selection, nodes: Sequence[FieldNode], arguments: Arguments, test: plan.Expression | None
+    rows: Selection, origin: Origin, nodes: Sequence[FieldNode], arguments: Arguments, test: plan.Expression | None
 ) -> tuple[Selection, plan.Node, JsonShape]:
     """Compiles a list field from its arguments and the `test` of rows_of(). Returns the rows, their plan and the shape
     of the list."""
@@ -203,7 +207,9 @@ def select_rows(
     shape = compiler.object(rows, source, compiler.schema.object_type(source.entity), nodes)
     before = Selection(source)
     order = order_of(before, arguments.get("orderBy") or ())
-    node = rows.node(test, order, row_count(compiler, arguments), rows_skipped(compiler, arguments), before)
+    names = arguments.get(DISTINCT_ON) or () if takes_distinct(origin) else ()
+    distinct = [source.value(source.entity.attributes[name]) for name in dict.fromkeys(names)]
+    node = rows.node(test, order, row_count(compiler, arguments), rows_skipped(compiler, arguments), before, distinct)
     return rows, node, compiler.list_shape(shape)
 
 
@@ -245,7 +251,11 @@ def where(source: RowSource, conditions: Arguments | None) -> plan.Expression | 
         elif (attribute := source.entity.attributes.get(name)) is not None:
             terms.append(_attribute_condition(source, attribute, tests))
         elif (relation := source.entity.relations.get(name)) is not None:
-            terms.append(_exists(source, relation, tests))
+            terms.append(has_related(source, relation, tests))
+        elif (routine := source.compiler.schema.inputs.computed(source.entity).get(name)) is not None:
+            terms.append(_computed_condition(source, routine, tests))
+        elif isinstance(source, FieldsSource):
+            terms.append(_operator_condition(source, name, tests))
         else:
             relation = source.entity.relations[name.removesuffix(AGGREGATE)]
             terms.append(_aggregate_test(source, relation, tests))
@@ -253,6 +263,10 @@ def where(source: RowSource, conditions: Arguments | None) -> plan.Expression | 
 
 
 def _attribute_condition(source: RowSource, attribute: Attribute, tests: Arguments | None) -> plan.Expression | None:
+    if tests is not None and (record := attribute.record) is not None:
+        if attribute.is_list:
+            return _exists(ElementsSource(source.compiler, record, source.value(attribute)), None, tests)
+        return where(FieldsSource(source.compiler, record, source.value(attribute)), tests)
     if tests is None or not attribute.members:
         return None if tests is None else condition(source.builder, source.value(attribute), attribute, dict(tests))
     return source.builder.both(
@@ -260,27 +274,51 @@ def _attribute_condition(source: RowSource, attribute: Attribute, tests: Argumen
     )
 
 
-def _exists(source: RowSource, relation: Relation, tests: Arguments) -> plan.Expression:
-    """Whether a row of the relation passes."""
+def _operator_condition(source: FieldsSource, name: str, operand: object) -> plan.Expression:
+    """A condition that the type of an object declares for the whole value."""
+    builder, entity = source.builder, source.entity
+    type_, record = (entity.attributes["lower"].type, None) if name == HAS else (source.whole.type, entity)
+    return builder.call(
+        operators_of_record(entity)[name], [source.whole, planned_value(builder, type_, record, operand)]
+    )
+
+
+def _computed_condition(source: RowSource, routine: Routine, tests: Arguments) -> plan.Expression | None:
+    if routine.entity is None:
+        value = value_call(source, routine, {})
+        return condition(source.builder, value, Attribute(routine.name, routine.result, True, 0), dict(tests))
+    target = ResultSource(source.compiler, routine.entity, rows_call(source, routine, {}))
+    return _exists(target, None if routine.function.is_set else target.is_present(), tests)
+
+
+def has_related(source: RowSource, relation: Relation, tests: Arguments) -> plan.Expression | None:
+    """_exists() for the rows of a relation."""
     target = RowSource(source.compiler, source.compiler.schema.entities[relation.target])
-    test = source.builder.both(join_condition(source, target, relation), where(target, tests))
-    assert test is not None
+    return _exists(target, join_condition(source, target, relation), tests)
+
+
+def _exists(target: RowSource, link: plan.Expression | None, tests: Arguments) -> plan.Expression | None:
+    """Whether one of the linked rows passes; with {}, whether there is one. None: all tests are left out."""
+    if (passes := where(target, tests)) is None and tests:
+        return None
+    test = target.builder.both(link, passes) or plan.TRUE
     return plan.Subquery(BOOL, plan.SubqueryKind.EXISTS, plan.Filter(target.node(), test), ())
 
 
-def _aggregate_test(source: RowSource, relation: Relation, conditions: Arguments) -> plan.Expression:
+def _aggregate_test(source: RowSource, relation: Relation, conditions: Arguments) -> plan.Expression | None:
     """Whether the rows of a relation, taken together, pass the conditions."""
     target = RowSource(source.compiler, source.compiler.schema.entities[relation.target])
     groups = Groups(target)
     having = groups.having({name: tests for name, tests in conditions.items() if name != "where"})
+    if having is None:
+        return None
     rows = source.builder.both(join_condition(source, target, relation), where(target, conditions.get("where")))
     assert rows is not None
-    node: plan.Node = plan.Aggregate(plan.Filter(target.node(), rows), (), tuple(groups.aggregates.values()))
-    node = node if having is None else plan.Filter(node, having)
-    return plan.Subquery(BOOL, plan.SubqueryKind.EXISTS, node, ())
+    node = plan.Aggregate(plan.Filter(target.node(), rows), (), tuple(groups.aggregates.values()))
+    return plan.Subquery(BOOL, plan.SubqueryKind.EXISTS, plan.Filter(node, having), ())
 
 
-def require_conditions(entity: Entity, conditions: Arguments, entities: Mapping[int, Entity]) -> None:
+def require_conditions(entity: Entity, conditions: Arguments, schema: SchemaBase) -> None:
     """Raises GraphQLError if the where of a mutation names something without testing it, as when a program has no value
     for it: without that test more rows would pass. {} stands for all rows, and for any row of a relation."""
     for name, tests in conditions.items():
@@ -289,17 +327,25 @@ def require_conditions(entity: Entity, conditions: Arguments, entities: Mapping[
             if not all(parts) or (name == "and" and not parts):
                 raise _missing_condition(name)
             for part in parts:
-                require_conditions(entity, part, entities)
+                require_conditions(entity, part, schema)
         elif (attribute := entity.attributes.get(name)) is not None:
-            _require_tests(name, attribute, tests)
+            if attribute.record is None or not tests:
+                _require_tests(name, attribute, tests)
+            else:
+                require_conditions(attribute.record, tests, schema)
         elif tests is None:
             raise _missing_condition(name)
-        elif name not in entity.relations:
+        elif name in entity.relations:
+            require_conditions(schema.entities[entity.relations[name].target], tests, schema)
+        elif (routine := schema.inputs.computed(entity).get(name)) is not None:
+            if routine.entity is None:
+                _require_tests(name, Attribute(name, routine.result, True, 0), tests)
+            else:
+                require_conditions(routine.entity, tests, schema)
+        elif name not in operators_of_record(entity):
             require_aggregates(name, tests)
             relation = entity.relations[name.removesuffix(AGGREGATE)]
-            require_conditions(entities[relation.target], tests.get("where") or {}, entities)
-        else:
-            require_conditions(entities[entity.relations[name].target], tests, entities)
+            require_conditions(schema.entities[relation.target], tests.get("where") or {}, schema)
 
 
 def _require_tests(path: str, attribute: Attribute, tests: Arguments | None) -> None:
@@ -349,10 +395,17 @@ def order_of(rows: Selection, order: Sequence[Arguments]) -> list[plan.SortKey]:
                 keys.setdefault(source.distance, plan.SortKey(source.distance, is_descending=not value[0]))
             continue
         attribute = source.entity.attributes.get(name)
+        while attribute is not None and attribute.record is not None:
+            source = FieldsSource(source.compiler, attribute.record, source.value(attribute))
+            [(name, value)] = value.items()
+            attribute = source.entity.attributes[name]
         while attribute is not None and attribute.members:
             [(name, value)] = value.items()
             attribute = next(item for item in attribute.members if item.name == name)
-        if attribute is None:
+        expression: plan.Expression
+        if (routine := rows.compiler.schema.inputs.computed(source.entity).get(name)) is not None and not attribute:
+            expression = value_call(source, routine, {})
+        elif attribute is None:
             relation = source.entity.relations[name.removesuffix(AGGREGATE)]
             expression, value = _aggregate_key(rows, source, relation, value)
         else:

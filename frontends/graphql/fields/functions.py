@@ -37,7 +37,11 @@ from phantomdb.frontends.graphql.schema.scalars import shape_of
 
 def function_arguments(schema: SchemaBase, routine: Routine) -> dict[str, GraphQLArgument]:
     """An argument without a default is required."""
-    types = {name: schema.inputs.value_type(item.type) for name, item in routine.arguments.items()}
+    inputs, records = schema.inputs, routine.records
+    types = {
+        name: inputs.object_type(records[name], item.type) if name in records else inputs.value_type(item.type)
+        for name, item in routine.arguments.items()
+    }
     return {
         name: GraphQLArgument(GraphQLNonNull(types[name]) if item.default is None else types[name])
         for name, item in routine.arguments.items()

@@ -4,6 +4,7 @@
     updateFlight(where: {...}, set: {miles: 5}) { ... }        updateFlightById(id: 9, inc: {miles: 1}) { ... }
     upsertFlight(rows: [{id: 9 ...}], by: ID) { ... }          new rows, or new values for rows with the same key
     deleteFlight(where: {...}) { ... }                         deleteFlightById(id: 9) { ... }
+    updateFlightMany(where: {...}, set: {...}) { count }       so for each verb: any number of rows, none returned
 
 The input may contain rows of relations: writing.py. All fields of a request are one transaction: if one fails, nothing
 is written, and `data` is null.
@@ -11,7 +12,6 @@ is written, and `data` is null.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from string import digits
 from typing import Any
@@ -19,7 +19,6 @@ from typing import Any
 from graphql import (
     FieldNode,
     GraphQLArgument,
-    GraphQLEnumType,
     GraphQLError,
     GraphQLField,
     GraphQLInputObjectType,
@@ -41,7 +40,10 @@ from phantomdb.core.errors.statements import InsufficientPrivilege
 from phantomdb.core.plans import plan
 from phantomdb.core.values import BYTES, array
 from phantomdb.frontends.graphql.fields.basic import key_test, require_conditions, where
-from phantomdb.frontends.graphql.fields.writing import MutationWriter, changes_of
+from phantomdb.frontends.graphql.fields.combinations import changes_of
+from phantomdb.frontends.graphql.fields.counts import COUNT_TYPE, count_shape
+from phantomdb.frontends.graphql.fields.statements import Statements, view_mutation
+from phantomdb.frontends.graphql.fields.writing import MutationWriter
 from phantomdb.frontends.graphql.library import VariableValues, argument, get_argument_values
 from phantomdb.frontends.graphql.limits import WRITE_FEWER
 from phantomdb.frontends.graphql.planning.compiler import (
@@ -54,10 +56,10 @@ from phantomdb.frontends.graphql.planning.compiler import (
     Selection,
 )
 from phantomdb.frontends.graphql.schema.base import SchemaBase
+from phantomdb.frontends.graphql.schema.inputs import COMBINATIONS
 from phantomdb.frontends.graphql.schema.model import Entity, Key
-from phantomdb.frontends.graphql.schema.names import Names
 
-WRITTEN_ARGUMENTS = ("rows", "set", "inc")  # read when a mutation runs: no plan depends on them
+WRITTEN_ARGUMENTS = ("rows", "set", *COMBINATIONS)  # read when a mutation runs: no plan depends on them
 
 
 def mutations(schema: SchemaBase, entity: Entity) -> list[tuple[int, GraphQLField]]:
@@ -91,8 +93,29 @@ def mutation_names(entity: Entity) -> list[tuple[int, str]]:
     return [(number, verb + base + ("" if key is None else key.name)) for number, verb, key in _kinds(entity)]
 
 
+def further_mutations(schema: SchemaBase, entity: Entity) -> list[GraphQLField]:
+    """The fields that give a count, and those of a view, in the order of further_mutation_names()."""
+    return [
+        GraphQLField(
+            GraphQLNonNull(COUNT_TYPE) if counts else schema.rows_type(entity),
+            _arguments(schema, entity, verb, None),
+            extensions={SCHEMA_FIELD: MutationField(entity, verb, None, counts)},
+        )
+        for verb, counts in _further_kinds(entity)
+    ]
+
+
+def further_mutation_names(entity: Entity) -> list[str]:
+    return [verb + entity.base_type + "Many" * counts for verb, counts in _further_kinds(entity)]
+
+
+def _further_kinds(entity: Entity) -> list[tuple[str, bool]]:
+    forms = (False, True) if entity.is_view else (True,) if entity.row_key else ()
+    return [(verb, counts) for verb in entity.verbs for counts in forms]
+
+
 def _kinds(entity: Entity) -> list[tuple[int, str, Key | None]]:
-    verbs = entity.verbs
+    verbs = [] if entity.is_view else entity.verbs
     return [
         *((entity.relation.id, verb, None) for verb in verbs),
         *((key.index, verb, key) for key in entity.keys for verb in ("update", "delete") if verb in verbs),
@@ -108,12 +131,10 @@ def _arguments(schema: SchemaBase, entity: Entity, verb: str, key: Key | None) -
     if verb == "insert":
         return {"rows": several(inputs.insert(entity))}
     if verb == "upsert":
-        taken = Names()
-        names = {taken.take(_constant(key.name.removeprefix("By"))): key.index for key in entity.upsert_keys}
-        by = GraphQLEnumType(entity.types.of(entity, "Key"), names)
+        by = inputs.upsert_key(entity)
         return {
             "rows": several(inputs.upsert(entity)),
-            "by": argument(GraphQLNonNull(by), next(iter(names)), "The key that tells whether the row exists."),
+            "by": argument(GraphQLNonNull(by), next(iter(by.values)), "The key that tells whether the row exists."),
         }
     wanted = (
         inputs.key_arguments(key)
@@ -125,11 +146,6 @@ def _arguments(schema: SchemaBase, entity: Entity, verb: str, key: Key | None) -
         if verb == "delete"
         else wanted | {name: GraphQLArgument(type_) for name, type_ in inputs.changes(entity).items()}
     )
-
-
-def _constant(name: str) -> str:
-    """IdAndName -> ID_AND_NAME"""
-    return re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "_", name).upper()
 
 
 def _require_variables(node: ValueNode, type_: Any, variables: VariableValues) -> None:
@@ -161,6 +177,14 @@ class CompiledMutation(Struct, frozen=True):
     schema: SchemaBase
     target: plan.Query | None
     returned: plan.Query | None
+    statements: Statements | None = None  # of a counted update or deletion
+
+    def _is_one_statement(self, arguments: Arguments) -> bool:
+        """Whether no rows of relations are written."""
+        entity = self.schema_field.entity
+        return self.schema_field.verb == "delete" or (
+            bool(entity.updated) and entity.relations.keys().isdisjoint(arguments.get("set") or ())
+        )
 
     def arguments(self, variables: VariableValues) -> Arguments:
         mutation_type = self.schema.graphql.mutation_type
@@ -169,6 +193,8 @@ class CompiledMutation(Struct, frozen=True):
 
     def run(self, run: Run) -> Any:
         session, arguments = run.session, self.arguments(run.variables)
+        if self.statements is not None and self._is_one_statement(arguments):
+            return (self.statements.run(run, arguments)[0].row_count,)
         writer = MutationWriter(run, self.schema)
         rows: list[Any] = []
         if self.target is not None:
@@ -180,11 +206,13 @@ class CompiledMutation(Struct, frozen=True):
             case "upsert":
                 keys = [key for key, _ in writer.upsert(entity, arguments["rows"], arguments["by"])]
             case "update":
-                keys = writer.update(entity, [row[0] for row in rows], *changes_of(arguments))
+                keys = writer.update(entity, [row[0] for row in rows], changes_of(arguments))
             case _:
                 kept = writer.delete(entity, [row[0] for row in rows])
                 rows = [row for row in rows if row[0] not in kept]
         keys = writer.finish(entity, keys)
+        if self.schema_field.counts:
+            return (len(rows if self.schema_field.verb == "delete" else keys),)
         if self.returned is not None:
             rows = session.executor.by_keys(self.returned, run.rows, [*run.parameters, keys])
             if len(rows) < len(set(keys)) and self.schema.rights.has_policies(entity.table):
@@ -202,29 +230,32 @@ class CompiledMutation(Struct, frozen=True):
 
 class MutationField(SchemaField, Struct, frozen=True):
     """A field of Mutation. `verb` is insert, update, upsert or delete. `key` identifies the row of a field that changes
-    only one."""
+    only one. `counts`: it gives the number of its rows instead of them."""
 
     entity: Entity
     verb: str
     key: Key | None
+    counts: bool = False
 
-    def root(self, compiler: Compiler, name: str, nodes: Sequence[FieldNode], arguments: Arguments) -> CompiledMutation:
-        schema = compiler.schema
-        target = returned = shape = None
+    def root(self, compiler: Compiler, name: str, nodes: Sequence[FieldNode], arguments: Arguments) -> Any:
+        schema, shape = compiler.schema, count_shape(compiler, nodes) if self.counts else None
+        target = returned = None
         mutation_type = schema.graphql.mutation_type
         assert mutation_type is not None
         taken = mutation_type.fields[nodes[0].name.value].args
         for node in nodes[0].arguments or ():
             _require_variables(node.value, taken[node.name.value].type, compiler.variables)
+        if "where" in arguments:
+            require_conditions(self.entity, arguments["where"], schema)
+        if self.entity.is_view:
+            return view_mutation(compiler, name, nodes, self.entity, self.verb, shape)
         if not self.entity.row_key:
             return CompiledMutation(name, nodes, ValueShape(json_writer.INTEGER), False, self, schema, None, None)
         type_ = schema.object_type(self.entity)
-        if "where" in arguments:
-            require_conditions(self.entity, arguments["where"], schema.entities)
         if self.verb in ("update", "delete"):
             rows = Selection(RowSource(compiler, self.entity))
             rows.output_index(rows.source.column(plan.ROW_KEY))
-            if self.verb == "delete":
+            if self.verb == "delete" and shape is None:
                 shape = compiler.object(rows, rows.source, type_, nodes)
             test = (
                 where(rows.source, arguments["where"])
@@ -241,10 +272,13 @@ class MutationField(SchemaField, Struct, frozen=True):
         return CompiledMutation(
             name,
             nodes,
-            shape if self.key is not None else compiler.list_shape(shape, advice=WRITE_FEWER),
+            shape if self.key is not None or self.counts else compiler.list_shape(shape, advice=WRITE_FEWER),
             self.key is not None,
             self,
             schema,
             target,
             returned,
+            Statements(schema, self.entity, self.verb, False)
+            if self.counts and target is not None and not self.entity.is_collection
+            else None,
         )

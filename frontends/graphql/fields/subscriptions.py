@@ -62,6 +62,7 @@ from phantomdb.frontends.graphql.planning.compiler import (
 )
 from phantomdb.frontends.graphql.planning.conditions import Slot
 from phantomdb.frontends.graphql.schema.base import SchemaBase
+from phantomdb.frontends.graphql.schema.comments import READ, tags_of
 from phantomdb.frontends.graphql.schema.model import Entity, column_names
 from phantomdb.frontends.graphql.schema.scalars import scalar_of, shape_of
 
@@ -204,7 +205,7 @@ class StepsField(SchemaField, Struct, frozen=True):
                 ),
             },
         )
-        _, node, _ = select_rows(rows, (), arguments, test)
+        _, node, _ = select_rows(rows, self.origin, (), arguments, test)
         most = compiler.meter.limits.page_rows
         return _LiveSteps(name, nodes, rows.query(node), ConvertedShape(partial(_steps, most), shape, False), key)
 
@@ -333,7 +334,7 @@ class _RowWriter:
                 [
                     (name, index, WHOLE_ROW, shape_of(in_documents(column.type)), True)
                     for index, (name, column) in enumerate(zip(column_names(table), table.columns, strict=True))
-                    if row[index] is not HIDDEN
+                    if row[index] is not HIDDEN and READ not in tags_of(column.comment).omitted
                 ]
             )
             self._shapes[key] = table, shape

@@ -11,34 +11,33 @@ of one INSERT run before the next begins. Without triggers nothing can tell the 
 check of the constraints, and rows may refer to each other in a circle.
 
 For existing rows, each action on related rows is a statement of its own, row by row. Deletions come first, then
-updates, connections and insertions, so that no new row is deleted."""
+updates, connections and insertions, so that no new row is deleted. A new row with _upsertBy is a statement of its own,
+too, and so is each row of a junction table that connects two rows."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from decimal import Decimal
 from typing import Any
 
 from graphql import GraphQLError
 
-from phantomdb.core.catalog.objects import FLEXIBLE_KEY
-from phantomdb.core.errors.statements import RowNotWanted
-from phantomdb.core.functions.registry import resolve
+from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table
+from phantomdb.core.errors.statements import InsufficientPrivilege, QueryError, RowNotWanted
 from phantomdb.core.plans import plan
 from phantomdb.core.tables.rows import DEFAULT
 from phantomdb.core.tables.statement import RowStatement
-from phantomdb.core.values import BIGINT, JSON_TEXT, array
-from phantomdb.core.values.casts import caster
-from phantomdb.core.values.json_text import store_in_order as json_of_document
-from phantomdb.frontends.graphql.fields.basic import require_conditions, where
+from phantomdb.core.values import Type
+from phantomdb.frontends.graphql.fields.basic import has_related, require_conditions, where
+from phantomdb.frontends.graphql.fields.combinations import changes_of, combinations_of, combined
 from phantomdb.frontends.graphql.library import VariableValues
 from phantomdb.frontends.graphql.limits import TOO_MANY_ROWS, Meter
+from phantomdb.frontends.graphql.planning import records
 from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource, Run, Selection
 from phantomdb.frontends.graphql.planning.conditions import Slot, has_key
 from phantomdb.frontends.graphql.planning.slots import type_of, with_slots
 from phantomdb.frontends.graphql.schema.base import SchemaBase
-from phantomdb.frontends.graphql.schema.model import Attribute, Entity, Relation
-from phantomdb.frontends.graphql.schema.scalars import OTHER_TYPE, scalar_of
+from phantomdb.frontends.graphql.schema.inputs import UPSERT_BY, takes_upsert_by
+from phantomdb.frontends.graphql.schema.model import Attribute, Entity, Junction, Relation
 
 Row = tuple[Any, ...]
 Written = list[tuple[bytes, Row]]  # (row key, row)
@@ -81,24 +80,54 @@ class MutationWriter:
     def insert(self, entity: Entity, rows: Sequence[Arguments], links: Sequence[Values] | None = None) -> Written:
         """Inserts rows, and the rows of their relations. `links`: for each, the values that refer to its outer row."""
         self._note(entity, len(rows))
-        self._require_room(len(rows))
-        values = [_values(entity, item) | (links[index] if links else {}) for index, item in enumerate(rows)]
+        require_room(self._run, self._schema, len(rows))
+        values = [values_of(entity, item) | (links[index] if links else {}) for index, item in enumerate(rows)]
         for name, relation in entity.relations.items():
             if relation.refers:
                 self._insert_parents(relation, [item.get(name) for item in rows], values)
-        writer = self._statement.writer(entity.table.id)
         written: Written = []
-        for own in values:
-            row = writer.insert(_changed(entity, own)(None))
-            if row is None:
-                raise RowNotWanted(table=entity.table.name)
-            written.append((writer.last_key, row))
+        for item, own in zip(rows, values, strict=True):
+            is_upsert = item.get(UPSERT_BY) is not None and takes_upsert_by(entity)
+            written.append(
+                (self._existing(entity, item[UPSERT_BY], own) if is_upsert else None) or self._new(entity, own)
+            )
         if entity.table.triggers:
             self._end_statement()
         for name, relation in entity.relations.items():
-            if not relation.refers:
+            if relation.junction is not None:
+                for item, (_, row) in zip(rows, written, strict=True):
+                    self._write_links(entity, relation, relation.junction, item.get(name) or {}, row)
+            elif not relation.refers:
                 self._insert_children(entity, relation, [item.get(name) for item in rows], written)
         return written
+
+    def _new(self, entity: Entity, values: Values) -> tuple[bytes, Row]:
+        writer = self._statement.writer(entity.table.id)
+        if (row := writer.insert(_changed(entity, values)(None))) is None:
+            raise RowNotWanted(table=entity.table.name)
+        return writer.last_key, row
+
+    def _existing(self, entity: Entity, index: int, values: Values) -> tuple[bytes, Row] | None:
+        """Updates the row that has the same key as a new one, if there is such a row. If nothing but the key is given,
+        the row is only read, which needs no right to update it."""
+        [key] = [key for key in entity.keys if key.index == index]
+        places = [(item.column, item.path) for item in key.attributes]
+        wanted = [values.get(place) for place in places]
+        self._step()
+        keys = [] if None in wanted else self._search(entity, {}, key.attributes, wanted)
+        if not keys or (old := self._row(entity, keys[0])) is None:
+            return None
+        if not (others := _without(values, places)):
+            return keys[0], old
+        if not {(item.column, item.path) for item in entity.updated.values()}.issuperset(others):
+            raise InsufficientPrivilege(
+                f"{entity.name} has a row with this key, and not all given fields may be updated: give only the key",
+                table=entity.table.name,
+            )
+        writer = self._statement.writer(entity.table.id)
+        if (row := writer.update(keys[0], old, _changed(entity, others)(old))) is None:
+            raise RowNotWanted(table=entity.table.name)
+        return writer.last_key, row
 
     def _insert_parents(
         self, relation: Relation, parents: Sequence[Arguments | None], values: Sequence[Values]
@@ -127,7 +156,7 @@ class MutationWriter:
         """Inserts rows, or updates the rows with the same key."""
         written: Written = []
         self._note(entity, len(rows))
-        self._require_room(len(rows))
+        require_room(self._run, self._schema, len(rows))
         before: list[Row | None] = []
         places = [(item.column, item.path) for key in entity.keys if key.index == index for item in key.attributes]
         given = [self._with_references(entity, item) for item in rows]
@@ -152,28 +181,17 @@ class MutationWriter:
             self._write_related(entity, item, old, row)
         return written
 
-    def _require_room(self, count: int) -> None:
-        self._run.written_rows += count
-        most = self._schema.limits.written_rows
-        if most is not None and self._run.written_rows > most:
-            raise GraphQLError(f"a request may write {most} rows", extensions={"code": TOO_MANY_ROWS})
-
     # ---------------------------------------------------------------- existing rows
 
-    def update(
-        self,
-        entity: Entity,
-        keys: Sequence[bytes],
-        changes: Arguments,
-        increments: Arguments | None = None,
-    ) -> list[bytes]:
-        """Updates rows and returns their new keys."""
+    def update(self, entity: Entity, keys: Sequence[bytes], arguments: Arguments) -> list[bytes]:
+        """Updates rows and returns their new keys. `arguments`: as changes_of() gives them."""
+        changes = arguments["set"]
         if len(keys) > 1 and (
             name := next(
                 (
                     name
                     for name, relation in entity.relations.items()
-                    if not relation.refers and (changes.get(name) or {}).get("connect")
+                    if not (relation.refers or relation.junction) and (changes.get(name) or {}).get("connect")
                 ),
                 None,
             )
@@ -181,17 +199,21 @@ class MutationWriter:
             raise GraphQLError(f"{name}: a row cannot be connected to {len(keys)} rows")
         values = self._with_references(entity, changes)
         writer = self._statement.writer(entity.table.id)
-        change = _changed(entity, values) if not increments else _incremented(entity, values, increments)
-        updated: list[tuple[bytes, Row, Row]] = []
+        change = _combined(entity, values, arguments)
+        has_related = any(changes.get(name) for name in entity.relations)
+        written: list[bytes] = []
+        updated: list[tuple[Row, Row]] = []  # only if they are needed: there may be millions
         for key in keys:
             old = writer.get(key)
             row = None if old is None else writer.update(key, old, change(old))
             if old is not None and row is not None:
-                updated.append((writer.last_key, old, row))
-        self._note(entity, len(updated))
-        for _, old, row in updated:
+                written.append(writer.last_key)
+                if has_related:
+                    updated.append((old, row))
+        self._note(entity, len(written))
+        for old, row in updated:
             self._write_related(entity, changes, old, row)
-        return [key for key, _, _ in updated]
+        return written
 
     def delete(self, entity: Entity, keys: Sequence[bytes]) -> set[bytes]:
         """Returns the keys of the rows that a trigger has kept."""
@@ -204,7 +226,7 @@ class MutationWriter:
 
     def _with_references(self, entity: Entity, inputs: Arguments) -> Values:
         """The values of a row, including the references to the rows that it is connected to."""
-        values = _values(entity, inputs)
+        values = values_of(entity, inputs)
         for relation in entity.relations.values():
             if relation.refers and inputs.get(relation.name):
                 [(verb, what)] = inputs[relation.name].items()
@@ -224,11 +246,13 @@ class MutationWriter:
             actions, target = inputs.get(name), self._schema.entities[relation.target]
             if not actions:
                 continue
-            if not relation.refers:
+            if relation.junction is not None:
+                self._write_links(entity, relation, relation.junction, actions, row)
+            elif not relation.refers:
                 self._write_children(target, relation, actions if relation.is_list else _as_lists(actions), entity, row)
             elif actions.get("update") is not None:
                 self._step()
-                self.update(target, self._related(target, relation, entity, row), actions["update"])
+                self.update(target, self._related(target, relation, entity, row), {"set": actions["update"]})
             elif actions.get("delete") and old is not None:
                 self._step()
                 self.delete(target, self._related(target, relation, entity, old))
@@ -240,7 +264,7 @@ class MutationWriter:
             self.delete(target, self._related(target, relation, entity, row, actions["delete"]))
         for item in actions.get("update") or ():
             self._step()
-            self.update(target, self._related(target, relation, entity, row, item["where"]), *changes_of(item))
+            self.update(target, self._related(target, relation, entity, row, item["where"]), changes_of(item))
         for wanted in actions.get("connect") or ():
             self._step()
             key, child = self._one(target, wanted)
@@ -248,6 +272,45 @@ class MutationWriter:
         if actions.get("insert"):
             self._step()
             self.insert(target, actions["insert"], [link] * len(actions["insert"]))
+
+    def _write_links(
+        self, entity: Entity, relation: Relation, junction: Junction, actions: Arguments, row: Row
+    ) -> None:
+        """Runs the actions on a many-to-many relation of a row. Rows that are connected already stay so."""
+        between, target = self._schema.entities[junction.table], self._schema.entities[relation.target]
+        own = [_value_of(entity, row, item) for item in relation.attributes]
+        for action, verb in (("disconnect", "delete"), ("connect", "insert"), ("insert", "insert")):
+            if actions.get(action) is not None and verb not in between.verbs:
+                raise InsufficientPrivilege(
+                    f"{relation.name}: {action} needs the right to {verb} rows of {between.name}"
+                )
+        if actions.get("disconnect") is not None and None not in own:
+            self._step()
+            self.delete(
+                between, self._search(between, actions["disconnect"], relation.target_attributes, own, junction)
+            )
+        others = []
+        for wanted in actions.get("connect") or ():
+            self._step()
+            others.append(self._one(target, wanted)[1])
+        if actions.get("insert"):
+            self._step()
+            others += [new for _, new in self.insert(target, actions["insert"])]
+        places = (*relation.target_attributes, *junction.onward.attributes)
+        for other in others:
+            values = own + [_value_of(target, other, item) for item in junction.onward.target_attributes]
+            link: Values = {}
+            for item, value in zip(places, values, strict=True):  # the references may share a column, such as a tenant
+                if value is None or link.setdefault((item.column, item.path), value) != value:
+                    raise GraphQLError(f"{relation.name}: the rows cannot be connected: {item.name} is null or differs")
+            self._step()
+            if not self._search(between, {}, places, values):
+                self._note(between, 1)
+                require_room(self._run, self._schema, 1)
+                self._new(between, link)
+
+    def _row(self, entity: Entity, key: bytes) -> Row | None:
+        return self._run.rows.get(self._run.rows.layout(entity.table.id), key)
 
     def _related(
         self, target: Entity, relation: Relation, entity: Entity, row: Row, conditions: Arguments | None = None
@@ -259,7 +322,7 @@ class MutationWriter:
     def _one(self, entity: Entity, conditions: Arguments) -> tuple[bytes, Row]:
         """The single row that passes a where."""
         keys = self._search(entity, conditions)
-        row = self._run.rows.get(self._run.rows.layout(entity.table.id), keys[0]) if len(keys) == 1 else None
+        row = self._row(entity, keys[0]) if len(keys) == 1 else None
         if row is None:
             raise GraphQLError(f"connect takes one row of {entity.name}, and {len(keys)} pass")
         return keys[0], row
@@ -270,14 +333,17 @@ class MutationWriter:
         conditions: Arguments,
         attributes: Sequence[Attribute] = (),
         values: Sequence[object] = (),
+        junction: Junction | None = None,
     ) -> list[bytes]:
-        """Keys of the rows that pass a where and have the values."""
-        parameters, types = list(values), tuple(map(type_of, values))
-        test, structure = with_slots(conditions, self._schema.inputs.where(entity), parameters)
-        searches, key = self._schema.searches, (entity.relation.id, structure, attributes, types)
+        """Keys of the rows that have the values and pass a where. If they are those of a `junction`, the rows that they
+        lead to must pass it."""
+        tested = entity if junction is None else self._schema.entities[junction.onward.target]
+        parameters, types = list(values), tuple(map(_parameter_type, attributes, values))
+        test, structure = with_slots(conditions, self._schema.inputs.where(tested), parameters)
+        searches, key = self._schema.searches, (entity.relation.id, structure, attributes, types, junction)
         query = searches.get(key)
         if query is None:
-            require_conditions(entity, conditions, self._schema.entities)
+            require_conditions(tested, conditions, self._schema)
             compiler = Compiler(self._schema, {}, VariableValues({}, {}), Meter(self._schema.limits), len(parameters))
             rows = Selection(RowSource(compiler, entity))
             rows.output_index(rows.source.column(plan.ROW_KEY))
@@ -286,45 +352,38 @@ class MutationWriter:
                 has_key(builder, rows.source.value(item), Slot(index), type_)
                 for index, (item, type_) in enumerate(zip(attributes, types, strict=True))
             ]
-            query = rows.query(rows.node(builder.both(*links, where(rows.source, test)), (), None, None))
+            passes = where(rows.source, test) if junction is None else has_related(rows.source, junction.onward, test)
+            query = rows.query(rows.node(builder.both(*links, passes), (), None, None))
             searches.put(key, query)
         result = self._run.session.executor.execute(query, self._run.rows, parameters, "")
         return [key for (key,) in result.fetchall()]
 
 
-def changes_of(arguments: Arguments) -> tuple[Arguments, Arguments | None]:
-    """`set` and `inc` of an update. Raises GraphQLError if it has neither."""
-    if arguments.get("set") is None and arguments.get("inc") is None:
-        raise GraphQLError("an update needs set or inc")
-    return arguments.get("set") or {}, arguments.get("inc")
+def _parameter_type(item: Attribute, value: object) -> Type:
+    """The stored value of a column has the column's type, whatever its class."""
+    return type_of(value) if item.path or item.type.is_primitive else item.type
 
 
-def _incremented(entity: Entity, values: Values, increments: Arguments) -> Callable[[Row], list[object]]:
-    """_changed(), with numbers added to those of the row. NULL stays NULL, as in SQL; a field that a document lacks
-    counts as 0, as in MongoDB."""
-    steps = [(entity.attributes[name], step) for name, step in increments.items() if step is not None]
-    for item, _ in steps:
-        if (item.column, item.path) in values:
-            raise GraphQLError(f"{item.name} is in both set and inc: leave one of them out")
+def require_room(run: Run, schema: SchemaBase, count: int) -> None:
+    """Counts rows that a request gives against its limit."""
+    run.written_rows += count
+    most = schema.limits.written_rows
+    if most is not None and run.written_rows > most:
+        raise GraphQLError(f"a request may write {most} rows", extensions={"code": TOO_MANY_ROWS})
+
+
+def _combined(entity: Entity, values: Values, changes: Arguments) -> Callable[[Row], list[object]]:
+    """_changed(), with the combinations of an update."""
+    steps = combinations_of(entity, changes, values)
 
     def change(old: Row) -> list[object]:
-        sums = {(item.column, item.path): _sum(item, _value_of(entity, old, item), step) for item, step in steps}
-        return _changed(entity, values | sums)(old)
+        results = {
+            (item.column, item.path): combined(kind, item, _value_of(entity, old, item), operand)
+            for kind, item, operand in steps
+        }
+        return _changed(entity, values | results)(old)
 
-    return change
-
-
-def _sum(item: Attribute, value: object, step: object) -> object:
-    if value is None:
-        return step if item.path else None
-    if isinstance(value, bool) or not isinstance(value, int | float | Decimal):
-        raise GraphQLError(f"inc: {item.name} is no number in one of the documents", extensions={"code": OTHER_TYPE})
-    types = [BIGINT if isinstance(one, int) else type_of(one) for one in (value, step)]
-    plus = resolve("+", types)
-    total = plus.overload.python(
-        *[caster(own, wanted)(one) for own, wanted, one in zip(types, plus.arguments, (value, step), strict=True)]
-    )
-    return total if item.path else caster(plus.result, item.type)(total)
+    return change if steps else _changed(entity, values)
 
 
 def _as_lists(actions: Arguments) -> dict[str, object]:
@@ -366,24 +425,28 @@ def _value_of(entity: Entity, row: Row, attribute: Attribute) -> object:
     return value
 
 
-def _values(entity: Entity, inputs: Arguments) -> Values:
+def values_of(entity: Entity, inputs: Arguments) -> Values:
     """The attributes' values in a request, as columns and documents store them."""
     values: Values = {}
     grants = entity.grants
     for name, item in (entity.attributes if grants is None else {**grants.inserted, **grants.updated}).items():
         if name in inputs:
+            if (item.column, item.path) in values:
+                raise GraphQLError(f"{name} and the text of its column are both given: leave one of them out")
             values[item.column, item.path] = stored_value(entity, item, inputs[name])
     return values
 
 
 def stored_value(entity: Entity, item: Attribute, value: object) -> object:
     """An attribute's value in a request, as its column or document stores it."""
-    if value is not None and item.type == JSON_TEXT:
-        return json_of_document(value)
-    if value is None or entity.is_collection:
+    if entity.is_collection:
         return value
-    scalar = scalar_of(item.type).type
-    return caster(scalar if item.type.element is None else array(scalar), item.type)(value)
+    try:
+        return records.stored_value(item.type, item.record, value)
+    except QueryError as error:
+        if isinstance(table := entity.relation, Table):
+            error.table, error.column = table.name, table.column_by_id(item.column).name
+        raise
 
 
 def _changed(entity: Entity, values: Values) -> Callable[[Row | None], list[object]]:

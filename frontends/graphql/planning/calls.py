@@ -11,10 +11,9 @@ from phantomdb.core.catalog.signatures import leading_arguments
 from phantomdb.core.plans import plan
 from phantomdb.core.values import BIGINT, BOOL, Type, array, composed, row
 from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, RowSource
-from phantomdb.frontends.graphql.planning.conditions import value_of
+from phantomdb.frontends.graphql.planning.records import planned_value
 from phantomdb.frontends.graphql.schema.model import Entity, Relation
 from phantomdb.frontends.graphql.schema.routines import Routine
-from phantomdb.frontends.graphql.schema.scalars import input_type
 
 Origin = Relation | Routine | None  # of the rows of a field: a relation, a function, or the whole table
 
@@ -65,10 +64,8 @@ def _arguments(outer: RowSource, routine: Routine, arguments: Arguments, result:
     for name, parameter in routine.arguments.items():
         if name not in arguments and parameter.default is not None:
             values.append(parameter.default.bound)
-        elif (value := arguments.get(name)) is None:
-            values.append(plan.Literal(parameter.type, None))
         else:
-            values.append(builder.cast(value_of(builder, value, input_type(parameter.type)), parameter.type))
+            values.append(planned_value(builder, parameter.type, routine.records.get(name), arguments.get(name)))
     return tuple(values) if routine.is_python else (*leading_arguments(routine.function, result), *values)
 
 

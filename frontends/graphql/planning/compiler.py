@@ -31,10 +31,15 @@ from graphql import (
     GraphQLError,
     GraphQLField,
     GraphQLIncludeDirective,
+    GraphQLInputObjectType,
     GraphQLObjectType,
     GraphQLSkipDirective,
     InlineFragmentNode,
+    ListValueNode,
+    ObjectValueNode,
     SelectionSetNode,
+    ValueNode,
+    get_named_type,
 )
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -44,7 +49,7 @@ from phantomdb.core.catalog.objects import FLEXIBLE_KEY, Table, View
 from phantomdb.core.frontends.services import service
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
-from phantomdb.core.plans.rewrite import renumbered, transform
+from phantomdb.core.plans.rewrite import outputs, renumbered, transform
 from phantomdb.core.query.planning.known_fields import column_type
 from phantomdb.core.values import ANY, BYTES, TIMESTAMPTZ, Kind, array, row
 from phantomdb.frontends.graphql.library import VariableValues, get_argument_values, get_directive_values
@@ -138,6 +143,7 @@ class RowSource:
     def __init__(self, compiler: Compiler, entity: Entity | None, keys: plan.Expression | None = None) -> None:
         self.compiler, self.builder, self._entity, self._keys = compiler, compiler.builder, entity, keys
         self._columns: dict[int, plan.ScanColumn] = {}
+        self._junction: tuple[RowSource, plan.Expression] | None = None  # that leads to these rows
 
     @property
     def entity(self) -> Entity:
@@ -171,6 +177,14 @@ class RowSource:
             type_ = ANY
         return plan.Field(self.builder.field_type(path, type_), column, path) if path or type_ != ANY else column
 
+    def ends(self, relation: Relation) -> list[plan.Expression]:
+        """The values that equal the attributes of a relation that leads to these rows. Joins its junction."""
+        source = self
+        if relation.junction is not None:
+            source = RowSource(self.compiler, self.compiler.schema.entities[relation.junction.table])
+            self._junction = source, join_condition(source, self, relation.junction.onward)
+        return [source.value(item) for item in relation.target_attributes]
+
     def row_key(self) -> list[plan.Expression]:
         """The expressions that identify a row, which also order the rows."""
         if self.entity.is_collection and self.entity.row_key:
@@ -179,6 +193,12 @@ class RowSource:
 
     def node(self) -> plan.Node:
         """The scan. Call it last: it reads the columns that were asked for until now."""
+        if self._junction is None:
+            return self._scan()
+        junction, test = self._junction
+        return plan.Join(plan.JoinKind.INNER, junction.node(), self._scan(), test)
+
+    def _scan(self) -> plan.Node:
         if self._entity is None:
             return plan.Values((), ((),))
         relation, columns = self._entity.relation, tuple(self._columns.values())
@@ -216,8 +236,8 @@ def join_condition(left: RowSource, right: RowSource, relation: Relation) -> pla
     """The condition of a relation between two tables."""
     condition = left.builder.both(
         *(
-            left.builder.compare("=", right.value(other), left.value(own))
-            for own, other in zip(relation.attributes, relation.target_attributes, strict=True)
+            left.builder.compare("=", other, left.value(own))
+            for own, other in zip(relation.attributes, right.ends(relation), strict=True)
         )
     )
     assert condition is not None
@@ -276,14 +296,20 @@ class Selection(Struct):
         limit: plan.Expression | None,
         offset: plan.Expression | None,
         before: Selection | None = None,
+        distinct: Sequence[plan.Expression] = (),
     ) -> plan.Node:
-        """The plan. `before`: the joins that `order` needs; they happen below the limit."""
+        """The plan. `before`: the joins that `order` needs; they happen below the limit. Of the rows with equal
+        values in `distinct`, only the first is kept."""
         if not self.outputs:
             self.output_index(plan.TRUE)
         node = self.source.node()
         if before is not None:
             node = before.with_joins(node)
         node = node if test is None else plan.Filter(node, test)  # the optimizer moves it to its table
+        if distinct:
+            first = self.source.builder.ordered([*map(plan.SortKey, distinct), *order])
+            on = tuple([key.expression for key in self.source.builder.ordered(list(map(plan.SortKey, distinct)))])
+            node = plan.Distinct(node, tuple(outputs(node)), on, first)
         node = plan.Sort(node, self.source.builder.ordered(order)) if order else node
         if limit is not None or offset is not None:
             node = plan.Limit(node, limit, offset)
@@ -322,6 +348,23 @@ class Selection(Struct):
         columns = tuple(self.outputs.values())
         type_ = array(row(tuple(column.type for column in columns)))
         return plan.Subquery(type_, plan.SubqueryKind.ROWS, node, columns)
+
+
+def _mark_omitted(node: ValueNode, type_: Any, value: Any) -> None:
+    """Sets the members of a where to null whose variables have no value. graphql-core drops them, and {state: $s} would
+    then be {}, which all rows pass."""
+    type_ = get_named_type(type_)
+    if isinstance(node, ListValueNode) and isinstance(value, list):
+        for inner, item in zip(node.values, value, strict=True):
+            _mark_omitted(inner, type_, item)
+    elif isinstance(node, ObjectValueNode) and isinstance(type_, GraphQLInputObjectType):
+        members = value[0] if isinstance(value, list) else value  # one object may stand for a list
+        for member in node.fields:
+            name = member.name.value
+            if name in members:
+                _mark_omitted(member.value, type_.fields[name].type, members[name])
+            elif isinstance(get_named_type(type_.fields[name].type), GraphQLInputObjectType):
+                members[name] = None
 
 
 def _is_a(type_: GraphQLObjectType, name: str) -> bool:
@@ -393,7 +436,11 @@ class Compiler:
         return self.collect_fields(type_, [node.selection_set for node in nodes if node.selection_set is not None])
 
     def arguments(self, definition: GraphQLField, node: FieldNode) -> Arguments:
-        return get_argument_values(definition, node, self.variables)
+        arguments = get_argument_values(definition, node, self.variables)
+        for argument in node.arguments or ():
+            if (name := argument.name.value) in ("where", "having") and name in arguments:
+                _mark_omitted(argument.value, definition.args[name].type, arguments[name])
+        return arguments
 
     def root(self, name: str, nodes: Sequence[FieldNode], definition: GraphQLField) -> Any:
         """Compiles a root field into a CompiledField or an object with the same methods."""

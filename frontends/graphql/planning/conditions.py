@@ -11,6 +11,7 @@ values reuses the plan.
 from __future__ import annotations
 
 import datetime
+import re
 from collections.abc import Callable
 from functools import cache
 from typing import Any, Literal
@@ -22,7 +23,7 @@ from msgspec.structs import replace
 from phantomdb.core.functions.documents.comparisons import is_only_text
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
-from phantomdb.core.values import ANY, BOOL, JSON, JSON_TEXT, TEXT, Kind, Type, array, with_documents
+from phantomdb.core.values import ANY, BOOL, DOUBLE, JSON, JSON_TEXT, REAL, TEXT, Kind, Type, array, with_documents
 from phantomdb.frontends.graphql.schema.model import Attribute
 from phantomdb.frontends.graphql.schema.scalars import scalar_of
 
@@ -65,6 +66,22 @@ def operand_beside(builder: Builder, value: Expression, operand: Expression) -> 
     return builder.resolve_type(operand) if value.type.kind is Kind.ANY and operand.type.is_text else operand
 
 
+def _as_stored(builder: Builder, value: Expression, operand: Expression) -> Expression:
+    """The operand as the tested column would hold it, so that what was read or written is found again: the real 4.7 is
+    not the double 4.7, and the blanks that fill a char(5) do not count."""
+    own, is_list = value.type.innermost, operand.type.element is not None
+    if own.is_padded and is_list and operand.type.element == TEXT:
+        return builder.cast(operand, array(replace(own, length=None)))
+    if own != REAL or operand.type.innermost != DOUBLE:
+        return operand
+    if is_list:
+        return builder.cast(operand, array(REAL))
+    size = builder.call("abs", [operand])
+    fits = [builder.compare(symbol, size, plan.Literal(DOUBLE, end)) for symbol, end in ((">", 1e-44), ("<", 3.4e38))]
+    fitting = builder.case([(plan.Call(BOOL, "and", tuple(fits)), operand)], None)  # a cast refuses all others
+    return builder.call("coalesce", [builder.cast(builder.cast(fitting, REAL), DOUBLE), operand])
+
+
 def _compare(symbol: str) -> Callable[[Builder, Expression, Expression], Expression]:
     def build(builder: Builder, value: Expression, other: Expression) -> Expression:
         if symbol in ("=", "<>") and _has_readings(value, other):
@@ -94,7 +111,7 @@ def _among_readings(name: str, value: Expression, *operands: Expression) -> Expr
 
 def has_key(builder: Builder, value: Expression, key: object, type_: Type) -> Expression:
     """Whether `value` equals a key from a request, which is read as a scalar for `type_`."""
-    return _compare("=")(builder, value, value_of(builder, key, type_))
+    return _compare("=")(builder, value, _as_stored(builder, value, value_of(builder, key, type_)))
 
 
 def _call(name: str) -> Callable[[Builder, Expression, Expression], Expression]:
@@ -115,9 +132,27 @@ def _in(builder: Builder, value: Expression, items: Expression) -> Expression:
     return builder.call("= any", [value, items])
 
 
-def _ends_with(builder: Builder, value: Expression, part: Expression) -> Expression:
-    part = builder.resolve_type(part)
-    return builder.compare("=", builder.call("right", [value, builder.call("length", [part])]), part)
+def _has_part(before: str, after: str) -> Callable[[Builder, Expression, Expression], Expression]:
+    """A test by LIKE, which ordered and trigram indexes serve. Of a citext only `contains` ignores the case."""
+
+    def build(builder: Builder, value: Expression, part: Expression) -> Expression:
+        if value.type.is_padded or not (value.type.is_primitive or (before and after)):
+            value = builder.cast(value, TEXT)
+        if not after and (collation := value.type.collation) is not None and not collation.is_deterministic:
+            part = builder.resolve_type(part)  # LIKE refuses such a collation
+            return builder.compare("=", builder.call("right", [value, builder.call("length", [part])]), part)
+        if isinstance(part, plan.Literal):
+            pattern: Expression = builder.literal(before + re.sub(r"[\\%_]", r"\\\g<0>", str(part.value)) + after)
+        else:
+            pattern = builder.resolve_type(part)
+            for mark in "\\%_":
+                pattern = builder.call("replace", [pattern, builder.literal(mark), builder.literal("\\" + mark)])
+            pattern = builder.call("||", [builder.literal(before), pattern]) if before else pattern
+            pattern = builder.call("||", [pattern, builder.literal(after)]) if after else pattern
+            pattern = pattern if value.type.is_primitive else builder.cast(pattern, value.type)
+        return builder.call("like", [value, pattern])
+
+    return build
 
 
 def _json_call(name: str) -> Callable[[Builder, Expression, Expression], Expression]:
@@ -172,13 +207,9 @@ _TEXT = {
     "ilike": Operator("text", "As like, without regard to case.", _call("ilike")),
     "regex": Operator("text", "Matches the regular expression somewhere.", _call("~")),
     "iregex": Operator("text", "As regex, without regard to case.", _call("~*")),
-    "startsWith": Operator("text", "Begins with the text.", _call("starts_with")),
-    "endsWith": Operator("text", "Ends with the text.", _ends_with),
-    "contains": Operator(
-        "text",
-        "Contains the text.",
-        lambda builder, value, part: builder.compare(">", builder.call("strpos", [value, part]), builder.literal(0)),
-    ),
+    "startsWith": Operator("text", "Begins with the text.", _has_part("", "%")),
+    "endsWith": Operator("text", "Ends with the text.", _has_part("%", "")),
+    "contains": Operator("text", "Contains the text.", _has_part("%", "%")),
 }
 
 
@@ -258,13 +289,17 @@ def condition(builder: Builder, value: Expression, attribute: Attribute, tests: 
 def combine_conditions(
     builder: Builder, name: str, operand: Any, test: Callable[[Any], Expression | None]
 ) -> Expression | None:
-    """The conditions of `and`, `or` or `not` as one; `test` compiles each."""
+    """The conditions of `and`, `or` or `not` as one; `test` compiles each. A part that names something without testing
+    it, as when a variable has no value, is left out; {} is true. None: all are left out."""
+    parts = [operand] if name == "not" else operand
+    terms = [term for item in parts if (term := test(item) if item else plan.TRUE) is not None]
+    if not terms:
+        return None if parts else plan.TRUE if name == "and" else plan.FALSE
     if name == "not":
-        return builder.negate(test(operand) or plan.TRUE)
+        return builder.negate(terms[0])
     if name == "and":
-        return builder.both(*map(test, operand))
-    terms = [test(item) or plan.TRUE for item in operand]
-    return plan.Call(BOOL, "or", tuple(terms)) if len(terms) > 1 else terms[0] if terms else plan.FALSE
+        return builder.both(*terms) or plan.TRUE
+    return plan.Call(BOOL, "or", tuple(terms)) if len(terms) > 1 else terms[0]
 
 
 def at_path(builder: Builder, value: Expression, path: Any) -> Expression:
@@ -312,4 +347,10 @@ def _test(
     }[operator.takes]
     if operator.takes == "text" and (value.type.kind is Kind.ANY or attribute is _ANYTHING):
         value = builder.cast(builder.cast(value, ANY), TEXT)  # whatever type the document has there
-    return operator.build(builder, value, value_of(builder, operand, type_))
+    given = value_of(builder, operand, type_)
+    if operator.takes == "text" and not value.type.is_primitive:
+        if (symbol := dict(value.type.data_type.graphql_operators).get(name)) is not None:
+            return builder.call(symbol, [value, builder.cast(given, value.type)])
+        if value.type.data_type.category != "S":  # it is a String only in GraphQL
+            value = builder.cast(value, TEXT)
+    return operator.build(builder, value, _as_stored(builder, value, given))

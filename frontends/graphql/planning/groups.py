@@ -7,16 +7,16 @@ from collections.abc import Sequence
 from decimal import Decimal
 from typing import Any
 
-from graphql import FieldNode, GraphQLObjectType
+from graphql import FieldNode, GraphQLError, GraphQLObjectType, get_named_type
 
 from phantomdb.core._ext.wire import json_writer
 from phantomdb.core._ext.wire.json_writer import ConstantShape, ConvertedShape, JsonShape, ObjectShape, ValueShape
 from phantomdb.core.plans import plan
-from phantomdb.core.values import NUMERIC, Kind
+from phantomdb.core.values import BOOL, DATE, NUMERIC, TEXT, TIMESTAMP, Kind
 from phantomdb.frontends.graphql.planning.compiler import WHOLE_ROW, Arguments, Compiler, RowSource, Selection
-from phantomdb.frontends.graphql.planning.conditions import combine_conditions, condition, of_class
+from phantomdb.frontends.graphql.planning.conditions import combine_conditions, condition, of_class, value_of
 from phantomdb.frontends.graphql.schema.aggregate_functions import result_type
-from phantomdb.frontends.graphql.schema.model import CONNECTIVES, Attribute, Entity
+from phantomdb.frontends.graphql.schema.model import CONNECTIVES, Attribute, Entity, Relation
 from phantomdb.frontends.graphql.schema.scalars import loose_shape_of, shape_of
 
 
@@ -25,17 +25,31 @@ class Groups:
 
     def __init__(self, source: RowSource) -> None:
         self.source, self.builder, self.rows = source, source.builder, Selection(source)
-        self.keys: dict[str, plan.Item] = {}
+        self.related = Selection(source)  # the joins that keys need
+        self.keys: dict[plan.Expression, plan.Item] = {}
+        self._selected: dict[plan.Expression, list[plan.Column]] = {}  # the keys for each attribute's value
         self.aggregates: dict[tuple[str, str], plan.Item] = {}
         self.aggregate("count", "")
 
-    def key(self, item: Attribute) -> plan.Column:
-        if item.name not in self.keys:
-            value = self.source.value(item)
-            self.keys[item.name] = plan.Item(self.builder.column(value.type, item.name), value)
-        return self.keys[item.name].column
+    def key(self, value: plan.Expression, name: str = "") -> plan.Column:
+        if value not in self.keys:
+            self.keys[value] = plan.Item(self.builder.column(value.type, name), value)
+        return self.keys[value].column
+
+    def _truncated(self, value: plan.Expression, item: Attribute, arguments: Arguments) -> plan.Expression:
+        """The start of the year, month, ... that the arguments of a key name; without one, the value."""
+        builder, part, zone = self.builder, arguments.get("by"), arguments.get("timeZone")
+        if part is None:
+            return value
+        value = of_class(builder, value, item.type) if value.type.kind is Kind.ANY else value
+        moment = builder.cast(value, TIMESTAMP) if value.type == DATE else value
+        zones = [] if zone is None else [value_of(builder, zone, TEXT)]
+        start = builder.call("date_trunc", [builder.literal(part), moment, *zones])
+        return builder.cast(start, DATE) if value.type == DATE else start
 
     def aggregate(self, function: str, name: str) -> plan.Expression:
+        if name in self.source.entity.relations:  # the orders of keys and of aggregates share their type
+            raise GraphQLError(f"{function} takes no relation such as {name}; only key does")
         item = self.source.entity.attributes[name] if name else None
         value = None if item is None else self._argument(function, item)
         if (function, name) not in self.aggregates:
@@ -67,12 +81,40 @@ class Groups:
                 elif what == "count":
                     index = self._output(self.aggregate("count", ""))
                     members.append((name, index, WHOLE_ROW, _COUNT, False))
+                elif what == "key":
+                    shape = self._keys(self.source, get_named_type(type_.fields[what].type), fields)
+                    members.append((name, WHOLE_ROW, WHOLE_ROW, shape, False))
                 else:
                     members.append((name, WHOLE_ROW, WHOLE_ROW, self._values(what, type_, fields), False))
         return ObjectShape(members)
 
+    def _keys(self, source: RowSource, type_: Any, nodes: Sequence[FieldNode]) -> JsonShape:
+        """The object below key, or below one of its relations."""
+        members: list[tuple[str, int, int, JsonShape, bool]] = []
+        compiler = source.compiler
+        for name, fields in compiler.collect_subfields(type_, nodes).items():
+            what = fields[0].name.value
+            if what == "__typename":
+                members.append((name, WHOLE_ROW, WHOLE_ROW, ConstantShape(f'"{type_.name}"'), False))
+            elif (relation := source.entity.relations.get(what)) is not None:
+                target = self.related.join(source, relation)
+                with compiler.meter.field({}):
+                    shape = self._keys(target, type_.fields[what].type, fields)
+                is_there = plan.Call(BOOL, "is not null", (target.value(relation.target_attributes[0]),))
+                presence = self.key(self.builder.case([(is_there, plan.TRUE)], None))
+                members.append((name, WHOLE_ROW, self._output(presence), shape, True))
+            else:
+                item = source.entity.attributes[what]
+                compiler.meter.add_alias(fields[0])
+                value, arguments = source.value(item), compiler.arguments(type_.fields[what], fields[0])
+                column = self.key(self._truncated(value, item, arguments), what)
+                self._selected.setdefault(value, []).append(column)
+                shape = loose_shape_of(item.type) if item.path else shape_of(column.type)
+                members.append((name, self._output(column), WHOLE_ROW, shape, True))
+        return ObjectShape(members)
+
     def _values(self, function: str, type_: GraphQLObjectType, nodes: Sequence[FieldNode]) -> JsonShape:
-        """The object below key, sum, countDistinct, ..."""
+        """The object below sum, countDistinct, ..."""
         inner: Any = type_.fields[function].type
         members: list[tuple[str, int, int, JsonShape, bool]] = []
         for name, fields in self.source.compiler.collect_subfields(inner.of_type, nodes).items():
@@ -82,10 +124,10 @@ class Groups:
                 continue
             item = self.source.entity.attributes[attribute]
             self.source.compiler.meter.add_alias(fields[0])
-            column = self.key(item) if function == "key" else self.aggregate(function, attribute)
+            column = self.aggregate(function, attribute)
             shape = _COUNT if function == "countDistinct" else shape_of(column.type)
             if item.path and function != "countDistinct":
-                shape = loose_shape_of(item.type if function == "key" else result_type(function, item) or item.type)
+                shape = loose_shape_of(result_type(function, item) or item.type)
                 if function == "sum" and item.type.kind is Kind.INT:
                     shape = ConvertedShape(_without_zeros, shape, True)
             members.append((name, self._output(column), WHOLE_ROW, shape, True))
@@ -113,13 +155,20 @@ class Groups:
         keys: dict[plan.Expression, plan.SortKey] = {}
         for item in orders:
             [(function, value)] = item.items()
-            name = ""
+            name, source = "", self.source
             if isinstance(value, dict):
                 [(name, value)] = value.items()
-            column = (
-                self.key(self.source.entity.attributes[name]) if function == "key" else (self.aggregate(function, name))
-            )
-            keys.setdefault(column, plan.SortKey(column, *value))
+            while function == "key" and name in source.entity.relations:
+                source = self.related.join(source, source.entity.relations[name])
+                [(name, value)] = value.items()
+            columns: Sequence[plan.Expression]
+            if function == "key":
+                whole = source.value(source.entity.attributes[name])
+                columns = self._selected.get(whole) or [self.key(whole, name)]
+            else:
+                columns = [self.aggregate(function, name)]
+            for column in columns:
+                keys.setdefault(column, plan.SortKey(column, *value))
         for key in self.keys.values():
             keys.setdefault(key.column, plan.SortKey(key.column))
         return list(keys.values())
@@ -132,8 +181,8 @@ class GroupedSource(RowSource):
         super().__init__(compiler, entity)
         self._groups = Groups(RowSource(compiler, entity))
 
-    def value(self, attribute: Attribute) -> plan.Expression:
-        return self._groups.key(attribute)
+    def ends(self, relation: Relation) -> list[plan.Expression]:
+        return [self._groups.key(value, getattr(value, "name", "")) for value in self._groups.source.ends(relation)]
 
     def aggregate(self, function: str, name: str) -> plan.Expression:
         """An aggregate; a count is 0 where the relation has no rows."""

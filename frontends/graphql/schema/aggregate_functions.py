@@ -31,9 +31,7 @@ def result_type(function: str, item: Attribute) -> Type | None:
 
 def result_types(function: str, entity: Entity) -> dict[str, Type]:
     """The function's result type for each attribute that it takes, by name."""
-    return {
-        name: type_ for name, item in entity.attributes.items() if (type_ := result_type(function, item)) is not None
-    }
+    return {name: type_ for name, item in entity.values.items() if (type_ := result_type(function, item)) is not None}
 
 
 def type_kind(function: str) -> str:

@@ -4,7 +4,7 @@ together into types."""
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
 
 from graphql import GraphQLList, GraphQLNonNull, GraphQLObjectType
@@ -18,9 +18,11 @@ from phantomdb.frontends.graphql.limits import Limits
 from phantomdb.frontends.graphql.schema.inputs import Inputs
 from phantomdb.frontends.graphql.schema.lazy import LazySchema
 from phantomdb.frontends.graphql.schema.model import Entity, TypeNames
+from phantomdb.frontends.graphql.schema.routines import Routine
 
 if TYPE_CHECKING:
     from phantomdb.core import context
+    from phantomdb.core.frontends.services import BoundChange
 
 T = TypeVar("T")
 CACHED_SEARCHES = 100  # queries that mutations use to look up rows
@@ -45,13 +47,20 @@ class SchemaBase(ABC):
     """What fields use of the schema. `entities` are by the id of their table; `graphql` is graphql-core's schema."""
 
     def __init__(
-        self, catalog: Catalog, audience: Audience, entities: dict[int, Entity], types: TypeNames, graphql: LazySchema
+        self,
+        catalog: Catalog,
+        audience: Audience,
+        entities: dict[int, Entity],
+        types: TypeNames,
+        graphql: LazySchema,
+        computed: Mapping[int, Sequence[Routine]],
     ) -> None:
         self.catalog, self.audience, self.entities, self.types = catalog, audience, entities, types
         self.limits, self.graphql = audience.limits, graphql
         self.rights = rights_of(catalog, audience.role)
-        self.inputs = Inputs(catalog, entities, types)
+        self.inputs = Inputs(catalog, entities, types, computed)
         self.searches: Bounded[Hashable, plan.Query] = Bounded(CACHED_SEARCHES)
+        self.changes: Bounded[Hashable, BoundChange] = Bounded(CACHED_SEARCHES)  # statements.py
         self._made: dict[Hashable, object] = {}
         self.untyped: set[tuple[str, ...]] = set()  # fields that have another type in some document
         self.cached_bytes = 0  # about what its parsed and compiled documents take (cache.py)

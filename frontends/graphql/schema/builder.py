@@ -45,14 +45,22 @@ from phantomdb.frontends.graphql.fields.aggregates import Aggregates
 from phantomdb.frontends.graphql.fields.basic import AttributeField, KeyField, RowField, RowsField, ScoreField
 from phantomdb.frontends.graphql.fields.connections import Connections
 from phantomdb.frontends.graphql.fields.functions import function_arguments, function_field
-from phantomdb.frontends.graphql.fields.mutations import mutation_names, mutations
+from phantomdb.frontends.graphql.fields.mutations import (
+    further_mutation_names,
+    further_mutations,
+    mutation_names,
+    mutations,
+)
 from phantomdb.frontends.graphql.fields.nodes import NODE, id_field, node_field
 from phantomdb.frontends.graphql.fields.objects import object_field
+from phantomdb.frontends.graphql.fields.records import record_field
 from phantomdb.frontends.graphql.fields.resolvers import Resolver, ResolverField, computed_field
 from phantomdb.frontends.graphql.fields.subscriptions import LiveField, changes_field, steps_field
 from phantomdb.frontends.graphql.planning.calls import Origin
 from phantomdb.frontends.graphql.planning.compiler import SCHEMA_FIELD
+from phantomdb.frontends.graphql.schema.additions import add_fields
 from phantomdb.frontends.graphql.schema.base import Audience, SchemaBase
+from phantomdb.frontends.graphql.schema.comments import Tags
 from phantomdb.frontends.graphql.schema.inputs import common_types, enum_name
 from phantomdb.frontends.graphql.schema.lazy import LazySchema
 from phantomdb.frontends.graphql.schema.model import (
@@ -141,6 +149,10 @@ class _RootNames:
                 self.deltas[routine.name + DELTAS] = number
         for entity in readable.values():  # last, so that a new index renames nothing
             types.claim(entity, map(type_name, entity.searches))
+        for number, entity in sorted(entities.items()):  # after the functions, which may have these names
+            for name in map(self._taken_mutations.take, further_mutation_names(entity)):
+                self.mutations[name] = number
+                self.mutations_of[number].append(name)
 
 
 class Schema(SchemaBase):
@@ -173,19 +185,19 @@ class Schema(SchemaBase):
             by_id = entities(
                 catalog, audience.database, remembered, types, queries, None if previous is None else previous._all
             )
+            add_fields(catalog, audience.database, by_id)
             granted = entities_of(catalog, audience, by_id)
             self._names = _RootNames(granted, self._resolver_fields("Mutation"))
             self._names.add_objects(catalog, audience, granted, types, queries)
         else:
             self._names, types, granted = previous._names, previous.types, entities_of(catalog, audience, by_id)
         self._all: dict[int, Entity] = by_id  # whatever the role
-        super().__init__(
-            catalog, audience, granted, types, LazySchema([*specified_directives, EXPLAIN], types.owner, common_types)
-        )
+        graphql = LazySchema([*specified_directives, EXPLAIN], types.owner, common_types)
+        super().__init__(catalog, audience, granted, types, graphql, self._names.computed)
         # their known fields may change without a change of the catalog
         self.has_collections = any(entity.is_collection for entity in granted.values())
         self._objects: dict[int, GraphQLObjectType] = {}
-        self._connections, self._aggregates = Connections(self), Aggregates(self.inputs)
+        self._connections, self._aggregates = Connections(self), Aggregates(self)
         functions = {owner: dict.fromkeys(self._resolver_fields(owner), _NOBODY) for owner in ("Query", "Mutation")}
         names = dict(self._names.rows)
         if any(entity.primary_key for entity in self.entities.values()):
@@ -235,7 +247,7 @@ class Schema(SchemaBase):
                 self.inputs.key_arguments(key),
                 extensions={SCHEMA_FIELD: KeyField(entity, key)},
             )
-        return fields
+        return _tagged(fields, Tags(deprecation=entity.tags.deprecation))
 
     def _subscription(self, owner: int) -> dict[str, GraphQLField]:
         fields = self._rows(owner)
@@ -265,8 +277,10 @@ class Schema(SchemaBase):
         if owner not in self.entities:
             routine = self._names.routines.get(owner)
             return self._function_fields(routine) if routine is not None and routine.is_mutation else {}
-        fields = sorted(mutations(self, self.entities[owner]), key=lambda item: item[0])
-        return {name: field for name, (_, field) in zip(self._names.mutations_of[owner], fields, strict=True)}
+        entity = self.entities[owner]
+        fields = [field for _, field in sorted(mutations(self, entity), key=lambda item: item[0])]
+        named = dict(zip(self._names.mutations_of[owner], fields + further_mutations(self, entity), strict=True))
+        return _tagged(named, Tags(deprecation=entity.tags.deprecation))
 
     def _resolver_fields(self, owner: str) -> dict[str, GraphQLField]:
         return {
@@ -277,10 +291,9 @@ class Schema(SchemaBase):
 
     def _function_fields(self, routine: Routine) -> dict[str, GraphQLField]:
         if routine.entity is None or routine.endings != ROWS_FIELDS:
-            return {routine.name: function_field(self, routine)}
-        return {
-            name: self._with_arguments(routine, field) for name, field in self._members(routine.entity, routine).items()
-        }
+            return _tagged({routine.name: function_field(self, routine)}, routine.tags)
+        members = self._members(routine.entity, routine)
+        return _tagged({name: self._with_arguments(routine, field) for name, field in members.items()}, routine.tags)
 
     def _with_arguments(self, routine: Routine, field: GraphQLField) -> GraphQLField:
         field.args = function_arguments(self, routine) | field.args
@@ -292,14 +305,14 @@ class Schema(SchemaBase):
         name, connection, aggregate, groups = (
             entity.fields[ending] if origin is None else origin.name + ending for ending in ROWS_FIELDS
         )
-        comment = entity.relation.comment if isinstance(entity.relation, Table) else ""
+        comment = entity.tags.description
         if not comment and entity.name != entity.base_name:
             comment = f'Rows of "{entity.relation.name}".'
         fields = {
             name: GraphQLField(
                 self.rows_type(entity),
                 self.inputs.list_arguments(entity, origin),
-                description=comment or None,
+                description=comment,
                 extensions={SCHEMA_FIELD: RowsField(entity, origin)},
             )
         }
@@ -314,7 +327,10 @@ class Schema(SchemaBase):
     def _object(self, entity: Entity) -> GraphQLObjectType:
         def fields() -> dict[str, GraphQLField]:
             members = {NODE_ID: id_field()} if entity.primary_key else {}
-            for name, item in entity.attributes.items():
+            for name, item in entity.shown.items():
+                if item.record is not None:
+                    members |= _tagged({name: record_field(self, item, item.record)}, item.tags)
+                    continue
                 if item.members:
                     members[name] = object_field(entity, item)
                     continue
@@ -323,7 +339,8 @@ class Schema(SchemaBase):
                 members[name] = GraphQLField(
                     type_ if item.is_nullable or has_path else GraphQLNonNull(type_),
                     _PATH if has_path else None,
-                    description=item.comment or None,
+                    description=item.tags.description,
+                    deprecation_reason=item.tags.deprecation,
                     extensions={SCHEMA_FIELD: AttributeField(item)},
                 )
             if entity.score_name:
@@ -335,11 +352,12 @@ class Schema(SchemaBase):
             for name, relation in entity.relations.items():
                 target = self.entities[relation.target]
                 if relation.is_list:
-                    members |= self._members(target, relation)
+                    members |= _tagged(self._members(target, relation), Tags(deprecation=relation.tags.deprecation))
                 else:
                     type_ = self.object_type(target)
                     members[name] = GraphQLField(
                         type_ if relation.is_nullable else GraphQLNonNull(type_),
+                        deprecation_reason=relation.tags.deprecation,
                         extensions={SCHEMA_FIELD: RowField(relation)},
                     )
             for routine in self._names.computed.get(entity.relation.id, ()):
@@ -351,7 +369,12 @@ class Schema(SchemaBase):
                     members[own.name] = computed_field(own, entity)
             return {name: field for name, field in members.items() if (entity.type_name, name) not in self._withheld}
 
-        comment = entity.relation.comment if isinstance(entity.relation, Table) else ""
-        return GraphQLObjectType(
-            entity.type_name, fields, [NODE] if entity.primary_key else [], description=comment or None
-        )
+        interfaces = [NODE] if entity.primary_key else []
+        return GraphQLObjectType(entity.type_name, fields, interfaces, description=entity.tags.description)
+
+
+def _tagged(fields: dict[str, GraphQLField], tags: Tags) -> dict[str, GraphQLField]:
+    """Gives the fields the description and the deprecation of a comment."""
+    for field in fields.values():
+        field.description, field.deprecation_reason = tags.description or field.description, tags.deprecation
+    return fields

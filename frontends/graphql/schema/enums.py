@@ -30,7 +30,7 @@ from graphql import (
 
 from phantomdb.core.values import Enumeration
 
-STANDS_FOR = "phantomdb: stands for"  # in the extensions of an enum and of its conditions: the type of texts
+STANDS_FOR = "phantomdb: stands for"  # in the extensions of an input type: others whose variables it takes
 _NAME = re.compile(r"(?!__|(?:true|false|null)\Z)[A-Za-z_][A-Za-z0-9_]*")
 
 
@@ -55,7 +55,7 @@ def _unquoted(node: ValueNode) -> Any:
 
 
 class _TextsAsLabels:
-    """A ValidationContext in which the place of an enum expects a text if the variable there is one."""
+    """A ValidationContext in which a place expects the type of its variable, if its own type STANDS_FOR that."""
 
     def __init__(self, context: ValidationContext) -> None:
         self._context = context
@@ -68,13 +68,9 @@ class _TextsAsLabels:
         usages = list(self._context.get_recursive_variable_usages(operation))
         for index, usage in enumerate(usages):
             expected, node = get_named_type(usage.type), declared.get(usage.node.name.value)
-            text = None if expected is None or node is None else expected.extensions.get(STANDS_FOR)
-            if (
-                node is not None
-                and text is not None
-                and text is get_named_type(type_from_ast(self._context.schema, node))
-            ):
-                usages[index] = usage._replace(type=_wrapped_as(usage.type, text))
+            others = () if expected is None else expected.extensions.get(STANDS_FOR, ())
+            if others and node and (given := get_named_type(type_from_ast(self._context.schema, node))) in others:
+                usages[index] = usage._replace(type=_wrapped_as(usage.type, given))
         return usages
 
 

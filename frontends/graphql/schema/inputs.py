@@ -10,10 +10,14 @@ input FlightInc    { miles: Int }
 input AirlineSetOne  @oneOf { insert: AirlineInsert  connect: AirlineWhere  update: AirlineSet  delete: Boolean }
 input BookingSetMany { insert: [BookingInsert!]  connect: [BookingWhere!]  update: [BookingSetSome!]
                        delete: BookingWhere }
+input Meal_Links     { disconnect: MealWhere  connect: [MealWhere!]  insert: [MealInsert!] }          many-to-many
+
+No name that is derived from the catalog has an underscore inside, so the types with one take no name from a table.
 """
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from functools import cache
 from typing import Any
@@ -44,12 +48,14 @@ from phantomdb.frontends.graphql.schema.model import (
     SEARCH,
     Attribute,
     Entity,
+    Junction,
     Key,
     Relation,
     TypeNames,
     full_name,
 )
-from phantomdb.frontends.graphql.schema.names import type_name
+from phantomdb.frontends.graphql.schema.names import Names, constant_name, type_name
+from phantomdb.frontends.graphql.schema.records import HAS, operators_of_record, type_of_record
 from phantomdb.frontends.graphql.schema.routines import Routine
 from phantomdb.frontends.graphql.schema.scalars import ALL_SCALARS, JSON_SCALAR, output_type, scalar_of
 
@@ -64,6 +70,9 @@ SORT_ORDER = GraphQLEnumType(
     },
 )
 
+DISTINCT_ON, UPSERT_BY = "distinctOn", "_upsertBy"
+COMBINATIONS = "inc", "merge", "append"  # arguments of an update that combine a value with the one that is there
+
 _SEARCHES = {
     SEARCH: 'Only rows with these words, the best first: tea "green leaves" or coffee -milk.',
     NEAR: "Rows by their distance from this value, the nearest first.",
@@ -71,10 +80,17 @@ _SEARCHES = {
 
 
 class Inputs:
-    """The input types of all entities, each built when first used."""
+    """The input types of all entities, each built when first used. `computed`: their functions, by their ids."""
 
-    def __init__(self, catalog: Catalog, entities: Mapping[int, Entity], types: TypeNames) -> None:
-        self._catalog, self._entities, self._names = catalog, entities, types
+    def __init__(
+        self,
+        catalog: Catalog,
+        entities: Mapping[int, Entity],
+        types: TypeNames,
+        computed: Mapping[int, Sequence[Routine]],
+    ) -> None:
+        self._catalog, self._entities, self._names, self._computed = catalog, entities, types, computed
+        self._choices: dict[str, GraphQLEnumType] = {}  # of attributes and of keys, by name
         self._enums: dict[int, Labels | None] = {}  # by id of the enumeration
         self._types_by_name: dict[str, GraphQLInputObjectType] = {}
         self._group_orders: dict[int, GraphQLInputObjectType] = {}  # by id of the table
@@ -96,6 +112,33 @@ class Inputs:
             return GraphQLList(self.value_type(type_.element))
         return self._enum(type_) or output_type(type_)
 
+    def object_type(self, record: Entity, type_: Type) -> Any:
+        """The nullable type in requests for a value of `type_`, which is an object of `record` or a list of them."""
+        one = self._once(
+            "_Input",
+            record,
+            lambda: {name: GraphQLInputField(self._given_type(item)) for name, item in record.attributes.items()},
+        )
+        return GraphQLList(one) if Attribute("", type_, True, 0).is_list else one
+
+    def _given_type(self, item: Attribute) -> Any:
+        return self.value_type(item.type) if item.record is None else self.object_type(item.record, item.type)
+
+    def _choice(self, kind: str, entity: Entity, values: Mapping[str, object]) -> GraphQLEnumType:
+        name = entity.types.of(entity, kind)
+        if name not in self._choices:
+            taken = Names()
+            self._choices[name] = GraphQLEnumType(name, {taken.take(constant_name(key)): values[key] for key in values})
+        return self._choices[name]
+
+    def upsert_key(self, entity: Entity) -> GraphQLEnumType:
+        """The keys by which an upsert can find a row; the values are the ids of their indexes."""
+        return self._choice("Key", entity, {key.name.removeprefix("By"): key.index for key in entity.upsert_keys})
+
+    def computed(self, entity: Entity) -> dict[str, Routine]:
+        """The functions of an entity's rows that `where` takes, by name."""
+        return {item.name: item for item in self._computed.get(entity.relation.id, ()) if item.is_attribute}
+
     def key_arguments(self, key: Key) -> dict[str, GraphQLArgument]:
         return {item.name: GraphQLArgument(GraphQLNonNull(self.value_type(item.type))) for item in key.attributes}
 
@@ -114,7 +157,7 @@ class Inputs:
                 else Labels(
                     enum_name(self._catalog, self._names, current, ""),
                     {label: label for label in current.labels},
-                    extensions={STANDS_FOR: GraphQLString},
+                    extensions={STANDS_FOR: (GraphQLString,)},
                 )
             )
         return self._enums[number]
@@ -131,7 +174,7 @@ class Inputs:
         name = enum_name(self._catalog, self._names, type_.enumeration, "ListWhere" if is_array else "Where")
         if name not in self._types_by_name:
             self._types_by_name[name] = GraphQLInputObjectType(
-                name, _tests(operators_of(TEXT, is_array), _operands(enum, is_array)), extensions={STANDS_FOR: plain}
+                name, _tests(operators_of(TEXT, is_array), _operands(enum, is_array)), extensions={STANDS_FOR: (plain,)}
             )
         return self._types_by_name[name]
 
@@ -161,12 +204,15 @@ class Inputs:
         return self._once(type_name(argument), entity, fields)
 
     def list_arguments(self, entity: Entity, origin: Relation | Routine | None) -> dict[str, GraphQLArgument]:
-        return {
+        arguments = {
             **self.filter_arguments(entity, origin),
             **self.order_argument(entity),
             "limit": GraphQLArgument(GraphQLInt),
             "offset": GraphQLArgument(GraphQLInt),
         }
+        if (names := {name: name for name in entity.values}) and takes_distinct(origin):
+            arguments[DISTINCT_ON] = GraphQLArgument(GraphQLList(GraphQLNonNull(self._choice("_Field", entity, names))))
+        return arguments
 
     def where(self, entity: Entity) -> GraphQLInputObjectType:
         def fields() -> dict[str, GraphQLInputField]:
@@ -176,9 +222,19 @@ class Inputs:
                 "and": GraphQLInputField(several),
                 "or": GraphQLInputField(several),
                 "not": GraphQLInputField(own),
+                **{name: GraphQLInputField(self._attribute_where(entity, item)) for name, item in entity.shown.items()},
                 **{
-                    name: GraphQLInputField(self._attribute_where(entity, item))
-                    for name, item in entity.attributes.items()
+                    name: GraphQLInputField(
+                        self.value_type(entity.attributes["lower"].type)
+                        if name == HAS
+                        else self.object_type(entity, type_of_record(entity)),
+                        description=f"As SQL's {symbol}.",
+                    )
+                    for name, symbol in operators_of_record(entity).items()
+                },
+                **{
+                    name: GraphQLInputField(self.where(item.entity) if item.entity else self._value_where(item.result))
+                    for name, item in self.computed(entity).items()
                 },
                 **{
                     name: GraphQLInputField(self.where(self._entities[relation.target]))
@@ -198,7 +254,13 @@ class Inputs:
             return {
                 **{
                     name: GraphQLInputField(self._attribute_order(entity, item))
-                    for name, item in entity.attributes.items()
+                    for name, item in entity.shown.items()
+                    if item.record is None or not item.is_list
+                },
+                **{
+                    name: GraphQLInputField(SORT_ORDER)
+                    for name, item in self.computed(entity).items()
+                    if not item.entity
                 },
                 **{
                     name: GraphQLInputField(self.order(self._entities[relation.target]))
@@ -216,6 +278,8 @@ class Inputs:
         return self._once("Order", entity, fields, is_one_of=True)
 
     def _attribute_where(self, entity: Entity, item: Attribute) -> GraphQLInputObjectType:
+        if item.record is not None:
+            return self.where(item.record)
         return (
             self._value_where(item.type)
             if not item.members
@@ -228,6 +292,8 @@ class Inputs:
         )
 
     def _attribute_order(self, entity: Entity, item: Attribute) -> Any:
+        if item.record is not None:
+            return self.order(item.record)
         return (
             SORT_ORDER
             if not item.members
@@ -259,13 +325,17 @@ class Inputs:
         types: dict[tuple[str, ...], GraphQLInputObjectType] = {}
 
         def attributes(function: str, names: tuple[str, ...]) -> GraphQLInputField:
+            def fields() -> dict[str, GraphQLInputField]:
+                return {name: GraphQLInputField(SORT_ORDER) for name in names} | {
+                    name: self.group_order(self._entities[relation.target]).fields["key"]
+                    for name, relation in entity.relations.items()
+                    if function == "key" and not relation.is_list
+                }
+
             if names not in types:  # most functions take the same attributes
-                types[names] = self._once(
-                    f"Group{function[0].upper()}{function[1:]}Order",
-                    entity,
-                    {name: GraphQLInputField(SORT_ORDER) for name in names},
-                    is_one_of=True,
-                )
+                kind = f"Group{function[0].upper()}{function[1:]}Order"
+                shared = {STANDS_FOR: tuple(types.values())}  # it was one of them before a column was added
+                types[names] = self._once(kind, entity, fields, is_one_of=True, extensions=shared)
             return GraphQLInputField(types[names])
 
         if entity.relation.id not in self._group_orders:
@@ -273,7 +343,7 @@ class Inputs:
                 "GroupOrder",
                 entity,
                 {
-                    "key": attributes("key", tuple(entity.attributes)),
+                    "key": attributes("key", tuple(entity.values)),
                     "count": GraphQLInputField(SORT_ORDER),
                     **{
                         function: attributes(function, tuple(results))
@@ -330,23 +400,29 @@ class Inputs:
                 for item in relation.attributes
             }
             input_fields = {}
+            forms = Counter(item.column for item in entity.inserted.values())  # a text, and perhaps an object
             for item in entity.inserted.values():
-                type_ = self.value_type(item.type)
+                type_ = self._given_type(item)
                 is_required = (
                     not entity.is_collection
                     and item.column not in referring
                     and not item.is_nullable
+                    and forms[item.column] == 1
                     and (not _has_default(entity, item))
                 )
                 input_fields[item.name] = GraphQLInputField(
-                    GraphQLNonNull(type_) if is_required else type_, description=item.comment or None
+                    GraphQLNonNull(type_) if is_required else type_, description=item.tags.description
                 )
             for name, relation in writable_relations(entity).items():
-                if "insert" not in self._entities[relation.target].verbs:
-                    continue
-                target = self.insert(self._entities[relation.target])
-                input_fields[name] = GraphQLInputField(
-                    GraphQLList(GraphQLNonNull(target)) if relation.is_list else target
+                if relation.junction is not None:
+                    input_fields |= self._links(relation, relation.junction)
+                elif "insert" in self._entities[relation.target].verbs:
+                    target = self.insert(self._entities[relation.target])
+                    input_fields[name] = GraphQLInputField(_several(target) if relation.is_list else target)
+            if takes_upsert_by(entity):
+                input_fields[UPSERT_BY] = GraphQLInputField(
+                    self.upsert_key(entity),
+                    description="A row that has the same values in this key is updated instead.",
                 )
             return input_fields
 
@@ -363,31 +439,51 @@ class Inputs:
         return self._once("Upsert", entity, lambda: self._set_fields(entity, {**entity.inserted, **entity.updated}))
 
     def _set_fields(self, entity: Entity, attributes: Mapping[str, Attribute]) -> dict[str, GraphQLInputField]:
-        fields = {name: GraphQLInputField(self.value_type(item.type)) for name, item in attributes.items()}
+        fields = {name: GraphQLInputField(self._given_type(item)) for name, item in attributes.items()}
         for name, relation in writable_relations(entity).items():
             target = self._entities[relation.target]
             may_connect = relation.refers and all(item.name in attributes for item in relation.attributes)
-            if target.row_key and (target.verbs or may_connect):
+            if relation.junction is not None:
+                fields |= self._links(relation, relation.junction)
+            elif target.row_key and (target.verbs or may_connect):
                 fields[name] = GraphQLInputField((self._set_many if relation.is_list else self._set_one)(target))
         return fields
 
     def changes(self, entity: Entity) -> dict[str, Any]:
-        """The types of `set` and `inc`. `set` is required where there is no `inc`."""
-        increments = self._increments(entity)
-        return (
-            {"set": GraphQLNonNull(self.set(entity))}
-            if increments is None
-            else {"set": self.set(entity), "inc": increments}
-        )
+        """The types of `set` and of the COMBINATIONS. `set` is required where it is alone."""
+        types = {kind: type_ for kind in COMBINATIONS if (type_ := self._combination(entity, kind)) is not None}
+        return {"set": self.set(entity) if types else GraphQLNonNull(self.set(entity)), **types}
 
-    def _increments(self, entity: Entity) -> GraphQLInputObjectType | None:
-        """What to add to the numbers of a row; None: it has none."""
+    def _combination(self, entity: Entity, kind: str) -> GraphQLInputObjectType | None:
+        """What to combine with the values of a row; None: it has none of the right type."""
+        ending, takes, description = _COMBINATIONS[kind]
         fields = {
-            item.name: GraphQLInputField(output_type(item.type))
+            item.name: GraphQLInputField(self._given_type(item))
             for item in entity.updated.values()
-            if item.type.is_number and item.name in entity.attributes and (item.path or not entity.is_collection)
+            if takes(item.type) and item.name in entity.attributes and (item.path or not entity.is_collection)
         }
-        return self._once("Inc", entity, fields, description="Added to the values that are there.") if fields else None
+        return self._once(ending, entity, fields, description=description) if fields else None
+
+    def _links(self, relation: Relation, junction: Junction) -> dict[str, GraphQLInputField]:
+        """The field for what to do with the rows of a many-to-many relation, if the role may do anything."""
+        target = self._entities[relation.target]
+        if not target.row_key or {"insert", "delete"}.isdisjoint(self._entities[junction.table].verbs):
+            return {}
+
+        def fields() -> dict[str, GraphQLInputField]:
+            where = self.where(target)
+            return {
+                "disconnect": GraphQLInputField(where, description="Those of its rows that pass; {}: all."),
+                **_actions(
+                    target,
+                    {
+                        "connect": (lambda: _several(where), "Each: the one row that passes."),
+                        "insert": (lambda: _several(self.insert(target)), "New rows."),
+                    },
+                ),
+            }
+
+        return {relation.name: GraphQLInputField(self._once("_Links", target, fields))}
 
     def _set_one(self, entity: Entity) -> GraphQLInputObjectType:
         """What to do with the single row of a relation."""
@@ -408,10 +504,6 @@ class Inputs:
 
     def _set_many(self, entity: Entity) -> GraphQLInputObjectType:
         """What to do with the rows of a relation."""
-
-        def several(type_: Any) -> Any:
-            return GraphQLList(GraphQLNonNull(type_))
-
         some = self._once(
             "SetSome",
             entity,
@@ -426,13 +518,35 @@ class Inputs:
             lambda: _actions(
                 entity,
                 {
-                    "insert": (lambda: several(self.insert(entity)), "New rows."),
-                    "connect": (lambda: several(self.where(entity)), "Each: the one row that passes."),
-                    "update": (lambda: several(some), "Those of its rows that pass."),
+                    "insert": (lambda: _several(self.insert(entity)), "New rows."),
+                    "connect": (lambda: _several(self.where(entity)), "Each: the one row that passes."),
+                    "update": (lambda: _several(some), "Those of its rows that pass."),
                     "delete": (lambda: self.where(entity), "Those of its rows that pass; {}: all."),
                 },
             ),
         )
+
+
+_COMBINATIONS: dict[str, tuple[str, Callable[[Type], bool], str]] = {
+    "inc": ("Inc", lambda type_: type_.is_number, "Added to the values that are there."),
+    "merge": ("_Merge", lambda type_: type_.is_json, "Merged into the values that are there, as by jsonb's ||."),
+    "append": ("_Append", lambda type_: type_.kind is Kind.ARRAY, "Added to the ends of the lists that are there."),
+}
+
+
+def takes_distinct(origin: Relation | Routine | None) -> bool:
+    """A function may have an argument of that name itself."""
+    return not isinstance(origin, Routine) or DISTINCT_ON not in origin.arguments
+
+
+def takes_upsert_by(entity: Entity) -> bool:
+    """A table may have a field of that name itself."""
+    is_taken = UPSERT_BY in entity.inserted or UPSERT_BY in entity.relations
+    return bool(entity.row_key and entity.upsert_keys) and not is_taken
+
+
+def _several(type_: Any) -> Any:
+    return GraphQLList(GraphQLNonNull(type_))
 
 
 def _actions(entity: Entity, all_: Mapping[str, tuple[Callable[[], Any], str]]) -> dict[str, GraphQLInputField]:

@@ -8,7 +8,8 @@
 
 A relation to a single row has the name of the column without "_id"; if there is no such column or the name is taken,
 the name of the target "By" the columns (airlineByCode). A relation to many rows has the name of the other table, with
-"By" the columns if that table has several keys to this one. Views have the relations that views.py finds.
+"By" the columns if that table has several keys to this one. Views have the relations that views.py finds. Comments may
+give other names (comments.py), and additions.py adds the fields that must take no name from these.
 
 Derived names may collide: the table member_groups and the groups of member are both memberGroups. The older of the two,
 by its id in the catalog, keeps the name; the other gets a number at its end.
@@ -37,10 +38,12 @@ from phantomdb.core.catalog.objects import (
 )
 from phantomdb.core.catalog.references import Relation as Reference
 from phantomdb.core.catalog.references import all_relations, is_unique
+from phantomdb.core.catalog.views import is_updatable, shown_rows
 from phantomdb.core.indexes.searchable import Searchable, searchables
 from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.known_fields import Field, KnownFields, fields_of_collection
 from phantomdb.core.values import ANY, JSON, Composite, Enumeration, Type
+from phantomdb.frontends.graphql.schema.comments import READ, Tags, tags_of
 from phantomdb.frontends.graphql.schema.names import Names, field_name, spelled, type_name
 from phantomdb.frontends.graphql.schema.views import references_of_views
 
@@ -115,19 +118,27 @@ RESERVED_ATTRIBUTES = (*CONNECTIVES, NODE_ID)
 
 class Attribute(Struct, frozen=True):
     """A column, or with a `path` a field of documents, whose values may have any type. `column`: id of the stored
-    column, or its position in a view. `members`: the fields of an object, if the validator declares them."""
+    column, or its position in a view. `members`: the fields of an object, if the validator declares them.
+    `record`: it shows a composite value or a range as an object of this entity, or several as a list (records.py); the
+    column then has another attribute with its text."""
 
     name: str
     type: Type
     is_nullable: bool
     column: int
     path: tuple[str, ...] = ()
-    comment: str = ""
+    tags: Tags = Tags()
     members: tuple[Attribute, ...] = ()
+    record: Entity | None = None
+
+    @property
+    def is_list(self) -> bool:
+        return self.type.element is not None or self.type.data_type.graphql_form == "multirange"
 
 
 class Relation(Struct, frozen=True):
-    """The rows of `target` whose `target_attributes` equal `attributes`."""
+    """The rows of `target` whose `target_attributes` equal `attributes`. With a `junction`, the rows of that table do,
+    and each leads on to a row of `target`."""
 
     name: str
     target: int
@@ -137,15 +148,26 @@ class Relation(Struct, frozen=True):
     is_nullable: bool
     refers: bool  # whether the reference leads from this entity to the target
     is_writable: bool = True  # whether mutations may contain its rows
+    tags: Tags = Tags()
+    sole_name: str = ""  # what it was called while it was the only relation between its tables
+    junction: Junction | None = None
+
+
+class Junction(Struct, frozen=True):
+    """The table in the middle of a many-to-many relation, and its relation to the far side."""
+
+    table: int
+    onward: Relation
 
 
 class Record(Struct, frozen=True):
-    """Rows that only functions return: of a composite type, or of OUT parameters."""
+    """Rows that no table has: values of a composite or range `type`, or the OUT parameters of a function."""
 
     id: int
     name: str
     column_names: tuple[str, ...]
     column_types: tuple[Type, ...]
+    type: Type
 
 
 class Key(Struct, frozen=True):
@@ -216,6 +238,20 @@ class Entity(Struct, eq=False):
     searches: dict[str, dict[str, Searchable]] = field(default_factory=dict)
 
     @property
+    def tags(self) -> Tags:
+        return tags_of("" if isinstance(self.relation, Record) else self.relation.comment)
+
+    @property
+    def shown(self) -> dict[str, Attribute]:
+        """The attributes that requests can name. The omitted ones still serve relations and functions."""
+        return {name: item for name, item in self.attributes.items() if READ not in item.tags.omitted}
+
+    @property
+    def values(self) -> dict[str, Attribute]:
+        """The shown attributes by which rows can be grouped."""
+        return {name: item for name, item in self.shown.items() if item.record is None}
+
+    @property
     def base_name(self) -> str:
         """The name of its field in Query, unless that name is taken."""
         name = field_name(self.full_name)
@@ -264,36 +300,54 @@ class Entity(Struct, eq=False):
     @property
     def inserted(self) -> Mapping[str, Attribute]:
         """The attributes that a new row may be given."""
-        return self._writable(self.attributes if self.grants is None else self.grants.inserted)
+        return self._writable("insert", self.attributes if self.grants is None else self.grants.inserted)
 
     @property
     def updated(self) -> Mapping[str, Attribute]:
-        """The attributes that an update may set. An update finds its rows by their keys."""
-        return self._writable(self.attributes if self.grants is None else self.grants.updated if self.row_key else {})
+        """The attributes that an update may set. An update of a table finds its rows by their keys."""
+        if self.grants is None:
+            return self._writable("update", self.attributes)
+        return self._writable("update", self.grants.updated if self.row_key or self.is_view else {})
+
+    def _writable(self, verb: str, attributes: Mapping[str, Attribute]) -> Mapping[str, Attribute]:
+        relation = self.relation
+        if isinstance(relation, Record) or not self._takes(verb):
+            return {}
+        if isinstance(relation, Table):
+            columns = {column.id for column in relation.columns if not column.generated and column.identity != "always"}
+        elif relation.has_trigger_instead(verb.upper()):
+            columns = set(range(len(relation.column_names)))
+        else:
+            columns = {position - 1 for position in shown_rows(relation).positions().values()}
+        return {
+            name: item for name, item in attributes.items() if item.column in columns and verb not in item.tags.omitted
+        }
+
+    def _takes(self, verb: str) -> bool:
+        """Whether SQL can change the rows so, and no comment omits that."""
+        relation = self.relation
+        if isinstance(relation, Record) or verb in self.tags.omitted:
+            return False
+        return isinstance(relation, Table) or relation.has_trigger_instead(verb.upper()) or is_updatable(relation.query)
 
     @property
-    def may_delete(self) -> bool:
-        return bool(self.row_key) and (self.grants is None or self.grants.deletes)
-
-    def _writable(self, attributes: Mapping[str, Attribute]) -> Mapping[str, Attribute]:
-        if not isinstance(self.relation, Table):
-            return {}
-        computed = {column.id for column in self.relation.columns if column.generated or column.identity == "always"}
-        return {name: item for name, item in attributes.items() if item.column not in computed}
+    def is_view(self) -> bool:
+        return isinstance(self.relation, View)
 
     @property
     def verbs(self) -> list[str]:
         """The verbs of the entity's mutations."""
-        if not isinstance(self.relation, Table):
-            return []
-        inserts, updates = self.grants is None or bool(self.inserted), self.grants is None or bool(self.updated)
+        inserts, updates = bool(self.inserted), bool(self.updated)
+        deletes = bool(self.row_key or self.is_view) and (self.grants is None or self.grants.deletes)
+        if self.grants is None and not self.is_view:  # a table whose columns are all generated has them, too
+            inserts, updates = self._takes("insert"), self._takes("update")
         return [
             verb
             for verb, has in (
                 ("insert", inserts),
                 ("update", updates),
-                ("delete", self.may_delete),
-                ("upsert", inserts and updates and self.upsert_keys),
+                ("delete", deletes and self._takes("delete")),
+                ("upsert", inserts and updates and self.keys and self.upsert_keys),
             )
             if has
         ]
@@ -347,13 +401,17 @@ def entities(
     for schema in [] if of_database is None else catalog.schemas(of_database.id):
         everything: list[Table | View] = [*catalog.tables(schema.id), *catalog.views(schema.id)]
         for relation in everything:
-            entity = by_id[relation.id] = Entity(relation, full_name(catalog, relation), types)
+            tags = tags_of(relation.comment)
+            if READ in tags.omitted:
+                continue
+            entity = by_id[relation.id] = Entity(relation, tags.name or full_name(catalog, relation), types)
             if isinstance(relation, View):
                 add_view_columns(entity, relation)
             elif relation.is_flexible:
                 _add_fields(entity, infer_fields(relation))
             elif before and (old := before.get(relation.id)) is not None and old.relation is relation:
-                entity.attributes, entity.keys, entity.searches = old.attributes, old.keys, old.searches
+                entity.attributes = {name: item for name, item in old.attributes.items() if item.record is None}
+                entity.keys, entity.searches = old.keys, old.searches
             else:
                 _add_columns(entity)
                 _add_searches(entity)
@@ -393,25 +451,28 @@ def _name_fields(by_id: dict[int, Entity], names: Names) -> None:
 
 
 def add_view_columns(entity: Entity, view: View | Record) -> None:
-    for position, (name, type_) in enumerate(zip(_names(view.column_names), view.column_types, strict=True)):
-        entity.attributes[name] = Attribute(name, type_, True, position)
+    comments = dict(view.column_comments) if isinstance(view, View) else {}
+    tags = [tags_of(comments.get(position + 1, "")) for position in range(len(view.column_names))]
+    for position, name in enumerate(_names(view.column_names, tags)):
+        entity.attributes[name] = Attribute(name, view.column_types[position], True, position, (), tags[position])
 
 
-def _names(columns: Iterable[str]) -> list[str]:
+def _names(columns: Iterable[str], tags: Iterable[Tags]) -> list[str]:
     names = Names(RESERVED_ATTRIBUTES)
-    return [names.take(field_name(column), other=spelled(column)) for column in columns]
+    wanted = [(own.name or column) + "_text" * own.is_object for column, own in zip(columns, tags, strict=True)]
+    return [names.take(field_name(column), other=spelled(column)) for column in wanted]
 
 
 def column_names(table: Table) -> list[str]:
     """The names of the attributes for the table's columns."""
-    return _names(column.name for column in table.columns)
+    return _names([column.name for column in table.columns], [tags_of(column.comment) for column in table.columns])
 
 
 def _add_columns(entity: Entity) -> None:
     table = entity.table
     for name, column in zip(column_names(table), table.columns, strict=True):
         is_nullable = column.is_nullable and column.id not in table.primary_key
-        entity.attributes[name] = Attribute(name, column.type, is_nullable, column.id, (), column.comment)
+        entity.attributes[name] = Attribute(name, column.type, is_nullable, column.id, (), tags_of(column.comment))
     keys = {} if table.has_hidden_key else {table.primary_key: table.id}
     for index in table.indexes:
         if (
@@ -423,12 +484,20 @@ def _add_columns(entity: Entity) -> None:
         ):
             keys.setdefault(tuple(part.column or 0 for part in index.columns), index.id)
     for columns, number in keys.items():
-        entity.add_key(tuple(entity.at(Place(column)) for column in columns), number)
+        items = tuple(entity.at(Place(column)) for column in columns)
+        if number == table.id or not _are_omitted(items):
+            entity.add_key(items, number)
+
+
+def _are_omitted(items: Iterable[Attribute]) -> bool:
+    return any(READ in item.tags.omitted for item in items)
 
 
 def _add_searches(entity: Entity) -> None:
     """An indexed expression is named after its columns: body, titleAndBody."""
     for item in searchables(entity.table):
+        if _are_omitted(entity.at(Place(column)) for column in item.columns):
+            continue
         members = entity.searches.setdefault(SEARCH if item.is_text else NEAR, {})
         name = field_name("_and_".join([entity.at(Place(column)).name for column in item.columns]))
         members[name if len(item.columns) == 1 else Names((*entity.attributes, *members)).take(name)] = item
@@ -496,13 +565,15 @@ def _by(items: Iterable[Attribute]) -> str:
 
 def _add_relations(catalog: Catalog, by_id: dict[int, Entity]) -> None:
     """Adds the relations of foreign keys and declared references, in both directions."""
-    references = [one for one in all_relations(catalog) if one.table.id in by_id and one.target.id in by_id]
+    declared = [one for one in all_relations(catalog) if READ not in reference_tags(one).omitted]
+    references = [one for one in declared if one.table.id in by_id and one.target.id in by_id]
     names = {number: Names((*RESERVED_ATTRIBUTES, *entity.attributes)) for number, entity in by_id.items()}
     for reference in references:
         entity, other = by_id[reference.table.id], by_id[reference.target.id]
         ends, others = _ends(entity, reference.places), _ends(other, reference.target_places)
         endings = ("",) if reference.is_unique else ROWS_FIELDS
-        name = _stem(ends)
+        tags = reference_tags(reference)
+        name = field_name(tags.name) if tags.name else stem(ends)
         if not name or not names[reference.table.id].is_free(name, endings):
             name = other.base_name + _by(ends)
         name = names[reference.table.id].take(name, endings)
@@ -512,19 +583,29 @@ def _add_relations(catalog: Catalog, by_id: dict[int, Entity]) -> None:
             or any(key.is_deferrable for key in reference.table.foreign_keys if key.name == reference.name)
         )
         entity.relations[name] = Relation(
-            name, reference.target.id, ends, others, not reference.is_unique, is_nullable, True
+            name, reference.target.id, ends, others, not reference.is_unique, is_nullable, True, tags=tags
         )
     counts = Counter((one.table.id, one.target.id) for one in references)
     for reference in references:
         entity, other = by_id[reference.target.id], by_id[reference.table.id]
         ends, others = _ends(entity, reference.target_places), _ends(other, reference.places)
-        is_list = not is_unique(reference.table, reference.places)
+        is_list, tags = not is_unique(reference.table, reference.places), reference_tags(reference)
         name, endings = other.base_name, ROWS_FIELDS if is_list else ("",)
-        if not names[reference.target.id].is_free(name, endings) or counts[reference.table.id, reference.target.id] > 1:
+        if tags.reverse_name:
+            name = field_name(tags.reverse_name)
+        elif (
+            not names[reference.target.id].is_free(name, endings) or counts[other.relation.id, reference.target.id] > 1
+        ):
             name += _by(others)
-        name = names[reference.target.id].take(name, endings)
-        entity.relations[name] = Relation(name, reference.table.id, ends, others, is_list, True, False)
-    _add_relations_of_views(catalog, references, by_id, names)
+        name, sole_name = names[reference.target.id].take(name, endings), "" if tags.reverse_name else other.base_name
+        entity.relations[name] = Relation(
+            name, reference.table.id, ends, others, is_list, True, False, tags=tags, sole_name=sole_name
+        )
+    _add_relations_of_views(catalog, declared, by_id, names)
+
+
+def reference_tags(reference: Reference) -> Tags:
+    return tags_of(next((key.comment for key in reference.table.foreign_keys if key.name == reference.name), ""))
 
 
 def _add_relations_of_views(
@@ -532,7 +613,11 @@ def _add_relations_of_views(
 ) -> None:
     """They are named after those of tables, and so take no name of these."""
     relations = [entity.relation for _, entity in sorted(by_id.items()) if not isinstance(entity.relation, Record)]
-    references = list(references_of_views(catalog, declared, relations))
+    references = [
+        (source, target)
+        for source, target in references_of_views(catalog, declared, relations)
+        if source.relation in by_id and target.relation in by_id
+    ]
     counts = Counter((source.relation, target.relation) for source, target in references)
     for refers in (True, False):
         for source, target in references:
@@ -541,7 +626,7 @@ def _add_relations_of_views(
             ends, others = _ends(entity, map(Place, own.columns)), _ends(other, map(Place, far.columns))
             endings, taken = ("",) if far.is_unique else ROWS_FIELDS, names[own.relation]
             is_table = isinstance(other.relation, Table) and other.relation.materialized is None
-            name = _stem(ends) if refers and is_table else other.base_name
+            name = sole_name = stem(ends) if refers and is_table else other.base_name
             if (
                 not name
                 or not taken.is_free(name, endings)
@@ -549,15 +634,17 @@ def _add_relations_of_views(
             ):
                 name = other.base_name + _by(ends if refers else others)
             name = taken.take(name, endings)
-            entity.relations[name] = Relation(name, far.relation, ends, others, not far.is_unique, True, refers, False)
+            entity.relations[name] = Relation(
+                name, far.relation, ends, others, not far.is_unique, True, refers, False, sole_name=sole_name
+            )
 
 
 def _ends(entity: Entity, locations: Iterable[Place]) -> tuple[Attribute, ...]:
     return tuple(entity.at(location) for location in locations)
 
 
-def _stem(ends: Sequence[Attribute]) -> str:
+def stem(ends: Sequence[Attribute]) -> str:
     """customer for customer_id, and for customerId in documents."""
     name = ends[0].path[-1] if ends[0].path else ends[0].name
-    stem = re.fullmatch(r"(.+?)(?:_id|Id)", name)
-    return field_name(stem[1]) if len(ends) == 1 and stem else ""
+    found = re.fullmatch(r"(.+?)(?:_id|Id)", name)
+    return field_name(found[1]) if len(ends) == 1 and found else ""

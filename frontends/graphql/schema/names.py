@@ -55,6 +55,11 @@ def type_name(name: str) -> str:
     return bare[:1].upper() + bare[1:] if bare[:1].isalpha() else f"T{bare}"
 
 
+def constant_name(name: str) -> str:
+    """The name of an enum's value: ID_AND_NAME for IdAndName."""
+    return re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "_", name).upper()
+
+
 class Names:
     """A set of unique names. `taken`: names in use."""
 

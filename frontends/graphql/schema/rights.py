@@ -79,7 +79,10 @@ def _granted(rights: Rights, entity: Entity) -> Entity | None:
 
 
 def _is_shown(entity: Entity, relation: Relation, granted: Mapping[int, Entity]) -> bool:
-    """Following a relation reads the columns at both of its ends."""
+    """Following a relation reads the columns at both of its ends, and those of its junction."""
+    if (junction := relation.junction) is not None:
+        inward = replace(relation, target=junction.table, junction=None)
+        return _is_shown(entity, inward, granted) and _is_shown(granted[junction.table], junction.onward, granted)
     return relation.target in granted and all(
         {item.column for item in ends} <= {item.column for item in side.attributes.values()}
         for side, ends in ((entity, relation.attributes), (granted[relation.target], relation.target_attributes))

@@ -17,7 +17,8 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Function, FunctionParameter
 from phantomdb.core.catalog.signatures import signature_of
 from phantomdb.core.errors.statements import UndefinedObject
-from phantomdb.core.values import Composite, Type
+from phantomdb.core.values import VOID, Composite, Type, composed
+from phantomdb.frontends.graphql.schema.comments import READ, Tags, tags_of
 from phantomdb.frontends.graphql.schema.model import (
     DELTAS,
     RESERVED_ATTRIBUTES,
@@ -25,10 +26,10 @@ from phantomdb.frontends.graphql.schema.model import (
     Entity,
     Record,
     TypeNames,
-    add_view_columns,
     full_name,
 )
 from phantomdb.frontends.graphql.schema.names import Names, field_name, spelled
+from phantomdb.frontends.graphql.schema.records import entity_of_type, record_entity
 
 # Those of lists. A function's argument of such a name gets an underscore at its end, if it returns a set.
 _LIST_ARGUMENTS = frozenset({"where", "orderBy", "limit", "offset", "having", "first", "last", "after", "before"})
@@ -37,7 +38,7 @@ _LIST_ARGUMENTS = frozenset({"where", "orderBy", "limit", "offset", "having", "f
 class Routine(Struct, eq=False):
     """A function as a field. `owner`: the entity whose row is its first argument; None: it is a root field.
     `arguments`: the others, by their names in GraphQL. `entity`: of the rows that it returns; None: it returns
-    values."""
+    values. `records`: the entities of those arguments that are objects."""
 
     name: str
     function: Function
@@ -45,6 +46,19 @@ class Routine(Struct, eq=False):
     arguments: Mapping[str, FunctionParameter]
     result: Type
     entity: Entity | None
+    records: Mapping[str, Entity]
+
+    @property
+    def tags(self) -> Tags:
+        return tags_of(self.function.comment)
+
+    @property
+    def is_attribute(self) -> bool:
+        """Whether rows can be filtered by it, and if it gives one value also ordered: it needs no more than the row."""
+        is_value = not self.function.is_set and self.result != VOID
+        return (self.entity is not None or is_value) and all(
+            item.default is not None for item in self.arguments.values()
+        )
 
     @property
     def is_mutation(self) -> bool:
@@ -70,9 +84,25 @@ def functions_of(catalog: Catalog, database: str) -> list[Function]:
             for schema in schemas
             for function in catalog.functions(schema.id)
             if not (function.is_trigger or function.is_procedure or function.is_generic or function.aggregate)
+            and READ not in tags_of(function.comment).omitted
         ],
         key=lambda function: function.id,
     )
+
+
+def computed_names(catalog: Catalog, database: str, entities: Mapping[int, Entity]) -> Iterator[tuple[int, str]]:
+    """Yields the id of an entity and the name of a function's field in it, whichever roles may call the function."""
+    for function in functions_of(catalog, database):
+        try:
+            arguments = signature_of(function, catalog).arguments
+        except UndefinedObject:  # its table is gone
+            continue
+        if arguments and (row := arguments[0].composite) is not None and row.id in entities:
+            yield row.id, field_name(_computed_name(function, entities[row.id]))
+
+
+def _computed_name(function: Function, owner: Entity) -> str:
+    return tags_of(function.comment).name or function.name.removeprefix(f"{owner.relation.name}_") or function.name
 
 
 def routines(
@@ -88,7 +118,7 @@ def routines(
     that have no type here. The rows of a table that `is_hidden` get a type with the name of the function."""
     records: dict[int, Entity] = {}
     members: dict[int, Names] = {}
-    for function in functions:
+    for function in sorted(functions, key=lambda function: _takes_objects(catalog, function)):
         try:
             signature = signature_of(function, catalog)
         except UndefinedObject:  # its table is gone
@@ -101,22 +131,28 @@ def routines(
         owner = None if first is None or function.volatility == "volatile" else entities.get(first.id)
         if owner is not None:
             del parameters[0]
-        if any(_has_rows(item.type) for item in parameters) or (owner is not None and owner.is_collection):
+        has_list = function.is_set and function.volatility != "volatile"
+        arguments = _arguments(parameters, has_list)
+        rows = {
+            name: entity_of_type(catalog, types, item.type) for name, item in arguments.items() if _has_rows(item.type)
+        }
+        objects = {name: record for name, record in rows.items() if record is not None}
+        if len(objects) < len(rows) or (owner is not None and owner.is_collection):
             continue
         entity, row = None, signature.result.composite
         if row is not None:
             if not row.id or is_hidden(row.id):
-                entity = _record(function.id, f"{full_name(catalog, function)}_record", row, types)
+                entity = _record(catalog, function.id, f"{full_name(catalog, function)}_record", row, types)
             elif isinstance(catalog.get(row.id), Composite):
-                entity = records.setdefault(row.id, _record(row.id, full_name(catalog, row), row, types))
+                entity = records.setdefault(row.id, _record(catalog, row.id, full_name(catalog, row), row, types))
             else:
                 entity = entities.get(row.id)
             if entity is None or entity.is_collection:
                 continue
-        wanted = full_name(catalog, function)
+        wanted = tags_of(function.comment).name or full_name(catalog, function)
         names = mutations if function.volatility == "volatile" else queries
         if owner is not None:
-            wanted = function.name.removeprefix(f"{owner.relation.name}_") or function.name
+            wanted = _computed_name(function, owner)
             if owner.relation.id not in members:
                 members[owner.relation.id] = Names(
                     (
@@ -126,24 +162,25 @@ def routines(
                     )
                 )
             names = members[owner.relation.id]
-        has_list = function.is_set and function.volatility != "volatile"
         name = names.take(
             field_name(wanted), (*ROWS_FIELDS, DELTAS) if has_list and entity else ("",), other=spelled(wanted)
         )
-        yield Routine(name, function, owner, _arguments(parameters, has_list), signature.result, entity)
+        yield Routine(name, function, owner, arguments, signature.result, entity, objects)
+
+
+def _takes_objects(catalog: Catalog, function: Function) -> bool:
+    """Such functions are named last: earlier releases left them out, and gave their names to others."""
+    rows = [item.type.innermost.composite for item in function.parameters]
+    return any(row is not None and isinstance(catalog.get(row.id), Composite) for row in rows)
 
 
 def _has_rows(type_: Type) -> bool:
     return type_.composite is not None or (type_.element is not None and _has_rows(type_.element))
 
 
-def _record(number: int, name: str, row: Composite, types: TypeNames) -> Entity:
+def _record(catalog: Catalog, number: int, name: str, row: Composite, types: TypeNames) -> Entity:
     """The entity of a composite type, or of the rows of one function. `number`: the id of either."""
-    record = Record(number, name, row.names, row.types)
-    entity = Entity(record, name, types)
-    entity.fields[""] = entity.base_name
-    add_view_columns(entity, record)
-    return entity
+    return record_entity(catalog, types, Record(number, name, row.names, row.types, composed(row)))
 
 
 def _arguments(parameters: list[FunctionParameter], has_list: bool) -> dict[str, FunctionParameter]:

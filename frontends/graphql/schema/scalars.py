@@ -63,6 +63,7 @@ from phantomdb.core.values import (
     JSON_NULL,
     JSON_TEXT,
     NUMERIC,
+    REAL,
     TEXT,
     TIME,
     TIMESTAMP,
@@ -75,6 +76,7 @@ from phantomdb.core.values import (
 )
 from phantomdb.core.values.casts import caster
 from phantomdb.core.values.json import write_json
+from phantomdb.core.values.numbers import write_float
 from phantomdb.frontends.graphql.library import scalar_type
 
 
@@ -244,6 +246,9 @@ _SCALARS: dict[str, Scalar] = {
     "BigInt": Scalar(_BIG_INT, BIGINT, ValueShape(json_writer.QUOTED_INTEGER)),
 }
 ALL_SCALARS = tuple(_SCALARS.values())
+_REAL = Scalar(  # with the digits that SQL shows
+    GraphQLFloat, DOUBLE, ConvertedShape(lambda value: float(write_float(value, 32)), _SCALARS["Float"].shape, True)
+)
 
 
 def scalar_of(type_: Type) -> Scalar:
@@ -253,6 +258,8 @@ def scalar_of(type_: Type) -> Scalar:
     if (listed := inner.list_type) is not None:
         shape = ConvertedShape(inner.data_type.to_python, shape_of(listed), True)
         return Scalar(scalar_of(listed).graphql, listed, shape)
+    if inner == REAL:
+        return _REAL
     if inner == JSON_TEXT:
         return Scalar(scalar.graphql, JSON, ConvertedShape(inner.data_type.to_python, scalar.shape, True))
     if inner.needs_format and scalar.type == TEXT:

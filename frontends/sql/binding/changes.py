@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
@@ -54,10 +54,14 @@ _VALUES_ONLY = {"valuesLists", "limitOption", "op"}  # of a SelectStmt that is n
 
 
 class ChangeBinder:
-    """Binds one statement that changes rows."""
+    """Binds one statement that changes rows. `condition` makes a further WHERE from the columns of its target."""
 
-    def __init__(self, queries: BaseQueryBinder) -> None:
-        self.queries, self.builder = queries, queries.builder
+    def __init__(
+        self,
+        queries: BaseQueryBinder,
+        condition: Callable[[Sequence[plan.Expression]], plan.Expression | None] | None = None,
+    ) -> None:
+        self.queries, self.builder, self._condition = queries, queries.builder, condition
         self.fields = FieldTargets(queries.builder, queries.names.fields)
         self._alias = ""  # of the table that is changed
         self._origin: pg.RangeVar | None = None  # its name
@@ -476,6 +480,8 @@ class ChangeBinder:
         is_only = not body["relation"].get("inh")
         if is_only and table.partitioning is not None and self._target_has_partitions:
             item.plan = plan.Filter(item.plan, plan.FALSE)  # ONLY: its rows are those of its partitions
+        if self._condition and (test := self._condition([value for _, value in item.scope.relations[0].columns])):
+            item.plan = plan.Filter(item.plan, test)
         item = FromBinder(self.queries, None, body).beside(item, others)
         if "whereClause" in body:
             condition = ExpressionBinder(self.queries, item.scope, c.WHERE).condition(body["whereClause"])

@@ -83,6 +83,8 @@ def routes(service: Service) -> Iterable[BaseRoute]:
             begun = await requests.begin(
                 partial(service.run, request), caller, operation, may_change=request.method == "POST"
             )
+            if isinstance(begun, Subscription):  # the one type that can carry it, however little the client likes it
+                media_type = answer_type(request.headers.get("accept", ""), {EVENTS}) or media_type
             if media_type == EVENTS and not isinstance(begun, Subscription):  # no stream, so a user's ticket stays
                 return Response(_next_event(begun.json) + _COMPLETE, 200, _UNBUFFERED, EVENTS)
             if media_type == EVENTS:

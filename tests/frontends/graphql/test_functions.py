@@ -160,7 +160,7 @@ def test_the_schema_is_valid_and_has_only_what_can_be_called(shared: phantomdb.D
     assert validate_schema(schema) == []
     text = print_schema(schema)
     assert "likeNote(noteId: Int!): Int\n" in text and "preview(size: Int): String\n" in text
-    assert "width" not in text and "touched" not in text
+    assert "width(s: Span_Input!): Int\n" in text and "touched" not in text
 
 
 def test_a_failed_function_undoes_the_request(db: phantomdb.Database) -> None:

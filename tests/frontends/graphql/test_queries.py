@@ -193,7 +193,8 @@ type Flight implements Node {
   airlineByAirlineCode: Airline!
   airportByOrigin: Airport!
   airportByTarget: Airport
-  booking(where: BookingWhere, orderBy: [BookingOrder!], limit: Int, offset: Int): [Booking!]!
+  booking(where: BookingWhere, orderBy: [BookingOrder!], limit: Int, offset: Int, \
+distinctOn: [Booking_Field!]): [Booking!]!
   bookingConnection(first: Int, after: Cursor, last: Int, before: Cursor, where: BookingWhere, \
 orderBy: [BookingOrder!]): BookingConnection!
   bookingAggregate(where: BookingWhere): BookingAggregate!

@@ -150,13 +150,14 @@ def test_a_persisted_query_runs_by_its_hash(client: Client) -> None:
     assert ask(query=text) == ask() == {"airport": [{"code": code} for code in ("DEN", "JFK", "LAX")]}
 
 
-def test_subscriptions_come_as_server_sent_events(client: Client) -> None:
+@pytest.mark.parametrize("accept", ["text/event-stream", "application/json, text/event-stream;q=0.1, multipart/mixed"])
+def test_subscriptions_come_as_server_sent_events(client: Client, accept: str) -> None:
     """text/event-stream."""
     with client.stream(
         "POST",
         "/graphql",
         json={"query": 'subscription { airportByCode(code: "LAX") { name } }'},
-        headers={"accept": "text/event-stream"},
+        headers={"accept": accept},
     ) as answer:
         lines = (line for line in answer.iter_lines() if line)
         assert [next(lines), next(lines)] == ["event: next", 'data: {"data":{"airportByCode":{"name":"Los Angeles"}}}']

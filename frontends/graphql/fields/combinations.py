@@ -1,0 +1,86 @@
+"""The arguments of an update that combine a value with the one that is there, by SQL's operators.
+
+inc: {miles: 1}                miles + 1                  NULL stays NULL; a field that a document lacks counts as 0
+merge: {extra: {seen: true}}   extra || '{"seen": true}'  NULL counts as empty
+append: {tags: ["a"]}          tags || '{a}'              the same
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from decimal import Decimal
+from typing import Any
+
+from graphql import GraphQLError
+
+from phantomdb.core.functions.registry import resolve
+from phantomdb.core.values import BIGINT, JSON, JSON_NULL
+from phantomdb.core.values.casts import caster
+from phantomdb.frontends.graphql.planning.compiler import Arguments
+from phantomdb.frontends.graphql.planning.records import stored_value
+from phantomdb.frontends.graphql.planning.slots import type_of
+from phantomdb.frontends.graphql.schema.inputs import COMBINATIONS
+from phantomdb.frontends.graphql.schema.model import Attribute, Entity
+from phantomdb.frontends.graphql.schema.scalars import OTHER_TYPE
+
+
+def changes_of(arguments: Arguments) -> Arguments:
+    """`set` and the COMBINATIONS of an update, each as an object. Raises GraphQLError if it has none of them."""
+    names = "set", *COMBINATIONS
+    if all(arguments.get(name) is None for name in names):
+        raise GraphQLError("an update needs set or inc, merge or append")
+    return {name: arguments.get(name) or {} for name in names}
+
+
+def combinations_of(
+    entity: Entity, changes: Arguments, assigned: Collection[tuple[int, tuple[str, ...]]]
+) -> list[tuple[str, Attribute, object]]:
+    """Returns the kind, the attribute and the operand of each. `assigned`: the columns and paths that `set` has."""
+    kinds, found = dict.fromkeys(assigned, "set"), []
+    for kind in COMBINATIONS:
+        for name, operand in changes.get(kind, {}).items():
+            item = entity.attributes[name]
+            if operand is None:
+                continue
+            if (place := (item.column, item.path)) in kinds:
+                raise GraphQLError(f"{name} is in both {kinds[place]} and {kind}: leave one of them out")
+            kinds[place] = kind
+            found.append((kind, item, operand))
+    return found
+
+
+def combined(kind: str, item: Attribute, value: Any, operand: Any) -> object:
+    """The new stored value of an attribute."""
+    if kind == "inc":
+        return _sum(item, value, operand)
+    if item.path:
+        return _joined(kind, item, value, operand)
+    if kind == "append":
+        return [*(value or ()), *stored_value(item.type, item.record, operand)]
+    if value is not None:
+        operand = resolve("||", [JSON, JSON]).overload.python(caster(item.type, JSON)(value), operand)
+    return stored_value(item.type, None, operand)
+
+
+def _joined(kind: str, item: Attribute, value: object, operand: object) -> object:
+    """In documents both must be objects or both lists, and members keep their order."""
+    if value is None or value is JSON_NULL:
+        return operand
+    if isinstance(value, dict) and isinstance(operand, dict):
+        return value | operand
+    if isinstance(value, list) and isinstance(operand, list):
+        return value + operand
+    raise GraphQLError(f"{kind}: {item.name} has another type in one of the documents", extensions={"code": OTHER_TYPE})
+
+
+def _sum(item: Attribute, value: object, step: object) -> object:
+    if value is None:
+        return step if item.path else None
+    if isinstance(value, bool) or not isinstance(value, int | float | Decimal):
+        raise GraphQLError(f"inc: {item.name} is no number in one of the documents", extensions={"code": OTHER_TYPE})
+    types = [BIGINT if isinstance(one, int) else type_of(one) for one in (value, step)]
+    plus = resolve("+", types)
+    total = plus.overload.python(
+        *[caster(own, wanted)(one) for own, wanted, one in zip(types, plus.arguments, (value, step), strict=True)]
+    )
+    return total if item.path else caster(plus.result, item.type)(total)
