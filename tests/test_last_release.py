@@ -42,6 +42,11 @@ CORRECTED = {
         "core/access/test_owners.py::test_a_role_does_not_slip_its_function_into_the_view_of_another",
         "core/access/test_owners.py::test_a_body_refuses_what_hides_another_schema",
     ],
+    "the schema has more fields and arguments, and these compare its whole text": [
+        "frontends/graphql/test_functions.py::test_the_schema_is_valid_and_has_only_what_can_be_called",
+        "frontends/graphql/test_queries.py::test_the_schema_equals_the_stored_file",
+        "frontends/graphql/test_queries.py::test_a_table_prints_as_its_type",
+    ],
     "CASCADE drops the field, as in PostgreSQL": [
         (
             "frontends/sql/definitions/test_domains_of_parts.py::"

@@ -148,20 +148,20 @@ def _arguments(schema: SchemaBase, entity: Entity, verb: str, key: Key | None) -
     )
 
 
-def _require_variables(node: ValueNode, type_: Any, variables: VariableValues) -> None:
+def _require_variables(node: ValueNode, type_: Any, variables: VariableValues, is_where: bool = False) -> None:
     """Raises GraphQLError if a where in the text has a variable without a value, whose condition would be left out."""
     type_ = get_named_type(type_)
     if isinstance(node, ListValueNode):
         for item in node.values:
-            _require_variables(item, type_, variables)
+            _require_variables(item, type_, variables, is_where)
     elif isinstance(node, ObjectValueNode) and isinstance(type_, GraphQLInputObjectType):
-        is_where = type_.name.rstrip(digits).endswith("Where")  # a name that was taken ends with a number
+        is_where |= type_.name.rstrip(digits).endswith("Where")  # a name that was taken ends with a number
         for field in node.fields:
             if is_where and isinstance(field.value, VariableNode) and field.value.name.value not in variables.coerced:
                 raise GraphQLError(
                     f"where: ${field.value.name.value} was not given, so more rows would be changed", field.value
                 )
-            _require_variables(field.value, type_.fields[field.name.value].type, variables)
+            _require_variables(field.value, type_.fields[field.name.value].type, variables, is_where)
 
 
 class CompiledMutation(Struct, frozen=True):

@@ -103,6 +103,9 @@ mutation { updateHotelById(id: 1, set: {open: "empty", openObject: {}}) { id } }
 -> null
 ! BAD_USER_INPUT ["updateHotelById"]
 
+mutation ($d: Date) { deleteHotel(where: {openObject: {overlaps: {upper: $d}}}) { id } }
+! BAD_USER_INPUT []
+
 mutation { deleteHotel(where: {addressObject: {zip: {}}}) { id } }
 ! BAD_USER_INPUT []
 """)
