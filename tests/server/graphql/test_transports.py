@@ -153,6 +153,7 @@ def test_a_persisted_query_runs_by_its_hash(client: Client) -> None:
 @pytest.mark.parametrize("accept", ["text/event-stream", "application/json, text/event-stream;q=0.1, multipart/mixed"])
 def test_subscriptions_come_as_server_sent_events(client: Client, accept: str) -> None:
     """text/event-stream."""
+    client.sql("UPDATE airport SET name = 'Los Angeles' WHERE code = 'LAX'")
     with client.stream(
         "POST",
         "/graphql",
