@@ -16,7 +16,7 @@ from graphql import FieldNode
 from msgspec import Struct
 
 from phantomdb.core._ext.wire.json_writer import JsonShape
-from phantomdb.core.catalog.objects import View
+from phantomdb.core.catalog.objects import Table, View
 from phantomdb.core.frontends.services import service
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.plans import plan
@@ -93,7 +93,8 @@ class Statements:
 
     def __init__(self, schema: SchemaBase, entity: Entity, verb: str, returns: bool) -> None:
         self.schema, self.entity, self._verb, self._returns = schema, entity, verb, returns
-        relation = schema.catalog.relation(entity.relation.id)
+        relation = entity.relation
+        assert isinstance(relation, Table | View)
         self._target = f"{quote_ident(schema.catalog.schema_by_id(relation.schema).name)}.{quote_ident(relation.name)}"
         self._columns = (  # names and types by Attribute.column
             dict(enumerate(zip(relation.column_names, relation.column_types, strict=True)))
