@@ -136,7 +136,7 @@ def test_a_leader_whose_clock_jumps_stamps_nothing_by_it_and_hands_over(
             eventually(leads_nothing)
             with pytest.raises(psycopg.errors.UniqueViolation):
                 link.execute("INSERT INTO session (id) VALUES (2)")
-        assert [node["fault"] for node in status(cluster.any)["nodes"]] == ["clock", None, None]
+        eventually(lambda: [node["fault"] for node in status(cluster.any)["nodes"]] == ["clock", None, None])
         with cluster.connect() as db:
             assert moment_of(db.timestamp) < datetime.now(UTC) + timedelta(minutes=10)
         ahead_s[1] = 0

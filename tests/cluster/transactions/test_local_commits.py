@@ -96,10 +96,10 @@ class Client:
         patch.setattr(LocalCommits, "add", then_catch_up(LocalCommits.add))
         patch.setattr(
             Peer,
-            "_awaits_grant",
-            lambda peer, body, awaits=Peer._awaits_grant: (
+            "_waits_inline",
+            lambda peer, call, body, waits=Peer._waits_inline: (
                 peer.calls._identity == self.session and has_run.set(),
-                awaits(peer, body),
+                waits(peer, call, body),
             )[1],
         )
 

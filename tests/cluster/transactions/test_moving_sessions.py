@@ -23,6 +23,7 @@ import pytest
 from psycopg import errors
 
 from phantomdb.cluster.transactions.coordinator import Coordinator
+from phantomdb.cluster.transactions.local_commits import LocalCommits
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.roles import Role
 from phantomdb.core.values import Kind
@@ -34,7 +35,6 @@ from phantomdb.server import keys
 from phantomdb.server.cluster.health import Health
 from phantomdb.server.cluster.member import Member
 from phantomdb.server.node import loop
-from phantomdb.server.node.across_nodes import AcrossNodes
 from phantomdb.server.node.shadows import frames, links
 from phantomdb.server.node.shadows.home import RoutedPeer
 from phantomdb.server.node.shadows.shadow import ShadowPeer
@@ -613,7 +613,7 @@ def test_a_commit_that_has_to_run_again_brings_the_session_back(
 ) -> None:
     refused: list[object] = []
     monkeypatch.setattr(
-        AcrossNodes, "commit_local", lambda _self, commit, done, **_: (refused.append(commit), done(NotLeader()))
+        LocalCommits, "add", lambda _self, commit, done, _grant: (refused.append(commit), done(NotLeader()))
     )
     ids = itertools.count()
     eventually(
