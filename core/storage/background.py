@@ -2,7 +2,8 @@
 
     flush thread         immutable memtables -> one level-0 table per flush, as soon as there is one
     compaction threads   picker.pick -> write_tables -> StoreFiles.change
-    log thread           creates spare log segments; runs the periodic sync of durability "interval"
+    log thread           creates spare log segments; runs the periodic sync of durability "interval"; looks at the
+                         disk's reserve; has memtables flushed that keep space from being freed
 
 The groups on a node of a cluster share these threads (shared_threads.py).
 
@@ -28,7 +29,9 @@ from phantomdb.core._ext.storage.tree.compaction import Cancel, CompactionCancel
 from phantomdb.core._ext.storage.tree.handover import hand_over
 from phantomdb.core.errors import CommitUnknown, CorruptionError, DatabaseClosed, DiskFull, OutOfMemory, StorageError
 from phantomdb.core.storage import limits, picker
+from phantomdb.core.storage.file_names import table_name
 from phantomdb.core.storage.picker import Compaction
+from phantomdb.core.storage.reserve import reserve_of, segment_bytes
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.core.storage.tree import TableMeta, table_meta
 from phantomdb.core.support import clock
@@ -47,7 +50,10 @@ SEEN_PARTS = 16  # parts of the retention window: how precisely the age of old v
 IDLE_CHECK_S = 5.0  # interval for compactions that only time makes useful (expired versions)
 FOLDER_CHECK_MS = 1000  # between checks that the folder is still there
 LOG_SEGMENTS_KEPT_FACTOR = 4  # the log may grow to this many write buffers before old memtables are flushed
-RANGE_DELETES_S = 60.0  # between the flushes that a replica makes for range deletes
+EARLY_FLUSH_S = 60.0  # between flushes that only serve to free space
+FIRST_FLUSH_S = 10.0  # the same after the opening
+FULL_FLUSH_S = 2.0  # the same on a full disk
+QUIET_S = 20.0  # a store that has flushed nothing for so long has time for compactions that no writer needs
 NO_PARTITION = 0xFFFFFFFF
 WHOLE_TABLE_BYTES = 1 << 40  # a flush makes one table
 MAJORITY_WAIT_MS = 30_000  # how long a replicated copy waits for the commits before it
@@ -74,7 +80,8 @@ class Background:
         self._limiter = shared.limiter if shared else RateLimiter(self.options.compaction_bytes_per_second)
         self._values = self.control.value_log()
         self._values_ended_below = 0  # no value file with a smaller number is still written
-        self._cut_s = time.monotonic()  # when _flush_what_keeps_space last flushed
+        self._flushed_s = time.monotonic()  # when the last flush ended
+        self._cut_s = self._flushed_s + FIRST_FLUSH_S - EARLY_FLUSH_S  # when _flush_what_keeps_space last flushed
         self._resting_segment = 0  # of the log: the short one that the last rest began
         self._flush_mutex = threading.Lock()
         self._seen: deque[tuple[float, int]] = deque()  # (time, newest commit at that time); store.mutex
@@ -94,8 +101,10 @@ class Background:
                 ),
             ]
         )
+        self.reserve = reserve_of(store)
         if not self.options.read_only:
             with contextlib.suppress(StorageError, CorruptionError, OutOfMemory):  # what can be read stays readable
+                self._follow_disk()
                 self.tidy()
         for thread in self._threads:
             thread.start()
@@ -107,6 +116,11 @@ class Background:
     def options(self) -> Options:
         """The store's options. Those of a node change while it runs."""
         return self.store.options
+
+    @property
+    def table_bytes(self) -> int:
+        """The size at which a new table ends."""
+        return min(self.options.table_bytes, self.reserve.file_bytes)
 
     def _thread(self, name: str, kind: int, timeout_ms: int) -> threading.Thread:
         return threading.Thread(target=self._loop, args=(kind, timeout_ms), name=f"phantomdb-{name}", daemon=True)
@@ -136,11 +150,12 @@ class Background:
         for thread in self._threads:
             if thread is not threading.current_thread():
                 thread.join()
+        self.reserve.remove(self.store)
 
     def _attempt(self, kind: str, work: Callable[[], bool]) -> bool:
         """Runs `work`; returns whether to continue: it did something, or failed. Writers receive a recorded failure."""
         try:
-            did = work()
+            did = self._with_reserve(work)
         except CompactionCancelled:
             return False
         except Exception as error:  # noqa: BLE001  whatever it is: writers must be told, and the thread must live
@@ -150,6 +165,15 @@ class Background:
             return True
         self._succeeded(kind)
         return did
+
+    def _with_reserve(self, work: Callable[[], bool]) -> bool:
+        try:
+            return work()
+        except DiskFull:
+            if not self.reserve.held_bytes:
+                raise
+        with self.reserve.lent():
+            return work()
 
     def _succeeded(self, kind: str) -> None:
         if self._errors.pop(kind, None) is not None:
@@ -182,7 +206,8 @@ class Background:
     def _merge_small_value_files(self) -> None:
         store = self.store
         small = picker.value_files_to_merge(store.tree, self.control.oldest_value_file(), self.options)
-        if not small:
+        copied_bytes = sum(file.total_bytes for file in store.tree.value_files if file.number in small)
+        if not small or copied_bytes > self.reserve.room_bytes:
             return
         with self._holding_value_files():  # each removal of a file would also end the one that takes the values
             for partition in range(store.manifest.partitions):
@@ -264,7 +289,7 @@ class Background:
         # An empty memtable has no timestamps; one exists if it was replaced for a transaction that needs a larger one.
         written = [memtable.timestamps[1] for memtable in memtables if memtable.timestamps]
         self.store.change(added=added, flushed=memtables, flushed_ts=[(partition, max(written))] if written else [])
-        self.flush_count += 1
+        self.flush_count, self._flushed_s = self.flush_count + 1, time.monotonic()
         self.flushed_bytes += result.bytes_written
         self._succeeded("flush")
         self.set_pressure()
@@ -317,22 +342,36 @@ class Background:
                 self._busy.update(table.number for table in job.tables)
         if job is not None:
             self._run(job)
-        elif self.store.replica is not None:  # a coordinator writes the large values of groups, and flushes none
+        elif self.store.replica is not None or self._is_quiet:  # no flush may follow a reader or a failed transaction
             self.store.drop_unused()
         return job is not None
 
+    @property
+    def _is_quiet(self) -> bool:
+        """Whether to free even little space: the store writes little, or cannot write."""
+        is_idle = time.monotonic() > self._flushed_s + QUIET_S and not self.options.read_only
+        return is_idle or self.store.is_resting or self.reserve.is_full
+
     def _value_files_to_collect(self) -> frozenset[int]:
-        parts = limits.VALUE_WASTE_PARTS
-        if self.store.replica is not None:
-            parts = limits.RESTING_WASTE_PARTS if self.store.is_resting else limits.REPLICA_VALUE_WASTE_PARTS
-        return picker.value_files_to_collect(self.store.tree.value_files, self.control.oldest_value_file(), parts)
+        parts = limits.VALUE_WASTE_PARTS if self.store.replica is None else limits.REPLICA_VALUE_WASTE_PARTS
+        return picker.value_files_to_collect(
+            self.store.tree.value_files,
+            self.control.oldest_value_file(),
+            limits.RESTING_WASTE_PARTS if self._is_quiet else parts,
+            self.reserve.room_bytes,
+        )
 
     def _pick(self) -> Compaction | None:
         """Returns the most urgent compaction of all partitions, or None. Requires store.mutex."""
         tree = self.store.tree
         collect = self._value_files_to_collect()
         snapshots, horizon = self._collectable()
-        horizon_ts, is_idle = min([horizon, *snapshots]), self.store.is_resting and not self._busy
+        horizon_ts, is_idle = min([horizon, *snapshots]), self._is_quiet and not self._busy
+        expired = {
+            table.number
+            for table in tree.tables()
+            if table.tombstone_count and any(ts <= horizon_ts for *_, ts in self.store.handles[table.number].tombstones)
+        }
         best: Compaction | None = None
         for partition, levels in enumerate(tree.partitions):
             if not any(levels):  # like most partitions of a group
@@ -345,12 +384,17 @@ class Background:
                 pointers=self._pointers[partition],
                 collect=collect,
                 horizon_ts=horizon_ts,
+                expired=expired,
             )
             if choice is None and is_idle:
                 choice = picker.pick_at_rest(partition, levels, self.options, horizon_ts)
             if choice is not None and (best is None or choice.score > best.score):
                 best = choice
-        return best
+        return best and self._within_room(best)
+
+    def _within_room(self, job: Compaction) -> Compaction:
+        """Requires store.mutex."""
+        return picker.first_step(job, self.store.tree.partitions[job.partition], self.options, self.reserve.room_bytes)
 
     def _run(self, job: Compaction, emptied: frozenset[int] = frozenset()) -> None:
         """Runs a picked compaction whose tables are marked as busy. It copies its values out of the value files that
@@ -394,25 +438,32 @@ class Background:
             self._values_ended_below = number
         sources = [self.store.handles_of(run) for run in job.inputs]
         added: list[TableMeta] = []
-        for start, stop in job.subranges:
-            result = self._write(
-                job.partition,
-                sources,
-                self.options.table_bytes,
-                snapshots,
-                horizon,
-                deeper=job.deeper,
-                start=start,
-                stop=stop,
-                cancel=self._cancel,
-                limiter=self._limiter,
-                relocate=collect,
-                values=self._values,
-            )
-            added += [table_meta(properties, job.partition, job.output_level) for properties in result.tables]
-            self.compacted_bytes += result.bytes_written
-        if collect:
-            self.control.sync_values()
+        try:
+            for part, (start, stop) in [(one, bounds) for one in (job, job.rest) if one for bounds in one.subranges]:
+                result = self._write(
+                    job.partition,
+                    sources[: len(part.inputs)],
+                    self.table_bytes,
+                    snapshots,
+                    horizon,
+                    deeper=part.deeper,
+                    start=start,
+                    stop=stop,
+                    cuts_at_bounds=job.rest is not None,
+                    cancel=self._cancel,
+                    limiter=self._limiter,
+                    relocate=collect,
+                    values=self._values,
+                )
+                added += [table_meta(properties, job.partition, part.output_level) for properties in result.tables]
+                self.compacted_bytes += result.bytes_written
+            if collect:
+                self.control.sync_values()
+        except BaseException:
+            for table in added:  # or each attempt on a full disk would leave less room
+                with contextlib.suppress(StorageError):
+                    self.store.file_system.unlink(self.store.path(table_name(table.number)))
+            raise
         self.store.change(added=added, removed=job.tables)
         with self.store.mutex:
             handles = [self.store.handles[meta.number] for meta in added if meta.number in self.store.handles]
@@ -468,6 +519,7 @@ class Background:
                         continue
                     if job is None:
                         break
+                    job = self._within_room(job)
                     self._busy.update(table.number for table in job.tables)
                 try:
                     self._run(job)
@@ -518,12 +570,12 @@ class Background:
             return False
         if self.options.durability == "interval":
             self.control.sync_commits()
+        self._follow_disk()
         if self._is_log_fragmented():
             self._shorten_log()
         if self.store.is_resting:
             self._rest()
             return False
-        self.control.prepare_log()
         limit = LOG_SEGMENTS_KEPT_FACTOR * max(self.options.memtable_bytes, self.options.log_segment_bytes)
         if self.store.replica is not None:
             limit += self.options.log_kept_bytes
@@ -531,19 +583,49 @@ class Background:
             _, partition = self.control.oldest_log_segment()
             if partition is not None:  # a rarely written partition retains the log
                 self.control.rotate_memtable(partition)
-        if self.store.replica is not None:
-            self._flush_what_keeps_space(limit + self.options.value_file_bytes)
+        self._flush_what_keeps_space(limit + self.options.value_file_bytes)
+        self.control.prepare_log()
         return False
 
-    def _flush_what_keeps_space(self, value_bytes_max: int) -> None:
-        """Flushes a replica's memtables early if they keep much disk space in use.
+    def _follow_disk(self) -> None:
+        """Keeps the log and the next flush small beside the disk's free space."""
+        reserve, store = self.reserve, self.store
+        reserve.look()
+        if (size := segment_bytes(reserve.free_bytes, self.options)) != store.log_segment_bytes:
+            store.log_segment_bytes = size
+            self.control.set_log_segment_bytes(size)
+            self.control.remove_unused_log()
+        if reserve.file_bytes < min(self.options.memtable_capacity_bytes, self.control.memtable_data_bytes()):
+            self._cut()
 
-        A node's root may take days to fill a memtable. Until then one pointer in it keeps all later value files, and a
-        range delete keeps the rows of a table that has been sharded."""
-        is_due = time.monotonic() > self._cut_s + RANGE_DELETES_S
-        has_range_deletes = is_due and self.control.has_range_tombstones(NO_PARTITION)
-        if has_range_deletes or self.store.unflushed_value_bytes() > value_bytes_max:
+    def _flush_what_keeps_space(self, value_bytes_max: int) -> None:
+        """Flushes the memtables early if they keep much disk space in use.
+
+        A store may take days to fill a memtable. Until then no compaction sees its deletes, and one pointer in it keeps
+        all later value files."""
+        is_due = time.monotonic() > self._cut_s + (FULL_FLUSH_S if self.reserve.is_full else EARLY_FLUSH_S)
+        if (is_due and not self.options.read_only and self._may_keep_space()) or (
+            self.store.replica is not None and self.store.unflushed_value_bytes() > value_bytes_max
+        ):
             self._cut_s = time.monotonic()
+            self._cut()
+
+    def _may_keep_space(self) -> bool:
+        """Whether a flush may let compactions free much. Each write may hide an entry as large as any table has."""
+        control, tree = self.control, self.store.tree
+        if control.has_range_tombstones(NO_PARTITION):
+            return True
+        if not (count := int(control.statistics()["memtable_entries"])):
+            return False
+        entry_bytes = max(map(_entry_bytes, tree.tables()), default=0)
+        oldest = control.oldest_value_file()
+        kept_bytes = sum(file.garbage_bytes for file in tree.value_files if file.number >= oldest)
+        kept_bytes += count * entry_bytes + control.memtable_data_bytes() + self.store.unflushed_value_bytes()
+        return kept_bytes > (limits.RESTING_BYTES if self.reserve.is_full else limits.OBSOLETE_BYTES)
+
+    def _cut(self) -> None:
+        """Has the memtables flushed, unless flushes fail: more of them would only wait."""
+        if "flush" not in self._errors:
             self.control.cut_memtables()
 
     def _shorten_log(self) -> None:
@@ -580,8 +662,14 @@ class Background:
             "compactions": self.compaction_count,
             "compacted_bytes": self.compacted_bytes,
             "compaction_seconds": self.compaction_seconds,
+            "reserve_bytes": self.reserve.held_bytes,
             "background_error": None if (error := self.error) is None else str(error),
         }
+
+
+def _entry_bytes(table: TableMeta) -> int:
+    """What an entry of the table takes on average, with its large value."""
+    return (table.raw_bytes + sum(size for _, size in table.value_files)) // max(table.entry_count, 1)
 
 
 def _ranges(tables: Iterable[TableMeta]) -> list[tuple[bytes, bytes]]:

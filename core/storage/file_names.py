@@ -4,7 +4,7 @@
     OPTIONS            only if somebody has named an option that belongs to the data
     HISTORY            only in a copy, or if there are scheduled backups: history.py
     UNFINISHED         only until a copy or a restore is complete: building.py
-    073105582047.run   writes of an open transaction that exceed its memory; any number of these
+    073105582047.run   writes or locks of an open transaction that exceed its memory; any number of these
 
 Numbers have 12 digits and begin with 0, since no counter here comes near a hundred thousand million. So a file that
 somebody named 202612221530.log, for the minute, is not a segment of the log.
@@ -47,6 +47,10 @@ def values_name(number: int) -> str:
 
 def log_name(number: int) -> str:
     return f"{number:012d}.log"
+
+
+def run_name(number: int) -> str:
+    return f"{number:012d}.run"
 
 
 def manifest_name(number: int) -> str:

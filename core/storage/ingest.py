@@ -9,7 +9,8 @@
 A single edit of the manifest installs everything, so a crash leaves either all pairs or none. Commits wait for one
 append to the manifest, and for flushing what was written during the previous flush; reads never wait.
 
-install_transaction() commits a transaction that exceeds its memory in the same way.
+install_transaction() commits a transaction that exceeds its memory in the same way. It locks and validates its writes
+before the pause, so that only those who want the same keys wait for that.
 
 Each table goes to the deepest level in use where no other table overlaps it, there or above. So loading an empty
 database, or appending after its last key, causes no compaction.
@@ -28,6 +29,7 @@ from phantomdb.core._ext.storage.sstable.writer import write_table
 from phantomdb.core._ext.storage.tree.ingest import IngestWriter
 from phantomdb.core.errors import StorageError
 from phantomdb.core.storage.file_names import table_name
+from phantomdb.core.storage.locks.holder import LockHolder
 from phantomdb.core.storage.tree import TableMeta, overlapping, table_meta
 from phantomdb.core.support import stopping
 
@@ -57,7 +59,7 @@ def ingest(
             prefix,
             block_bytes=options.block_bytes,
             compress=options.compression == "lz4",
-            target_bytes=options.table_bytes,
+            target_bytes=background.table_bytes,
         )
         try:
             try:
@@ -81,19 +83,24 @@ def install_transaction(background: Background, core: TransactionCore) -> int | 
     """Commits a transaction's writes as tables. Returns the commit timestamp; None: the transaction conflicts with
     others, and nothing has changed."""
 
+    def lock() -> None:
+        if not core.lock_for_install(holder.enter()):
+            raise _InConflict
+
     def check() -> None:
         if not core.may_commit():
             raise _InConflict
 
-    store = background.store
-    with store.use():
+    store, holder = background.store, LockHolder()  # for others to wait for, if the transaction has no locks yet
+    holder.core, holder.table = core, store.term.locks
+    with store.use(), background.reserve.lent():
         options = store.options
         writer = IngestWriter(
             store.engine,
             0,
             block_bytes=options.block_bytes,
             compress=options.compression == "lz4",
-            target_bytes=options.table_bytes,
+            target_bytes=background.table_bytes,
         )
         try:
             try:
@@ -105,10 +112,11 @@ def install_transaction(background: Background, core: TransactionCore) -> int | 
             ranges = core.range_deletes()
             if not writer.tables and not ranges:  # all writes were rolled back
                 return core.snapshot_timestamp
-            return _install(background, writer, check, ranges)
+            return _install(background, writer, check, ranges, lock)
         except _InConflict:
             return None
         finally:
+            holder.table.release_all(holder)
             writer.close()
 
 
@@ -133,14 +141,17 @@ def _install(
     writer: IngestWriter,
     check: Callable[[], None] | None,
     ranges: Sequence[tuple[bytes, bytes]] = (),
+    lock: Callable[[], None] | None = None,
 ) -> int:
     """Installs the writer's tables and returns their timestamp. If they were certainly not installed, they are removed;
     if that is uncertain, the next change of the manifest decides. `ranges`: internal keys to delete below the new
-    ones."""
+    ones. `lock` is called when no other ingest can come in between any more."""
     store, control = background.store, background.store.control
     installing = False
     with store.ingest_mutex:
         try:
+            if lock is not None:
+                lock()
             for _ in range(FLUSHES_BEFORE):
                 background.flush()
             control.pause_commits()

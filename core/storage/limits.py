@@ -84,6 +84,10 @@ COLLECTED_FILES_MIN: Final = 16
 DELETED_VALUE_BYTES: Final = 1 << 20
 # The log segment of a replica at rest, and the large values that its memtables may keep.
 RESTING_BYTES: Final = 64 << 10
+# Memtables are flushed early if their writes may have made this many bytes obsolete; on a full disk, RESTING_BYTES.
+OBSOLETE_BYTES: Final = 4 << 20
+# The segments that a log keeps for nodes that lag, while lack of room makes them short (reserve.py).
+KEPT_SHORT_SEGMENTS: Final = 4
 
 # ---- back-pressure
 # The write rate just before the stop, as seconds per MiB. Any disk can catch up with 2 MiB/s.

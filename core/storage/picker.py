@@ -13,8 +13,8 @@ So nearly all data is always in the bottom level, and obsolete data above it is 
 
 These rules keep reads correct (tree.py, rule 1) while several compactions run at once:
 - All inputs of a running compaction are busy, and busy tables are not picked again.
-- While any level-0 table is busy, no other is picked; a merge takes all of level 0. Hence an older
-  table never ends up above a newer one that it overlaps.
+- While any level-0 table is busy, no other is picked; a merge takes all of level 0, or its oldest table. Hence an
+  older table never ends up above a newer one that it overlaps.
 - A merge takes every table of the output level between the first and the last key of its inputs. If one
   of those is busy, the pick is impossible, so outputs never overlap.
 - Levels between 0 and the base level are empty.
@@ -32,6 +32,7 @@ from itertools import accumulate, groupby
 from typing import Literal
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from phantomdb.core.options import Options
 from phantomdb.core.storage import limits
@@ -66,6 +67,8 @@ class Compaction(Struct, frozen=True):
     # Cuts between keys; the parts are independent of each other, and each reads a bounded number of bytes.
     subranges: tuple[Range, ...]
     score: float
+    # If only the first keys of a table move down: the rewrite of its other keys, which belongs to the same Edit.
+    rest: Compaction | None = None
 
     @property
     def tables(self) -> Level:
@@ -153,12 +156,25 @@ def write_delay(level0_count: int, pending: int, options: Options) -> float | Li
 
 
 def value_files_to_collect(
-    files: Sequence[ValueFileMeta], before: int = limits.MAX_U64, parts: int = limits.VALUE_WASTE_PARTS
+    files: Sequence[ValueFileMeta],
+    before: int = limits.MAX_U64,
+    parts: int = limits.VALUE_WASTE_PARTS,
+    room_bytes: int = limits.MAX_U64,
 ) -> frozenset[int]:
     """The oldest value files of which more than one of `parts` is garbage, as many as one round takes. Files from
-    number `before` on are excluded, since memtables point into them."""
-    wasteful = [file.number for file in files if file.number < before and parts * file.garbage_bytes > file.total_bytes]
-    return frozenset(wasteful[: max(limits.COLLECTED_FILES_MIN, len(files) // limits.COLLECTION_ROUNDS)])
+    number `before` on are excluded, since memtables point into them. If their live values exceed `room_bytes`, it
+    takes the files with the fewest; a single one may take half as much again."""
+    wasteful = [file for file in files if file.number < before and parts * file.garbage_bytes > file.total_bytes]
+    chosen = wasteful[: max(limits.COLLECTED_FILES_MIN, len(files) // limits.COLLECTION_ROUNDS)]
+    if sum(map(_live_bytes, chosen)) > room_bytes:
+        chosen = sorted(filter(_live_bytes, wasteful), key=_live_bytes)
+        totals = list(accumulate(map(_live_bytes, chosen)))
+        del chosen[bisect_right(totals, room_bytes) or bisect_right(totals[:1], room_bytes * 3 // 2) :]
+    return frozenset(file.number for file in chosen)
+
+
+def _live_bytes(file: ValueFileMeta) -> int:
+    return file.total_bytes - file.garbage_bytes
 
 
 def value_files_to_merge(tree: Tree, before: int, options: Options) -> frozenset[int]:
@@ -198,11 +214,13 @@ def pick(
     pointers: Mapping[int, bytes] | None = None,
     collect: Collection[int] = (),
     horizon_ts: int = 0,
+    expired: Collection[int] = (),
 ) -> Compaction | None:
     """The most useful compaction that does not disturb a running one, or None.
 
     `busy`: numbers of the tables being compacted. `pointers`: the last compacted key of each level. `collect`: value
     files to empty. `horizon_ts`: readers need, at or below this timestamp, only the newest version of each key.
+    `expired`: the tables that have a range tombstone at or below it.
     """
     picker = _Picker(partition, levels, options, frozenset(busy))
     urgency = scores(levels, options)
@@ -216,7 +234,16 @@ def pick(
         )
         if choice is not None:
             return choice
-    return picker.wasteful(frozenset(collect), horizon_ts)
+    return picker.wasteful(frozenset(collect), horizon_ts, expired)
+
+
+def first_step(job: Compaction, levels: Levels, options: Options, room_bytes: int) -> Compaction:
+    """The job itself if its inputs fit into `room_bytes`; else as much of it as fits. The smallest step merges a part
+    of one table with one table below it, so a full disk needs room for two tables, however large the tree is."""
+    if job.input_bytes <= room_bytes or job.kind not in ("level0", "level"):
+        return job
+    table = levels[0][-1] if job.kind == "level0" else job.tables[0]
+    return _Picker(job.partition, levels, options, frozenset()).push_part(table, job, room_bytes)
 
 
 def pick_full(
@@ -345,20 +372,33 @@ class _Picker:
             above = (table,)
         return self._merge("level", depth, depth + 1, (above, below), score)
 
-    def wasteful(self, collect: frozenset[int], horizon_ts: int) -> Compaction | None:
+    def push_part(self, table: TableMeta, job: Compaction, room_bytes: int) -> Compaction:
+        """Merges an input of `job` with the first tables below it, as far as they reach."""
+        below = overlapping(self.levels[job.output_level], table.smallest, table.largest)
+        fitting = bisect_right(list(accumulate(other.file_size for other in below)), room_bytes - table.file_size)
+        taken = below[: max(fitting, 1)]
+        step = self._merge(job.kind, job.input_level, job.output_level, ((table,), taken), job.score)
+        if taken == below:
+            return step
+        cut = taken[-1].largest + b"\0"
+        return replace(step, subranges=((None, cut),), rest=replace(self.rewrite(table), subranges=((cut, None),)))
+
+    def wasteful(self, collect: frozenset[int], horizon_ts: int, expired: Collection[int]) -> Compaction | None:
         """A table worth rewriting because of the space that this frees."""
         for depth, level in enumerate(self.levels):
             if depth == 0 and self._any_busy(level):
                 continue
             for table in level:
-                if table.number not in self.busy and (choice := self._waste(table, collect, horizon_ts)) is not None:
+                if table.number in self.busy:
+                    continue
+                if (choice := self._waste(table, collect, horizon_ts, table.number in expired)) is not None:
                     return choice
         return None
 
-    def _waste(self, table: TableMeta, collect: frozenset[int], horizon_ts: int) -> Compaction | None:
+    def _waste(self, table: TableMeta, collect: frozenset[int], horizon_ts: int, is_expired: bool) -> Compaction | None:
         if any(number in collect for number, _ in table.value_files):
             return self.rewrite(table)
-        if table.max_ts > horizon_ts:
+        if table.max_ts > horizon_ts and not is_expired:
             return None  # a later rewrite will drop more
         if table.tombstone_count or 2 * table.delete_count > table.entry_count:
             # Deletes can be dropped only where no older data is below them.

@@ -170,6 +170,11 @@ class LocalStore(StoreFiles):
         """Whether the folder for them exists; the store itself never looks into it."""
         return self.options.file_system is None and os.path.isdir(os.path.join(self.home, COLUMN_COPIES))
 
+    @property
+    def is_disk_full(self) -> bool:
+        """Whether only the disk's reserve is left (reserve.py)."""
+        return self.background.reserve.is_full
+
     def now(self) -> int:
         """The timestamp of a snapshot that begins now. Commits in groups are newer than what is visible here."""
         routing = self.engine.routing

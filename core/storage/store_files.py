@@ -30,6 +30,7 @@ from phantomdb.core.errors import (
     StorageError,
 )
 from phantomdb.core.options import Options
+from phantomdb.core.storage import limits, reserve
 from phantomdb.core.storage.file_names import (
     ATTACHED,
     CURRENT,
@@ -59,6 +60,7 @@ from phantomdb.core.storage.tree import (
     Tree,
     ValueFileMeta,
     table_properties,
+    total_bytes,
     value_references,
 )
 
@@ -168,6 +170,9 @@ class StoreFiles:
         last_ts = tree.last_ts
         if options.replicated and tree.log_start is not None:
             last_ts = tree.newest_in_tables
+        free = reserve.free_bytes(self.directory) if options.file_system is None else reserve.UNLIMITED_BYTES
+        used = total_bytes(tree.tables()) + sum(file.total_bytes for file in tree.value_files)
+        self.log_segment_bytes = reserve.segment_bytes(free, options)  # of the next ones
         self.engine = self.engine_class(
             self.file_system,
             self.directory,
@@ -178,7 +183,7 @@ class StoreFiles:
             max_open_tables=open_tables_max(options),
             durability=DURABILITIES[options.durability],
             value_threshold=options.value_threshold_bytes,
-            value_file_bytes=options.value_file_bytes,
+            value_file_bytes=min(options.value_file_bytes, reserve.largest_file_bytes(used + free)),
             log_segment_bytes=options.log_segment_bytes,
             next_file_number=tree.next_file_number,
             last_ts=last_ts,
@@ -195,7 +200,8 @@ class StoreFiles:
         self.control.install_tables(self._view_levels(tree), [])
         # The log has every batch after this timestamp; older batches were removed with their segments.
         self.log_complete_from_ts = tree.last_ts
-        self.replayed_values = set(recover(self.engine, tree.first_log_segment, tree.flushed_ts))
+        replayed = recover(self.engine, tree.first_log_segment, tree.flushed_ts, self.log_segment_bytes)
+        self.replayed_values = set(replayed)
         value_paths = (self.path(values_name(number)) for number in self.replayed_values)
         self.replayed_bytes = self.control.memtable_data_bytes() + sum(map(self.file_system.size, value_paths))
         self._values_counted_below = 0  # see _count_lost_values
@@ -398,7 +404,10 @@ class StoreFiles:
         with self.mutex:
             oldest, _ = self.control.oldest_log_segment()
             if self.replica is not None and not self.is_resting:
-                oldest = self.replica.kept_segment(oldest, self.options.log_kept_bytes)
+                kept_bytes, usual_bytes = self.options.log_kept_bytes, self.options.log_segment_bytes
+                if self.log_segment_bytes < usual_bytes:
+                    kept_bytes = min(kept_bytes, limits.KEPT_SHORT_SEGMENTS * usual_bytes)
+                oldest = self.replica.kept_segment(oldest, kept_bytes)
             if oldest > self.tree.first_log_segment:
                 newest = self.engine.visible_timestamp
                 edit = Edit(first_log_segment=oldest, last_ts=newest)

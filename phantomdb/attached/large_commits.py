@@ -15,6 +15,7 @@ from msgspec import Struct
 from phantomdb.attached.messages import Handlers, Intents
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core._ext.sharding.batches import SortedWrites, encode_range, reads_of
+from phantomdb.core._ext.sharding.state import conflict_holder, note_conflict
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import CommitUnknown, DatabaseClosed, TransactionClosed
 from phantomdb.core.support import stopping
@@ -37,7 +38,7 @@ class Begin(Struct, array_like=True):
 
 BEGIN = Method("large.begin", Begin, int)  # returns the number of the owner's transaction
 ADD = Method("large.add", tuple[int, bytes], type(None))
-COMMIT = Method("large.commit", tuple[int, Intents], int)  # returns the timestamp; 0: it is in conflict
+COMMIT = Method("large.commit", tuple[int, Intents], int)  # returns the timestamp, or minus a conflict's holder
 DROP = Method("large.drop", int, type(None))
 
 
@@ -55,9 +56,12 @@ def commit_large(link: OwnerLink, core: TransactionCore) -> int | None:
             link.call(DROP, number)
         raise
     try:
-        return link.call(COMMIT, (number, Intents(*intents_state(core)))) or None
+        outcome = link.call(COMMIT, (number, Intents(*intents_state(core))))
     except DatabaseClosed as error:
         raise CommitUnknown(str(error)) from None
+    if outcome <= 0:
+        note_conflict("", -outcome)
+    return outcome if outcome > 0 else None
 
 
 class ServedCommits:
@@ -91,7 +95,7 @@ class ServedCommits:
     def _commit(self, request: tuple[int, Intents]) -> int:
         core = self._take(request[0])
         try:
-            return self._attachment.with_intents(core, *request[1], self._store._install, True) or 0
+            return self._attachment.with_intents(core, *request[1], self._store._install, True) or -conflict_holder()
         finally:
             core.rollback()
 

@@ -169,6 +169,10 @@ class AttachedStore(LocalStore):
         return False
 
     @property
+    def is_disk_full(self) -> bool:
+        return bool(self.stats()["disk_full"])
+
+    @property
     def is_lost(self) -> bool:
         return not self._attached.is_attached
 

@@ -101,6 +101,16 @@ def test_a_fault_in_the_loop_does_not_end_the_port(serve: Serve, monkeypatch: py
     assert not faults and httpx.get(f"{server.url}/health").status_code == 200
 
 
+def test_a_server_with_a_full_disk_is_alive_but_not_ready(serve: Serve) -> None:
+    server = serve()
+    server.db.store.background.reserve.is_full = True
+    answer = httpx.get(f"{server.url}/ready")
+    assert (answer.status_code, answer.json()["error"]["code"]) == (503, "disk_full")
+    assert httpx.get(f"{server.url}/health").status_code == 200
+    server.db.store.background.reserve.is_full = False
+    assert httpx.get(f"{server.url}/ready").json() == {"status": "ready"}
+
+
 def test_health_tells_of_a_port_that_has_died(serve: Serve, monkeypatch: pytest.MonkeyPatch) -> None:
     server = serve()
     client = server.client(Node)

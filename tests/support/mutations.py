@@ -64,7 +64,7 @@ MUTATIONS = {
     # locks across groups
     "a statement locks its reads whoever is writing there": Mutation(
         "core/storage/sharding/participant.py",
-        "return self._leading.validate_and_lock(checks, _to_lock(part) if part.flags & BY_RANGES else checks, fresh)",
+        "return self._leading.validate_and_lock(checks, checks, fresh)",
         'outcome = self._leading.validate_and_lock(checks, Checks(0, b"", part.writes, False), fresh)\n'
         '        return outcome or self._leading.hold(held.holding, Checks(0, part.reads, b"", False), 0) or 0',
         "tests/cluster/transactions/test_simulation.py::test_constraints_hold_across_groups[30]",

@@ -13,8 +13,8 @@ from ..storage.replicas.entries cimport ENTRY_HEADER_BYTES, entry_pack
 from ..storage.hashing cimport key_hash, prefix_of_hash
 from ..storage.keys cimport MAX_KEY_BYTES, PREFIX_BYTES
 from ..storage.transactions.own_rows cimport own_rows_cursor
-from ..storage.transactions.read_set cimport (READ_VALUE, read_set_key, read_set_key_count, read_set_range,
-                                              read_set_range_count)
+from ..storage.transactions.read_set cimport (READ_VALUE, READ_WRITTEN, read_set_key, read_set_key_count,
+                                              read_set_range, read_set_range_count)
 from ..storage.transactions.row_locks cimport bit_of, intents_of, marks_of
 from ..storage.sharding cimport AREA_BYTES
 from ..storage.status cimport CORRUPTION, INVALID, NO_OFFSET, fail, raise_status
@@ -183,7 +183,8 @@ def state_of(TransactionCore core not None):
     commits)"""
     cdef bint has_intents = core.intents != NULL
     return (core.intents.number if has_intents else 0, has_intents and core.intents.is_listed,
-            has_intents and core.intents.locks_reads, has_intents and core.intents.only_locks, not core.tracks_reads,
+            has_intents and core.intents.locks_reads, has_intents and core.intents.only_locks,
+            not core.tracks_reads or core.reads.joined_flags & READ_WRITTEN != 0,
             core.engine.quorum == NULL or core.term != 0)
 
 

@@ -96,6 +96,8 @@ class LeadingEngine:
         locks `to_lock`. `fresh`: takes the intents if the transaction has none here; None: it must have some.
 
         `root_checks` are validated in the engine `root`. The parents among them are held in this engine."""
+    def spill(self, number: int, holding: Holding | None = None) -> None:
+        """Moves the intents of `holding`, or else of the transaction `number`, to disk if they are large. It blocks."""
     def holds(self, key: bytes, number: int) -> bool:
         """Whether the transaction holds the key in any mode."""
     def is_locked(self, key: bytes, mode: int, other_than: int) -> bool:

@@ -16,10 +16,12 @@ from posix.unistd cimport write
 from ..storage.batch cimport Operation, operation_get, operation_size, varint_put
 from ..storage.sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
 from ..storage.transactions.intents cimport (Intents, intents_add, intents_check, intents_check_reads, intents_holder,
-                                             intents_holder_for, intents_cover, intents_modes, intents_new)
+                                             intents_holder_for, intents_cover, intents_modes, intents_new,
+                                             intents_spill)
 from ..storage.cursors.cursor cimport VersionRef
 from ..storage.engine cimport DURABILITY_COMMIT, Engine, is_inherited
 from ..storage.replicas.entries cimport ENTRY_HEADER_BYTES, entry_localise
+from ..storage.full_disk cimport refuse_growing_batch
 from ..storage.guard cimport guard_enter, guard_exit
 from ..storage.hashing cimport key_hash
 from ..storage.keyspace cimport load_value
@@ -555,6 +557,15 @@ cdef class LeadingEngine:
         checked(MUST_WAIT if holder == PREPARED else 0)
         return -1 if holder == <uint64_t> NO_OFFSET else holder
 
+    def spill(self, uint64_t number, Holding holding=None):
+        """Moves the intents of `holding`, or else of the transaction `number`, to disk if they are large."""
+        cdef Engine engine = self.engine
+        lock(engine)
+        cdef Intents *own = find_intents(engine, number) if holding is None else holding.intents
+        mutex_unlock(&engine.commit_mutex)
+        if own != NULL:
+            intents_spill(&engine.intents, own, &engine.commit_mutex, &engine.run_folder, engine.memtable_bytes)
+
     def holds(self, bytes key not None, uint64_t number):
         """Whether the transaction holds the key in any mode."""
         cdef const char *data = key
@@ -746,6 +757,8 @@ cdef class LeadingEngine:
         cdef uint64_t one = 1
         cdef uint32_t turn
         cdef int status
+        if checks is not None:                              # else it is the store's own, or has been decided
+            checked(refuse_growing_batch(engine, checks.data, checks.size))
         checked(BUSY if has_values and not step.may_block else 0)
         turn = engine.begin_values()
         try:

@@ -38,5 +38,8 @@ def keep_versions(engine: Engine, timestamp: int) -> None:
 def set_epoch(engine: Engine, epoch_ns: int) -> None:
     """Makes the engine stamp its commits by the monotonic clock plus this, whatever the machine's time of day is."""
 
+def conflict_holder() -> int:
+    """The holder of the conflict that this thread's commit has just met; 0: none."""
+
 def note_conflict(message: str, holder: int) -> None:
     """Sets the message and the holder (0: none) of the conflict that this thread's commit is about to raise."""

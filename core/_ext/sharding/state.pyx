@@ -7,7 +7,7 @@ from ..storage.engine cimport Engine
 from ..storage.platform cimport load_u64, mutex_lock, mutex_unlock, store_u64
 from ..storage.sharding cimport (INTENTS_LOST, MUST_WAIT, NEEDS_GRANT, TIMESTAMP_RANGE_SIZE, RULED_BITS, Sharding,
                                  may_have_rule, note_rule)
-from ..storage.status cimport BUSY, CONFLICT, NO_OFFSET, fail
+from ..storage.status cimport BUSY, CONFLICT, NO_OFFSET, ErrorDetail, error_detail, fail
 
 TIMESTAMP_RANGE = TIMESTAMP_RANGE_SIZE
 STATUSES = {"busy": BUSY, "must wait": MUST_WAIT, "needs grant": NEEDS_GRANT, "intents lost": INTENTS_LOST}
@@ -89,6 +89,12 @@ def keep_versions(Engine engine not None, uint64_t timestamp):
 def set_epoch(Engine engine not None, int64_t epoch_ns):
     """Makes the engine stamp its commits by the monotonic clock plus this, whatever the machine's time of day is."""
     store_u64(&(<Sharding *> engine.sharding).epoch_ns, <uint64_t> (epoch_ns or 1))
+
+
+def conflict_holder():
+    """The holder of the conflict that this thread's commit has just met; 0: none."""
+    cdef const ErrorDetail *detail = error_detail()
+    return detail.offset if detail.status == CONFLICT and detail.offset != <uint64_t> NO_OFFSET else 0
 
 
 def note_conflict(str message not None, uint64_t holder):

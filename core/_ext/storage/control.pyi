@@ -39,6 +39,8 @@ class EngineControl:
     def set_background_failure(self, status: int) -> None:
         """Records that background work fails with `status` (0: it has recovered). Writers that would have to wait for
         that work get this error instead."""
+    def set_disk_full(self, is_full: bool) -> None:
+        """Sets whether writes that add data are refused."""
     def immutable_memtables(self, partition_index: int, until: int = 0) -> list[MemtableHandle]:
         """Memtables that wait to be flushed, oldest first; with `until`, only those without later commits. Memtables
         with entries that lack a majority are left out: such entries may be rolled back, and must not reach a table."""
@@ -89,6 +91,8 @@ class EngineControl:
         """Releases the log segments below `segment`."""
     def remove_unused_log(self) -> None:
         """Removes the files that wait to become segments. The log makes its next one when it needs it."""
+    def set_log_segment_bytes(self, size: int) -> None:
+        """Sets the size of the segments that are prepared from now on."""
     def begin_log_segment(self, size: int) -> int:
         """Ends the current segment, so that it can be released, and begins one of at least `size` bytes. Returns its
         number."""

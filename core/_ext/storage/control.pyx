@@ -150,6 +150,10 @@ cdef class EngineControl:
             condition_broadcast(&engine.room_condition)
             mutex_unlock(&engine.commit_mutex)
 
+    def set_disk_full(self, bint is_full):
+        """Sets whether writes that add data are refused (full_disk.pxd)."""
+        store_u32(&self.engine.is_disk_full, is_full)
+
     # ---------------------------------------------------------------- memtables
 
     def immutable_memtables(self, uint32_t partition_index, uint64_t until=0):
@@ -493,6 +497,16 @@ cdef class EngineControl:
         if status < 0:
             raise_status(status)
 
+    def set_log_segment_bytes(self, uint64_t size):
+        """Sets the size of the segments that are prepared from now on."""
+        cdef Engine engine = self.engine
+        with nogil:
+            mutex_lock(&engine.commit_mutex)
+            segments_lock(&engine.log.pool)
+            engine.log.pool.segment_bytes = segment_grain(size)
+            segments_unlock(&engine.log.pool)
+            mutex_unlock(&engine.commit_mutex)
+
     def begin_log_segment(self, uint64_t size):
         """Ends the current segment, so that it can be released, and begins one of at least `size` bytes. Returns its
         number."""
@@ -602,7 +616,7 @@ cdef class EngineControl:
             "memtables": memtable_count, "memtable_bytes": memtable_used, "memtable_entries": memtable_entries,
             "log_bytes": log_bytes(engine.log), "log_end_lsn": log_end_lsn(engine.log),
             "log_durable_lsn": log_durable_lsn(engine.log), "delay_ns_per_kib": engine.delay_ns_per_kib,
-            "writes_stopped": bool(engine.failed),
+            "writes_stopped": bool(engine.failed), "disk_full": bool(engine.is_disk_full),
         }
         mutex_unlock(&engine.commit_mutex)
         mutex_lock(&engine.cache.mutex)

@@ -84,6 +84,7 @@ cdef class Engine:
     cdef uint32_t watchers                       # open change feeds: commits wake them
     cdef uint64_t delay_ns_per_kib               # back-pressure, set by the background policy
     cdef uint32_t stopped                        # back-pressure: writers wait
+    cdef uint32_t is_disk_full                   # writes that add data are refused (full_disk.pxd)
     # guarded by commit_mutex
     cdef mutex_t commit_mutex
     cdef uint64_t value_floors[2]                # per turn: the oldest value file that its writers append to

@@ -18,8 +18,9 @@ from posix.unistd cimport write
 from .batch cimport Operation, operation_get
 from .sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_RANGE_DELETE
 from .sstable.cache cimport cache_free, cache_new, cache_set_budget
-from .transactions.intents cimport Intents, intents_add, intents_free, intents_holder
+from .transactions.intents cimport Intents, intents_add, intents_are_large, intents_free, intents_holder, intents_spill
 from .disk.files cimport FileSystem
+from .full_disk cimport refuse_growing_batch
 from .cursors.gaps cimport DeadKeys, gaps_add, gaps_cut, gaps_free, gaps_new
 from .guard cimport guard_defer, guard_enter, guard_exit, guard_free, guard_new, guard_synchronize
 from .hashing cimport key_hash
@@ -387,7 +388,8 @@ cdef class Engine:
     cdef int _commit_locked(self, const char *payload, size_t size, Validation *validation, bint may_wait,
                             uint64_t *commit_ts, uint64_t *end_lsn) noexcept nogil:
         cdef uint32_t token
-        cdef int status = self._ready_locked(payload, size, validation, may_wait)
+        cdef int status = (refuse_growing_batch(self, payload, size)
+                           or self._ready_locked(payload, size, validation, may_wait))
         if status < 0:
             return status
         cdef uint64_t ts = next_stamp(<Sharding *> self.sharding, self.last_ts)
@@ -456,6 +458,10 @@ cdef class Engine:
         cdef Intents *own = validation.own
         cdef int status
         cdef bint is_stale
+        if intents_are_large(own, self.memtable_bytes):
+            if not may_wait:
+                return BUSY
+            intents_spill(&self.intents, own, &self.commit_mutex, &self.run_folder, self.memtable_bytes)
         if may_wait:
             mutex_lock(&self.commit_mutex)
         elif not mutex_trylock(&self.commit_mutex):
@@ -505,6 +511,7 @@ cdef class Engine:
 
     cdef int add_intents(self, Intents *own, const ReadSet *reads, const char *payload, size_t size) noexcept nogil:
         cdef int status
+        intents_spill(&self.intents, own, &self.commit_mutex, &self.run_folder, self.memtable_bytes)
         mutex_lock(&self.commit_mutex)
         status = self._add_intents_locked(own, reads, payload, size)
         mutex_unlock(&self.commit_mutex)

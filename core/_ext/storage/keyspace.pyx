@@ -14,6 +14,7 @@ from .batch cimport operation_put, operation_size
 from .sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
 from .cursors.cursor cimport VersionRef
 from .engine cimport DURABILITY_COMMIT, Engine
+from .full_disk cimport growth_of, refuse_growth
 from .guard cimport guard_enter, guard_exit
 from .hashing cimport key_hash, prefix_of_hash
 from .keys cimport (Input, Key, MAX_VALUE_BYTES, PREFIX_BYTES, bound_build, input_close, input_open, key_build,
@@ -55,7 +56,7 @@ cdef int value_too_large() except -1:
 
 cdef int store_value(Engine engine, const char *key, size_t key_size, const char *value, size_t value_size,
                      char *pointer) except -1:
-    cdef int status = engine.check_usable()
+    cdef int status = engine.check_usable() or refuse_growth(engine, growth_of(KIND_POINTER, key))
     if status < 0:
         return raise_status(status)
     with nogil:

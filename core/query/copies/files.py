@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
 RESERVE_BYTES = 2 << 30  # of a disk stay free for the rows, or RESERVE_SHARE of it if that is less
-RESERVE_SHARE = 0.1
+RESERVE_SHARE = 0.25  # so that the copies go before the store's own reserve is reached (storage/reserve.py)
 _NAME = re.compile(r"(\d+-[0-9a-f]{16})\.(duckdb|about)(\.wal|\.new)?", re.ASCII)
 
 

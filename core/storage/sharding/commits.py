@@ -20,9 +20,9 @@ from phantomdb.core._ext.sharding.placement import Rule, divide
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import LimitExceeded
 from phantomdb.core.storage.sharding.messages import (
-    BY_RANGES,
     HAS_INTENTS,
     IS_BLIND,
+    IS_SORTED,
     LOCKS_READS,
     ONLY_FOR_UPDATE,
     ONLY_LOCKS,
@@ -126,7 +126,7 @@ class Coordinated:
         yield self._work(reads, self._division.writes(self._range_deletes()))
         writes = SortedWrites(self._core)
         while piece := writes.take(self._piece_bytes, False):
-            yield self._work({}, self._division.writes(piece), flags=BY_RANGES)
+            yield self._work({}, self._division.writes(piece))
 
     def locks(self, batch: bytes, *, in_all_groups: bool) -> WorkByGroup:
         """Returns the work that takes the locks of a batch. With `in_all_groups`, each group gets a copy of the locks
@@ -201,7 +201,7 @@ class Coordinated:
             if piece := dict(self._work(reads, shares, flags=flags).parts):
                 staged.update(piece)
                 yield piece
-            reads, batch, flags = {}, writes.take(self._piece_bytes, True), BY_RANGES
+            reads, batch, flags = {}, writes.take(self._piece_bytes, True), IS_SORTED
         token = self._snapshot.to_bytes(8, "big")  # tells this gate from a later one
         decided = encode([(key, token) for key in sorted(gates)]) + b"".join(rest)
         parts.update(self._work({ROOT: (root_reads, 0, 0)}, {ROOT: (decided, 0, 0)}, staged | self._held).parts)

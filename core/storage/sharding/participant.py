@@ -26,9 +26,9 @@ from phantomdb.core.storage.sharding import rules, splits
 from phantomdb.core.storage.sharding.changes import UNMOVED_ROWS, Changes
 from phantomdb.core.storage.sharding.held_intents import HeldIntents
 from phantomdb.core.storage.sharding.messages import (
-    BY_RANGES,
     HAS_INTENTS,
     IS_BLIND,
+    IS_SORTED,
     LOCKS_READS,
     ONLY_LOCKS,
     VALIDATES_WRITES,
@@ -321,7 +321,9 @@ class Participant:
         fresh = None if part.flags & HAS_INTENTS else self._fresh(part.holder, part.flags & LOCKS_READS != 0)
         if (held := self._holdings.get(part.holder)) is not None:
             held.note(step)
-        return self._leading.validate_and_lock(checks, _to_lock(part) if part.flags & BY_RANGES else checks, fresh)
+        if may_block:
+            self._leading.spill(part.holder)
+        return self._leading.validate_and_lock(checks, checks, fresh)
 
     def validate_and_lock_small(self, statement: LocalStatement, step: Step, is_first: bool, root: Engine) -> int:
         """Does what validate_and_lock() does, for a statement of this node. Its reads of the root are validated in the
@@ -486,6 +488,8 @@ class Participant:
         )
         prepared.is_busy = True
         try:
+            if may_block:
+                self._leading.spill(0, prepared.holding)
             stamp = self._leading.append(
                 entry,
                 part.since,
@@ -544,7 +548,7 @@ class Participant:
         part = decode_part(data)
         if not part.writes:
             return b""
-        first_key = spans(part.writes)[0][0] if part.flags & BY_RANGES else b""
+        first_key = spans(part.writes)[0][0] if part.flags & IS_SORTED else b""
         return (
             encode_range(b"\xff", commit_ts.to_bytes(8, "big") + first_key, LATE_HASH_PREFIX)
             + part.writes
@@ -568,6 +572,7 @@ class Participant:
                 )
             prepared.pieces.append(int.from_bytes(number, "big"))
             self._leading.hold(prepared.holding, _to_lock(part), stamp)
+            self._leading.spill(0, prepared.holding)
 
 
 def prepared_stamps(rows: Iterable[tuple[bytes, bytes]]) -> list[int]:
@@ -598,7 +603,4 @@ def _without_locks(part: Part) -> Part:
 
 
 def _to_lock(part: Part) -> Checks:
-    writes = part.writes
-    if part.flags & BY_RANGES:
-        writes = b"".join([encode_range(start, stop) for start, stop in spans(writes)])
-    return Checks(part.since, part.reads, writes, False)
+    return Checks(part.since, part.reads, part.writes, False)

@@ -33,18 +33,19 @@ class Condition(msgspec.Struct, frozen=True):
     agreed_clock: float | None = None  # the cluster's time of day, if the node knows it
     has_lock_table: bool = False  # False from versions up to 0.2.0
     contact_s: float = inf  # RootContact.lasted_s; older versions do not tell, and are taken to have contact
+    is_full: bool = False  # only the reserve of its disk is left; older versions have none
 
 
 class Conditions:
     """What one node knows of the condition of all. `reserve_bytes` is the free space that a node should have. Health
-    keeps `fault`, `contact` and `free_bytes` up to date."""
+    keeps `fault`, `contact`, `free_bytes` and `is_full` up to date."""
 
     def __init__(self, replica: int, secrets: Path, reserve_bytes: int) -> None:
         self._replica, self._secrets, self.reserve_bytes = replica, secrets, reserve_bytes
         self.time = ClusterTime(replica)
         self.fault: Fault | None = None
         self.contact = RootContact()
-        self.free_bytes = reserve_bytes
+        self.free_bytes, self.is_full = reserve_bytes, False
         self._others: dict[int, tuple[float, Condition]] = {}  # with the time at which it was heard
         self.with_lock_table = {replica}  # the nodes whose versions are known to have locks on tables, and on rows
 
@@ -52,9 +53,9 @@ class Conditions:
         file = self._secrets / keys.FILE_NAME
         changed_ns, data = (file.stat().st_mtime_ns, file.read_bytes()) if file.exists() else (0, b"")
         machine_s, agreed_s = self.time.machine_s(), self.time.agreed_s()
-        fault, contact_s = self.fault or "", self.contact.lasted_s
+        fault, contact_s, is_full = self.fault or "", self.contact.lasted_s, self.is_full
         return Condition(
-            machine_s, self.free_bytes, changed_ns, data, committed, differs, fault, agreed_s, True, contact_s
+            machine_s, self.free_bytes, changed_ns, data, committed, differs, fault, agreed_s, True, contact_s, is_full
         )
 
     def learn(self, replica: int, data: bytes, asked_ns: int | None = None) -> Condition:
@@ -85,6 +86,12 @@ class Conditions:
     def differing(self) -> set[int]:
         """The other nodes that last said that their data differs."""
         return {replica for replica, (_, condition) in list(self._others.items()) if condition.differs}
+
+    def full(self) -> set[int]:
+        """The nodes that last said that their disk is full, this one included."""
+        since = time.monotonic() - KNOWN_S
+        others = {replica for replica, (heard, its) in list(self._others.items()) if its.is_full and heard > since}
+        return others | {self._replica} if self.is_full else others
 
     def contacts(self) -> list[tuple[float, float]]:
         """Return the period (from, until) of contact with the root's leader that each other node has last reported."""

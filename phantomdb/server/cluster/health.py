@@ -20,9 +20,11 @@ from typing import TYPE_CHECKING
 from phantomdb.cluster.faults import OF_DISKS, REASONS
 from phantomdb.cluster.groups import reconciler
 from phantomdb.cluster.leader import ChangeRefused
+from phantomdb.cluster.members import node_of
 from phantomdb.cluster.transactions.draining import LONGEST_DRAIN_S, PATIENCE_S
 from phantomdb.core._ext.sharding.state import set_epoch
 from phantomdb.core.errors import CorruptionError, DiskFull, PhantomError
+from phantomdb.core.storage.reserve import free_bytes
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.core.support import clock
 from phantomdb.server.cluster.condition import WRONG_CLOCK_S
@@ -44,15 +46,7 @@ HANGS_S = 15.0  # a sync that takes longer is a fault
 NEARLY_FULL_PATIENCE_S = 5.0  # for open transactions, while writes still succeed
 UNREAD_S = 3.0  # a node that has had a leader for so long, but no clocks of a majority, goes by those that it has
 LAST_TRY_S = 2.5  # for the hand-overs that begin at the deadline of a stop
-RESERVE_FILES = 64  # that a disk should be able to create
 log = logging.getLogger("phantomdb.server")
-
-
-def free_bytes(directory: str) -> int:
-    """Return the free space of the directory's disk. A disk that has no room for further files counts as full."""
-    disk = os.statvfs(directory)
-    has_files = disk.f_favail >= RESERVE_FILES or not disk.f_files  # some file systems do not count them
-    return disk.f_bavail * disk.f_frsize if has_files else 0
 
 
 def is_writable(directory: str) -> bool:
@@ -150,8 +144,25 @@ class Health:
         if (deadline := self._deadline(now)) is not None:
             self._draining.deadline = min(deadline, self._draining.deadline or inf)
         self._groups.note_faults(self._conditions.faults())
+        self._keep_reserves()
         if fault is not None and self._node.raft.leading:
             self._root_is_due.set()
+
+    def _keep_reserves(self) -> None:
+        """Has a replica refuse writes that add data if they would use up the reserves that its commits depend on: those
+        of a majority, or this node's while no other can lead. Followers store whatever their leader has taken."""
+        replicas = [replica for replica in list(self._node.replicas.values()) if not replica.is_installing]
+        is_full = any(replica.store.is_disk_full for replica in replicas)
+        if is_full != self._conditions.is_full:
+            self._conditions.is_full = is_full
+            self._gossip.announce()
+        full = self._conditions.full()
+        with_room = {self._node.number, *self._node.connected} - full
+        for replica in replicas:
+            voters = replica.raft.members.voters
+            lacks_majority = 2 * sum(node_of(voter) in with_room for voter in voters) <= len(voters)
+            is_stuck = is_full and not _can_leave(replica)
+            replica.store.control.set_disk_full(bool(full) and (lacks_majority or is_stuck))
 
     def _keep_time(self, now: float) -> None:
         node = self._node
@@ -213,7 +224,8 @@ class Health:
                 self._groups.note_error(replica, error_of_store)
         if (failure := self._node.store_error(RECENT_S)) is not None:
             return "disk_full" if isinstance(failure, DiskFull) else "disk_fails", str(failure)
-        if self._conditions.free_bytes < self._conditions.reserve_bytes:
+        is_low = any(replica.store.background.reserve.is_low for replica in replicas)
+        if is_low or self._conditions.free_bytes < self._conditions.reserve_bytes:
             return "disk_full", f"{self._conditions.free_bytes >> 20} MiB are free"
         if any(now > replica.syncs.began + HANGS_S for replica in replicas):
             return "disk_fails", f"a sync takes more than {HANGS_S:g} s"

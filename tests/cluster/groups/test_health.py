@@ -22,6 +22,7 @@ from phantomdb.core.errors import DiskFull, InvalidArgument, WritesStopped
 from phantomdb.core.filesystems import FaultyFileSystem
 from phantomdb.core.storage.file_names import table_name
 from phantomdb.core.storage.sharding.participant import Participant
+from phantomdb.core.storage.store import LocalStore
 from phantomdb.server.cluster import health
 from phantomdb.server.cluster.metrics import ClusterMetrics
 from tests.support.cluster.servers import Nearby, eventually, status
@@ -77,6 +78,27 @@ def test_a_node_without_room_leads_nothing_until_it_has_room(cluster: Cluster, m
         assert not led(cluster, 3)
     eventually(lambda: led(cluster, 3))
     assert fault(cluster, 3) is None
+
+
+@pytest.mark.heavy
+def test_data_can_only_be_removed_while_most_disks_are_full(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    def is_refused(text: str) -> bool:
+        try:
+            db.sql(text)
+        except DiskFull:
+            return True
+        return False
+
+    full, changes = {2, 3}, ["UPDATE account SET money = money + 1", "INSERT INTO note VALUES (1)"]
+    is_full = property(lambda store: any(is_on(cluster, number, store.directory) for number in full))
+    with cluster.connect(1) as db:
+        db.sql("CREATE TABLE note (n int)")
+        monkeypatch.setattr(LocalStore, "is_disk_full", is_full)
+        eventually(lambda: all(map(is_refused, changes)))
+        db.sql("DELETE FROM account WHERE id > 2; TRUNCATE note")
+        assert db.sql("SELECT count(*) FROM account").scalar() == 2
+        full.remove(2)
+        eventually(lambda: not any(map(is_refused, changes)))
 
 
 @pytest.mark.parametrize(

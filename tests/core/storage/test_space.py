@@ -90,7 +90,7 @@ def test_a_memtable_that_keeps_many_value_files_is_flushed() -> None:
 
 
 def test_the_rows_under_a_range_delete_go_without_a_rest(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("phantomdb.core.storage.background.RANGE_DELETES_S", 0)
+    monkeypatch.setattr("phantomdb.core.storage.background.EARLY_FLUSH_S", 0)
     write(node, KEYS)
     deleted = node.begin(node.db.kv.delete_range)
     node.commit()

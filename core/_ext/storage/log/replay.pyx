@@ -108,7 +108,7 @@ cdef int _replay_record(Engine engine, uint64_t segment, uint64_t ts, const char
     return status
 
 
-def recover(Engine engine not None, uint64_t first_segment, flushed_ts not None):
+def recover(Engine engine not None, uint64_t first_segment, flushed_ts not None, uint64_t segment_bytes):
     """Replays the log from `first_segment` into memtables and opens it for writing. `flushed_ts`: for each partition
     the timestamp of the log's last record whose writes are in tables already. Returns the value files that the log
     points into."""
@@ -131,7 +131,7 @@ def recover(Engine engine not None, uint64_t first_segment, flushed_ts not None)
                 break
         mutex_unlock(&engine.commit_mutex)
         if status == 0:
-            status = log_open(&engine.file_system.handle, path_chars, first_segment, engine.log_segment_bytes,
+            status = log_open(&engine.file_system.handle, path_chars, first_segment, segment_bytes,
                               syncs_commits, _replay, <void *> engine, &engine.log)
         for i in range(engine.partition_count):
             for j in range(engine.view.partitions[i].memtable_count):

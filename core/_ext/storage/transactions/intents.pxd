@@ -12,11 +12,16 @@
 # reads that they depend on. So nothing is left to validate at the commit, and the commit cannot be refused. An
 # optimistic transaction has only `locked`.
 #
+# The keys of `exclusive` and `deleted` spill to disk (spilled_keys.pxd). Where a function has no status to report a
+# failed read of these, the key counts as held.
+#
 # Guarded by the engine's commit_mutex.
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
 
+from ..platform cimport mutex_t
 from .read_set cimport ReadSet
+from .runs cimport RunFolder
 
 cdef enum:                           # the modes of a row's lock, as bits
     FOR_KEY_SHARE = 1
@@ -47,6 +52,13 @@ cdef void intents_free(Intents *intents) noexcept nogil                         
 # the list at `first` has deleted a key or written to a range that the statement relies on; nothing is added then.
 cdef int intents_add(const Intents *first, Intents *intents, const ReadSet *reads, const char *payload, size_t size
                     ) noexcept nogil
+# Whether intents_spill() has work, in an engine whose memtables have this size.
+cdef bint intents_are_large(const Intents *intents, uint64_t memtable_bytes) noexcept nogil
+# Moves the keys of large intents to disk; if that fails, they stay. It takes `mutex` itself, but not while it writes,
+# and releases the GIL. It does nothing unless `own` is in the list at `first`, so another thread may free it meanwhile.
+# `first` NULL: they are private.
+cdef void intents_spill(Intents **first, Intents *own, mutex_t *mutex, const RunFolder *folder,
+                        uint64_t memtable_bytes) noexcept nogil
 # CONFLICT if an operation violates the intents of a transaction other than `own` in the list at `first`. The error
 # detail's offset is then that transaction's number.
 cdef int intents_check(const Intents *first, const Intents *own, const char *payload, size_t size) noexcept nogil

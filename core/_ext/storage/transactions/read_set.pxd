@@ -5,14 +5,15 @@
 #   ranges  | [start, stop) | [start, - )  what scans passed over, gaps included; no stop: to the end
 #   arena   the bytes of all these keys; addressed by offset, because it moves when it grows
 #
-# One thread at a time (the transaction's lock). Nothing is ever removed, not even by a rollback to a savepoint, because
-# the program has seen the data.
+# One thread at a time (the transaction's lock). A rollback to a savepoint removes nothing, because the program has seen
+# the data.
 from libc.stdint cimport uint16_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
 cdef enum:                           # what the transaction relies on
     READ_VALUE = 1
     READ_EXISTS = 2                  # the key is there, with whatever value: the parent of a foreign key
+    READ_WRITTEN = 4                 # of a whole set: keys have left it as they were written, so the writes count too
 
 cdef struct ReadKey:
     uint64_t hash_value
@@ -45,7 +46,10 @@ cdef struct ReadSet:
     size_t range_count
     size_t range_capacity
     uint32_t flags                   # of all keys together
-    uint32_t joined_flags            # of the keys that have become ranges
+    uint32_t joined_flags            # of the keys that have left: they have become ranges, or READ_WRITTEN
+    void *spilled                    # a set of intents may have older keys on disk (spilled_keys.pxd), or NULL
+
+ctypedef int (*key_test)(void *context, const char *key, const ReadKey *read) noexcept nogil
 
 cdef ReadSet *read_set_new(size_t limit_bytes, size_t limit_keys) noexcept nogil       # NULL: no memory
 cdef void read_set_free(ReadSet *read_set) noexcept nogil                              # NULL is fine
@@ -57,6 +61,8 @@ cdef int read_set_add_key(ReadSet *read_set, const char *key, size_t key_size, u
 # The same with other flags than READ_VALUE. They are added to those that the key has.
 cdef int read_set_flag_key(ReadSet *read_set, const char *key, size_t key_size, uint64_t hash_value,
                            uint32_t hash_prefix, uint32_t flags) noexcept nogil
+# Keeps the ranges, and the keys for which `keeps` gives 1; NULL: no key. After a failure nothing has changed.
+cdef int read_set_filter(ReadSet *read_set, key_test keeps, void *context) noexcept nogil
 # NULL: the set lacks the key. Borrowed until the next call that adds something.
 cdef ReadKey *read_set_find(const ReadSet *read_set, const char *key, size_t key_size,
                             uint64_t hash_value) noexcept nogil

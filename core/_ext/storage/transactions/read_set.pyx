@@ -271,6 +271,35 @@ cdef int read_set_flag_key(ReadSet *read_set, const char *key, size_t key_size, 
     return OK
 
 
+cdef int read_set_filter(ReadSet *read_set, key_test keeps, void *context) noexcept nogil:
+    cdef ReadSet *kept = read_set_new(read_set.limit_bytes, read_set.limit_keys)
+    cdef const ReadRange *bounds
+    cdef const ReadKey *key
+    cdef void *keys
+    cdef size_t i
+    cdef int status = OK if kept != NULL else _fail_no_memory()
+    for i in range(read_set.range_count):
+        bounds = &read_set.ranges[i]
+        status = status or _append_range(kept, read_set.arena + bounds.start_offset, bounds.start_size,
+                                         NULL if bounds.open_end else read_set.arena + bounds.stop_offset,
+                                         bounds.stop_size)
+    for i in range(read_set.key_count if keeps != NULL else 0):
+        key = &read_set.keys[i]
+        status = status or keeps(context, read_set.arena + key.offset, key)
+        if status == 1:
+            status = read_set_flag_key(kept, read_set.arena + key.offset, key.size, key.hash_value, key.hash_prefix,
+                                       key.flags)
+    if status == OK:                 # room for as many again, since a caller may filter whenever the array is full
+        keys = _grown(kept.keys, &kept.key_capacity, 2 * kept.key_count, sizeof(ReadKey))
+        status = OK if keys != NULL else _fail_no_memory()
+    if status == OK:
+        kept.keys, kept.spilled = <ReadKey *> keys, read_set.spilled
+        kept.flags, kept.joined_flags = read_set.flags, read_set.joined_flags
+        read_set[0], kept[0] = kept[0], read_set[0]
+    read_set_free(kept)
+    return status
+
+
 cdef ReadKey *read_set_find(const ReadSet *read_set, const char *key, size_t key_size,
                             uint64_t hash_value) noexcept nogil:
     cdef uint32_t found

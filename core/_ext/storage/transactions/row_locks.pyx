@@ -15,6 +15,7 @@ from ..engine cimport Engine, Validation
 from ..hashing cimport key_hash
 from ..platform cimport load_u64, mutex_lock, mutex_trylock, mutex_unlock
 from .read_set cimport ReadKey, ReadRange, ReadSet, read_set_begin_range, read_set_find, read_set_range
+from .spilled_keys cimport spilled_count, spilled_cut
 from ..status cimport CONFLICT, NO_OFFSET, error_detail, raise_status
 from .transaction cimport TransactionCore, is_holding, is_pessimistic
 from .write_set cimport write_set_count, write_set_mark
@@ -167,7 +168,7 @@ cdef tuple mark_of(const ReadSet *keys):
     cdef size_t start_size = 0, stop_size = 0
     if keys.range_count:
         read_set_range(keys, keys.range_count - 1, &start, &start_size, &stop, &stop_size)
-    return (keys.key_count, keys.range_count, b"" if start == NULL else start[:start_size],
+    return (spilled_count(keys) + keys.key_count, keys.range_count, b"" if start == NULL else start[:start_size],
             None if stop == NULL else stop[:stop_size])
 
 
@@ -182,7 +183,9 @@ cdef Mark borrowed(tuple mark) except *:
 cdef void cut(ReadSet *keys, const Mark *mark) noexcept nogil:
     cdef size_t position
     cdef ReadRange *last
-    while keys.key_count > mark.key_count:                  # the newest first, so that no probe sequence gets a hole
+    spilled_cut(keys, mark.key_count)
+    cdef size_t key_count = mark.key_count - spilled_count(keys)
+    while keys.key_count > key_count:                       # the newest first, so that no probe sequence gets a hole
         position = keys.keys[keys.key_count - 1].hash_value & (keys.table_size - 1)
         while keys.table[position] != keys.key_count:
             position = (position + 1) & (keys.table_size - 1)

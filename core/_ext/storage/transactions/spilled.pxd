@@ -1,14 +1,20 @@
-# Validates the commit or statement of a transaction whose writes are partly in runs (runs.pxd).
+# Validates the commit or statement of a large transaction, whose writes may be partly in runs (runs.pxd).
 from libc.stdint cimport uint64_t
 
 from ..engine cimport Engine, Validation
+from .read_set cimport ReadSet
 from .write_set cimport WriteSet
 
-# Like Engine.validate_and_lock() for the writes after `mark`, but locks nothing. It checks the writes in parts, so
-# others may commit meanwhile.
-cdef int check_spilled(Engine engine, WriteSet *writes, uint64_t mark, Validation *validation) noexcept nogil
-# Like Engine.validate_and_lock(). For each table and index, it locks the whole range between a run's first and last
-# key, so that intents take no more memory than the writes. As with lock escalation, other writers in that range must
-# wait.
+# Like Engine.validate_and_lock() for the writes after `mark`, in parts, between which others may commit. A
+# pessimistic transaction locks all its writes even after a conflict, or its retries might never end.
 cdef int validate_and_lock_spilled(Engine engine, WriteSet *writes, uint64_t mark,
                                    Validation *validation) noexcept nogil
+# Validates the reads of a transaction that has locked its writes, and those writes that locks do not protect: the
+# ones outside tables, which db.kv may change without a transaction.
+cdef int check_locked(Engine engine, WriteSet *writes, Validation *validation) noexcept nogil
+
+# Drops the keys from `reads` that the transaction has also written, such as those that an INSERT has found free, and
+# sets READ_WRITTEN. From then on the validation of its writes stands for them.
+cdef int drop_written_reads(ReadSet *reads, WriteSet *writes) noexcept nogil
+# Before a rollback to `mark`: makes reads again of the writes that stand for some.
+cdef int restore_written_reads(ReadSet *reads, WriteSet *writes, uint64_t mark) noexcept nogil

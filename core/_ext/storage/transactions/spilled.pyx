@@ -1,145 +1,159 @@
-"""Validation of transactions whose writes are partly on disk.
+"""Validation of large transactions.
 
-    run      entries --in parts, as operations without values--> Engine.check_writes
-    memory   payload -------------------------------------------> the same
+    runs and memory --in key order, in parts, as operations without values--> Engine.validate_and_lock
 
-At "read committed" the writes are locked first, by ranges, and then checked, so no commit in between is missed.
+Each part takes the commit lock for a moment only, and is locked as it is checked, so no commit in between is missed.
 """
-from libc.stdint cimport uint64_t
+from libc.stdint cimport uint32_t, uint64_t
 from libc.stddef cimport size_t
-from libc.stdlib cimport free
 
 from ..batch cimport operation_put, operation_size
-from ..sstable.block cimport KIND_DELETE, KIND_RANGE_DELETE
-from ..cursors.cursor cimport Cursor
+from ..sstable.block cimport KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE
+from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef
 from ..engine cimport Engine, Validation
 from ..hashing cimport key_hash, prefix_of_hash
 from ..keys cimport PREFIX_BYTES
-from ..owned_bytes cimport OwnedBytes, key_after, owned_set
-from .runs cimport Run
-from ..status cimport NO_MEMORY, NO_OFFSET, fail
-from ..sstable.cursor cimport tables_cursor
+from ..sharding cimport TABLES_PREFIX
+from ..status cimport CONFLICT, NO_MEMORY, NO_OFFSET, ErrorDetail, error_detail, fail
 from ..sstable.format cimport Buffer, buffer_free, buffer_reserve
-from .write_set cimport WRITE_SET_AREA_BYTES, WriteSet, undone_interval, write_set_payload
+from .read_set cimport (READ_VALUE, READ_WRITTEN, ReadKey, ReadSet, read_set_add_key, read_set_filter, read_set_free,
+                        read_set_new)
+from .write_set cimport WriteSet, undone_interval, write_set_cursor, write_set_get, write_set_tombstones
 
 cdef enum:
-    PART_BYTES = 65536
-    READAHEAD_BYTES = 131072
+    PART_BYTES = 32768
+
+cdef struct Parts:                   # a walk over the writes after a mark
+    WriteSet *writes
+    uint64_t mark
+    bint skips_tables
+    Cursor *source
+    int moved                        # the result of the source's last move
+    Buffer part
+
+
+cdef inline uint32_t _hash_prefix_of(const char *key, size_t key_size) noexcept nogil:
+    return prefix_of_hash(key_hash(key + PREFIX_BYTES, key_size - PREFIX_BYTES))
+
+
+cdef inline bint _counts(const WriteSet *writes, uint64_t mark, uint64_t sequence) noexcept nogil:
+    return sequence > mark and undone_interval(writes.undone, writes.undone_count, sequence) == 0
 
 
 cdef int _add(Buffer *out, int kind, const char *key, size_t key_size, const char *stop,
               size_t stop_size) noexcept nogil:
     cdef size_t size = operation_size(key_size, stop_size)
-    cdef uint64_t hash_prefix = 0
     if buffer_reserve(out, size) < 0:
         return fail(NO_MEMORY, "validation", NULL, <uint64_t> NO_OFFSET)
-    if kind != KIND_RANGE_DELETE:
-        hash_prefix = prefix_of_hash(key_hash(key + PREFIX_BYTES, key_size - PREFIX_BYTES))
-    operation_put(out.data + out.size, kind, hash_prefix, key, key_size, stop, stop_size)
+    operation_put(out.data + out.size, kind, 0 if kind == KIND_RANGE_DELETE else _hash_prefix_of(key, key_size), key,
+                  key_size, stop, stop_size)
     out.size += size
     return 0
 
 
-cdef int _check_part(Engine engine, Validation *validation, Buffer *part) noexcept nogil:
-    cdef int status = engine.check_writes(validation, part.data, part.size)
-    validation.reads = NULL                                 # reads are checked only once
-    part.size = 0
-    return status
-
-
-cdef int _check_run(Engine engine, const WriteSet *writes, Run *run, uint64_t mark, Validation *validation,
-                    Buffer *part) noexcept nogil:
-    cdef Cursor *source = tables_cursor(&run.table, 1, 0, READAHEAD_BYTES)
-    cdef int moved, status = 0
-    if source == NULL:
-        return fail(NO_MEMORY, "validation", NULL, <uint64_t> NO_OFFSET)
-    moved = source.seek_first(source)
-    while moved == 1 and status == 0:
-        if source.ts > mark and undone_interval(writes.undone, writes.undone_count, source.ts) == 0:
-            status = _add(part, KIND_DELETE, source.key, source.key_size, NULL, 0)
-            if status == 0 and part.size >= <size_t> PART_BYTES:
-                status = _check_part(engine, validation, part)
-        if status == 0:
-            moved = source.next(source)
-    source.free(source)
-    return min(moved, 0) if status == 0 else status
-
-
-cdef int check_spilled(Engine engine, WriteSet *writes, uint64_t mark, Validation *validation) noexcept nogil:
-    cdef Buffer part
-    cdef const char *data
-    cdef size_t size, i
-    cdef int status
-    part.data, part.size, part.capacity = NULL, 0, 0
-    write_set_payload(writes, &data, &size)
-    status = engine.check_writes(validation, data, size)
-    validation.reads = NULL
-    if writes.runs != NULL and (validation.written_keys or engine.intents != NULL):
-        for i in range(writes.runs.count):
-            if status == 0 and writes.runs.runs[i].last > mark:
-                status = _check_run(engine, writes, &writes.runs.runs[i], mark, validation, &part)
-        if status == 0 and part.size:
-            status = _check_part(engine, validation, &part)
-    buffer_free(&part)
-    return status
-
-
-cdef int _add_range(Buffer *out, const OwnedBytes *first, const Cursor *last) noexcept nogil:
-    cdef OwnedBytes stop
-    cdef int status
-    stop.data, stop.capacity = NULL, 0
-    status = owned_set(&stop, last.key, last.key_size)
+# The first part has the range deletes, and may be empty.
+cdef int _first_part(Parts *parts) noexcept nogil:
+    cdef const RangeTombstone *deleted
+    cdef size_t count, i
+    cdef int status = write_set_tombstones(parts.writes, &deleted, &count)
+    for i in range(count):
+        if status == 0 and deleted[i].ts > parts.mark:
+            status = _add(&parts.part, KIND_RANGE_DELETE, deleted[i].start, deleted[i].start_size, deleted[i].stop,
+                          deleted[i].stop_size)
+    status = status or write_set_cursor(parts.writes, &parts.source)
     if status == 0:
-        status = _add(out, KIND_RANGE_DELETE, first.data, first.size, key_after(&stop), stop.size + 1)
-    free(stop.data)
-    return status
+        parts.moved = parts.source.seek_first(parts.source)
+    return status or min(parts.moved, 0)
 
 
-# The first and the last key of each table or index in a run, as range deletes.
-cdef int _add_ranges(Run *run, Buffer *out) noexcept nogil:
-    cdef Cursor *source = tables_cursor(&run.table, 1, 0, 0)
-    cdef OwnedBytes first, next_area
-    cdef size_t size
-    cdef int moved, status = 0
-    if source == NULL:
-        return fail(NO_MEMORY, "claims", NULL, <uint64_t> NO_OFFSET)
-    first.data, first.capacity, next_area.data, next_area.capacity = NULL, 0, NULL, 0
-    moved = source.seek_first(source)
-    while moved == 1 and status == 0:
-        status = owned_set(&first, source.key, source.key_size)
-        size = min(first.size, <size_t> WRITE_SET_AREA_BYTES)
-        if status == 0:
-            status = owned_set(&next_area, first.data, size)
-        while status == 0 and size and next_area.data[size - 1] == <char> 0xFF:
-            size -= 1                                       # carry: the next prefix is shorter
-        if status == 0 and size:
-            next_area.data[size - 1] += 1
-            moved = source.seek_before(source, next_area.data, size)
-        elif status == 0:
-            moved = source.seek_last(source)
-        if moved == 1 and status == 0:
-            status = _add_range(out, &first, source)
-            moved = source.seek(source, next_area.data, size) if size else 0
-    free(first.data)
-    free(next_area.data)
-    source.free(source)
-    return min(moved, 0) if status == 0 else status
+cdef int _next_part(Parts *parts) noexcept nogil:
+    cdef Cursor *source = parts.source
+    cdef char after_tables = TABLES_PREFIX + 1
+    cdef int status = 0
+    parts.part.size = 0
+    while parts.moved == 1 and status == 0 and parts.part.size < <size_t> PART_BYTES:
+        if parts.skips_tables and source.key[0] == <char> TABLES_PREFIX:
+            parts.moved = source.seek(source, &after_tables, 1)
+            continue
+        if _counts(parts.writes, parts.mark, source.ts):
+            status = _add(&parts.part, KIND_DELETE if source.kind == KIND_DELETE else KIND_PUT, source.key,
+                          source.key_size, NULL, 0)
+        parts.moved = source.next(source)
+    return status or min(parts.moved, 0)
+
+
+cdef void _end_parts(Parts *parts) noexcept nogil:
+    if parts.source != NULL:
+        parts.source.free(parts.source)
+    buffer_free(&parts.part)
 
 
 cdef int validate_and_lock_spilled(Engine engine, WriteSet *writes, uint64_t mark,
                                    Validation *validation) noexcept nogil:
-    cdef Buffer ranges
-    cdef const char *data
-    cdef size_t size, i
-    cdef int status = 0
-    ranges.data, ranges.size, ranges.capacity = NULL, 0, 0
-    for i in range(writes.runs.count):
-        if status == 0 and writes.runs.runs[i].last > mark:
-            status = _add_ranges(&writes.runs.runs[i], &ranges)
-    if status == 0:
-        status = engine.add_intents(validation.own, validation.reads, ranges.data, ranges.size)
-    buffer_free(&ranges)
-    write_set_payload(writes, &data, &size)
-    if status == 0:
-        status = engine.add_intents(validation.own, validation.reads, data, size)
-    return check_spilled(engine, writes, mark, validation) if status == 0 else status
+    cdef Parts parts = Parts(writes, mark, False, NULL, 0, Buffer(NULL, 0, 0))
+    cdef ReadSet *no_reads = read_set_new(0, 0)
+    cdef ErrorDetail conflict
+    cdef int status = _first_part(&parts) if no_reads != NULL else NO_MEMORY
+    conflict.status = 0
+    while status == 0:
+        if validation.reads == NULL:
+            validation.reads = no_reads
+        if conflict.status == 0:
+            status = engine.validate_and_lock(validation, parts.part.data, parts.part.size, True)
+        if status == CONFLICT and not validation.own.only_locks:
+            conflict, status = error_detail()[0], 0
+        if conflict.status:
+            status = engine.add_intents(validation.own, validation.reads, parts.part.data, parts.part.size)
+        if status < 0 or parts.moved == 0:
+            break
+        validation.reads, status = NULL, _next_part(&parts)  # reads are checked only once
+    _end_parts(&parts)
+    read_set_free(no_reads)
+    if status == 0 and conflict.status:
+        error_detail()[0], status = conflict, CONFLICT
+    return status
+
+
+cdef int check_locked(Engine engine, WriteSet *writes, Validation *validation) noexcept nogil:
+    cdef Parts parts = Parts(writes, 0, True, NULL, 0, Buffer(NULL, 0, 0))
+    cdef int status = _first_part(&parts) or engine.check_writes(validation, parts.part.data, parts.part.size)
+    validation.reads = NULL
+    while status == 0 and parts.moved == 1 and validation.written_keys:
+        status = _next_part(&parts) or engine.check_writes(validation, parts.part.data, parts.part.size)
+    _end_parts(&parts)
+    return status
+
+
+# ---- reads of keys that it has written
+
+cdef int _is_only_read(void *context, const char *key, const ReadKey *read) noexcept nogil:
+    cdef WriteSet *writes = <WriteSet *> context
+    cdef VersionRef version
+    cdef int found = write_set_get(writes, key, read.size, read.hash_value, &version) if read.flags == READ_VALUE else 0
+    if found == 1:                   # restore_written_reads() would not find a key under a range delete
+        return version.kind == KIND_DELETE and writes.has_range_deletes
+    return found or 1
+
+
+cdef int drop_written_reads(ReadSet *reads, WriteSet *writes) noexcept nogil:
+    cdef size_t count = reads.key_count
+    cdef int status = read_set_filter(reads, _is_only_read, writes)
+    if reads.key_count < count:
+        reads.flags |= READ_WRITTEN
+        reads.joined_flags |= READ_WRITTEN
+    return status
+
+
+cdef int restore_written_reads(ReadSet *reads, WriteSet *writes, uint64_t mark) noexcept nogil:
+    cdef Cursor *source = NULL
+    cdef int status = write_set_cursor(writes, &source)
+    if status < 0:
+        return status
+    cdef int moved = source.seek_first(source)
+    while moved == 1 and status == 0:
+        if _counts(writes, mark, source.ts):
+            status = read_set_add_key(reads, source.key, source.key_size, key_hash(source.key, source.key_size),
+                                      _hash_prefix_of(source.key, source.key_size))
+        moved = source.next(source)
+    source.free(source)
+    return status or min(moved, 0)

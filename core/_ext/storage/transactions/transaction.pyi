@@ -56,8 +56,11 @@ class TransactionCore:
 
     def commit(self) -> int:
         """Validates and applies the writes; the commit timestamp. RetryableConflict: rolled back, run it again."""
+    def lock_for_install(self, number: int) -> bool:
+        """Validates and locks the writes of a spilled transaction, so that little is left for may_commit(); returns
+        whether that has succeeded. Others know it by `number`, unless it has locks already."""
     def may_commit(self) -> bool:
-        """Validates a spilled transaction while commits are paused; returns whether it may commit."""
+        """Validates the rest after lock_for_install(), while commits are paused; returns whether it may commit."""
     routed: RemoteIntents | None
     """Where it has intents on other nodes; its end releases them."""
     def written_hash_slot(self) -> int:

@@ -32,18 +32,19 @@ from .intents cimport Intents, intents_new
 from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef, compare_keys
 from ..engine cimport DURABILITY_COMMIT, Engine, Validation, is_inherited
 from ..cursors.gaps cimport gaps_clear
+from ..full_disk cimport growth_of_batch
 from ..hashing cimport key_hash, prefix_of_hash
 from ..keys cimport Key, PREFIX_BYTES, bound_build, key_build, key_free
 from ..keyspace cimport Payload, load_value, payload_add, read_key
 from ..limits cimport MAX_READ_BYTES, MAX_READ_KEYS
 from .own_rows cimport copy_tombstones, own_rows_cursor
 from ..platform cimport load_u64, sub_u32
-from .read_set cimport (read_set_add_key, read_set_begin_range, read_set_clear, read_set_extend_range,
+from .read_set cimport (READ_WRITTEN, read_set_add_key, read_set_begin_range, read_set_clear, read_set_extend_range,
                         read_set_free, read_set_key_count, read_set_lower_range, read_set_new, read_set_range_count)
 from ..routed cimport routes_commit, routing_of
 from ..cursors.scan cimport Scan, open_scan
-from .spilled cimport check_spilled, validate_and_lock_spilled
-from ..status cimport BUSY, CLOSED, CONFLICT, NO_OFFSET, TOO_LARGE, error_detail, raise_status
+from .spilled cimport check_locked, drop_written_reads, restore_written_reads, validate_and_lock_spilled
+from ..status cimport BUSY, CLOSED, CONFLICT, NO_OFFSET, NO_SPACE, TOO_LARGE, checked, error_detail, raise_status
 from .write_set cimport (write_set_add, write_set_clear, write_set_count, write_set_free, write_set_get,
                          write_set_is_spilled, write_set_mark, write_set_new, write_set_payload, write_set_rollback,
                          write_set_tombstones)
@@ -51,6 +52,7 @@ from .write_set cimport (write_set_add, write_set_clear, write_set_count, write_
 cdef enum:
     FAST_BYTES = 2048
     FAST_KEYS = 16
+    MANY_READ_KEYS = 1 << 17         # from here on, keys that it has also written leave the read set
 
 cdef uint64_t _epoch_count = 0
 
@@ -60,6 +62,25 @@ cdef inline uint64_t new_epoch() noexcept:
     global _epoch_count
     _epoch_count += 1
     return _epoch_count
+
+
+cdef inline bint validates_writes(TransactionCore core) noexcept nogil:
+    return not core.tracks_reads or core.reads.joined_flags & READ_WRITTEN != 0
+
+
+cdef int lock_spilled(TransactionCore core, uint64_t mark, Validation *validation) noexcept nogil:
+    """Validates and locks the writes after `mark`. All reads are checked in one step, so it first makes them fewer."""
+    cdef int status = 0
+    if core.reads.joined_flags & READ_WRITTEN or validation.written_keys:
+        validation.written_keys, status = True, drop_written_reads(core.reads, core.writes)
+    return status or validate_and_lock_spilled(core.engine, core.writes, mark, validation)
+
+
+cdef bint may_use_reserve(TransactionCore core) noexcept:
+    """Whether a commit for which the log has no room removes data, and can become tables instead. For those the disk's
+    whole reserve is given back."""
+    return (core.engine.quorum == NULL and core.engine.file_system.handle.target == NULL
+            and growth_of_batch(core.writes.payload, core.writes.payload_size) < 0)
 
 
 cdef bint hold_value(TransactionCore core, uint8_t prefix, object key, object value) except -1:
@@ -142,6 +163,8 @@ cdef class TransactionCore:
     cdef int remember_key(self, Key *key, uint64_t hash_value, uint32_t hash_prefix) except -1:
         cdef int status
         self.has_read = True
+        if self.reads.key_count == self.reads.key_capacity and self.reads.key_count >= <size_t> MANY_READ_KEYS:
+            checked(drop_written_reads(self.reads, self.writes))
         status = read_set_add_key(self.reads, key.data, key.size, hash_value, hash_prefix)
         if status < 0:
             return raise_status(status)
@@ -297,7 +320,7 @@ cdef class TransactionCore:
         cdef int status = BUSY
         if write_set_is_spilled(self.writes, self.validated_mark):
             with nogil:
-                return validate_and_lock_spilled(self.engine, self.writes, self.validated_mark, validation)
+                return lock_spilled(self, self.validated_mark, validation)
         if (size <= FAST_BYTES and read_set_key_count(self.reads) + read_set_range_count(self.reads) <= FAST_KEYS
                 and not self.writes.has_range_deletes
                 and (not read_set_range_count(self.reads) or load_u64(&self.engine.last_ts) == self.snapshot_ts)):
@@ -340,6 +363,8 @@ cdef class TransactionCore:
                     status = self.engine.finish_commit(self.committed_ts, end_lsn)
         if status == TOO_LARGE and self.writes.folder != NULL:       # most writes go to one partition
             return self.commit_by(self.engine.installer())
+        if status == NO_SPACE and may_use_reserve(self):
+            return self.commit_by(self.engine.installer())
         self.finish(TRANSACTION_COMMITTED if status == 0 else TRANSACTION_ROLLED_BACK)
         if status == CONFLICT:
             return False
@@ -360,16 +385,30 @@ cdef class TransactionCore:
         self.finish(TRANSACTION_COMMITTED if timestamp is not None else TRANSACTION_ROLLED_BACK)
         return timestamp is not None
 
+    def lock_for_install(self, uint64_t number):
+        """Validates and locks the writes of a spilled transaction, so that little is left for may_commit(); returns
+        whether that has succeeded. Others know it by `number`, unless it has locks already."""
+        cdef int status
+        if is_pessimistic(self):
+            return True
+        if self.intents == NULL:
+            self.make_pessimistic(number)
+        self.intents.locks_reads, self.intents.only_locks = False, True
+        cdef Validation validation = Validation(self.snapshot_ts, NULL, validates_writes(self), self.intents, self.term)
+        with nogil:
+            status = lock_spilled(self, 0, &validation)
+        return status != CONFLICT and checked(status) == 0
+
     def may_commit(self):
-        """Validates a spilled transaction while commits are paused; returns whether it may commit."""
+        """Validates the rest after lock_for_install(), while commits are paused; returns whether it may commit."""
         cdef Validation validation
         cdef int status
         if is_pessimistic(self):
             return True
         validation.since, validation.reads, validation.own = self.snapshot_ts, self.reads, self.intents
-        validation.written_keys, validation.term = not self.tracks_reads, self.term
+        validation.written_keys, validation.term = validates_writes(self), self.term
         with nogil:
-            status = check_spilled(self.engine, self.writes, 0, &validation)
+            status = check_locked(self.engine, self.writes, &validation)
         if status < 0 and status != CONFLICT:
             raise_status(status)
         return status == 0
@@ -387,7 +426,7 @@ cdef class TransactionCore:
         cdef const char *data
         cdef size_t size
         validation.since, validation.reads, validation.own = self.snapshot_ts, self.reads, self.intents
-        validation.written_keys, validation.term = not self.tracks_reads, self.term
+        validation.written_keys, validation.term = validates_writes(self), self.term
         write_set_payload(self.writes, &data, &size)
         return self.engine.commit(data, size, &validation, may_wait, &self.committed_ts, end_lsn)
 
@@ -451,6 +490,10 @@ cdef class TransactionCore:
         cdef int status
         if self.state != TRANSACTION_OPEN:
             raise TransactionClosed()
+        if self.reads.joined_flags & READ_WRITTEN and mark < write_set_mark(self.writes) and self.engine.is_usable:
+            with nogil:
+                status = restore_written_reads(self.reads, self.writes, max(mark, self.validated_mark))
+            checked(status)
         status = write_set_rollback(self.writes, mark)
         if status < 0:
             raise_status(status)

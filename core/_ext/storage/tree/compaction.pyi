@@ -78,6 +78,7 @@ def write_tables(
     values: ValueLogHandle | None = None,
     forget_ts: bool = True,
     until_ts: int = ...,
+    cuts_at_bounds: bool = False,
 ) -> CompactionResult:
     """Merge `sources` into new tables in `directory`; they are synced, and so is the directory.
 
@@ -86,6 +87,7 @@ def write_tables(
     snapshots, horizon: the commit timestamps that readers may still use.
     deeper: (smallest, largest) of all tables in levels below the one the outputs go to.
     start, stop: only keys in [start, stop), for one of several parts that together make up the whole.
+    cuts_at_bounds: tombstones are cut exactly there, for parts with different sources. Each ends with a zero byte.
     relocate: numbers of value files whose values go to the current value file of `values`.
     forget_ts: timestamps may become 0. Must be False if there are range tombstones outside the sources.
     until_ts: later versions and range tombstones are left out, as if they had never been written.

@@ -289,11 +289,11 @@ cdef class _Job:
         return self.source.key[:self.source.key_size] + b"\0" if moved else None
 
     cdef int set_retention(self, list tombstones, list snapshots, uint64_t horizon, object deeper, bytes start,
-                           bytes stop) except -1:
-        cdef bytes low = None, high = None
-        if tombstones and start is not None:
+                           bytes stop, bint cuts_at_bounds) except -1:
+        cdef bytes low = start, high = stop
+        if tombstones and start is not None and not cuts_at_bounds:
             low = self.after_last_key(start)
-        if tombstones and stop is not None:
+        if tombstones and stop is not None and not cuts_at_bounds:
             high = self.after_last_key(stop) or b""          # without a key, the tombstones belong to the next part
         self.retention = Retention(snapshots, horizon, deeper, joined_tombstones(tombstones, low, high))
         return 0
@@ -599,7 +599,8 @@ def write_tables(FileSystem file_system not None, str directory not None, list s
                  str name_format="%012d.table", size_t block_bytes=4096, bint compress=True, uint64_t target_bytes,
                  list snapshots not None, uint64_t horizon, object deeper=(), bytes start=None, bytes stop=None,
                  Cancel cancel=None, RateLimiter limiter=None, object relocate=frozenset(),
-                 ValueLogHandle values=None, bint forget_ts=True, uint64_t until_ts=UINT64_MAX):
+                 ValueLogHandle values=None, bint forget_ts=True, uint64_t until_ts=UINT64_MAX,
+                 bint cuts_at_bounds=False):
     """Merge `sources` into new tables in `directory`; they are synced, and so is the directory.
 
     sources: newest first; each a MemtableHandle or a list of TableHandle with ascending, disjoint ranges.
@@ -607,6 +608,7 @@ def write_tables(FileSystem file_system not None, str directory not None, list s
     snapshots, horizon: the commit timestamps that readers may still use (retention.pyx).
     deeper: (smallest, largest) of all tables in levels below the one the outputs go to.
     start, stop: only keys in [start, stop), for one of several parts that together make up the whole.
+    cuts_at_bounds: tombstones are cut exactly there, for parts with different sources. Each ends with a zero byte.
     relocate: numbers of value files whose values go to the current value file of `values`.
     forget_ts: timestamps may become 0 (retention.pyx). Must be False if there are range tombstones outside the
         sources: only its timestamp shows that a key is newer than those.
@@ -642,7 +644,7 @@ def write_tables(FileSystem file_system not None, str directory not None, list s
     for source in sources:
         tombstones += [tombstone for tombstone in _source_tombstones(source) if tombstone[2] <= until_ts]
     job.set_sources([source for source in sources if source != []])
-    job.set_retention(tombstones, snapshots, horizon, deeper, start, stop)
+    job.set_retention(tombstones, snapshots, horizon, deeper, start, stop, cuts_at_bounds)
     try:
         with nogil:
             status = job.run()

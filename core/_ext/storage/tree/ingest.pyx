@@ -11,7 +11,7 @@ cimport cython
 import os
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
-from libc.stdint cimport uint8_t, uint32_t, uint64_t
+from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 
@@ -19,11 +19,12 @@ from ..sstable.block cimport KIND_POINTER, KIND_PUT
 from ..cursors.cursor cimport Cursor, compare_keys
 from ..engine cimport Engine
 from ..disk.files cimport fs_unlink
+from ..full_disk cimport growth_of, refuse_growth
 from ..hashing cimport key_hash, prefix_of_hash
 from ..keys cimport Input, Key, MAX_VALUE_BYTES, PREFIX_BYTES, input_close, input_open, key_build, key_free
 from ..transactions.own_rows cimport own_rows_cursor
 from ..platform cimport add_u64
-from ..status cimport INVALID, NO_OFFSET, TOO_LARGE, fail, raise_status
+from ..status cimport INVALID, NO_OFFSET, TOO_LARGE, checked, fail, raise_status
 from ..sstable.format cimport Buffer, buffer_free, buffer_set
 from ..sstable.writer cimport (TableOptions, TableSummary, SstWriter, summary_dict, sst_writer_add,
                                sst_writer_finish, sst_writer_free, sst_writer_open, sst_writer_size)
@@ -62,6 +63,7 @@ cdef class IngestWriter:
     cdef Buffer last_key             # internal; empty before the first pair
     cdef list _paths                 # of all tables, finished or not
     cdef uint32_t _value_turn
+    cdef int64_t _growth             # full_disk.pxd
     cdef readonly uint64_t count     # pairs so far
     cdef readonly list tables        # the summary of each finished table, with number and partition
     cdef readonly bytes first        # the first internal key
@@ -97,7 +99,8 @@ cdef class IngestWriter:
         cdef Input value_bytes
         cdef ValuePointer pointer
         cdef Output *output
-        cdef int kind = KIND_PUT, status = self.engine.check_usable()
+        self._growth += growth_of(KIND_PUT, <const char *> &self.prefix)
+        cdef int kind = KIND_PUT, status = self.engine.check_usable() or refuse_growth(self.engine, self._growth)
         cdef uint32_t partition = 0
         if status < 0:
             raise_status(status)
@@ -184,6 +187,7 @@ cdef class IngestWriter:
             if status >= 0:
                 status = buffer_set(&self.last_key, source.key, source.key_size)
             count += 1
+            self._growth += growth_of(source.kind, source.key)
             if status >= 0:
                 moved = source.next(source)
         self.count += count
@@ -243,8 +247,9 @@ cdef class IngestWriter:
         return 0
 
     def finish(self):
-        """Ends and syncs the tables that are still open."""
+        """Ends and syncs the tables that are still open. Raises DiskFull if they would take the disk's reserve."""
         cdef uint32_t partition
+        checked(refuse_growth(self.engine, self._growth))
         for partition in range(self.engine.partition_count):
             if self.outputs[partition].writer != NULL:
                 self.finish_table(partition)

@@ -35,7 +35,8 @@ from phantomdb.core._ext.storage.sstable.format cimport Buffer, buffer_append, b
 from phantomdb.core._ext.storage.status cimport (BUSY, CLOSED, COMMIT_UNKNOWN, CONFLICT, NO_MEMORY, NO_OFFSET,
                                                  error_detail, fail, fail_errno, raise_status)
 from phantomdb.core._ext.storage.status import keep_raised
-from phantomdb.core._ext.storage.transactions.intents cimport Intents, intents_add, intents_free, intents_lock
+from phantomdb.core._ext.storage.transactions.intents cimport (Intents, intents_add, intents_free, intents_lock,
+                                                               intents_spill)
 from phantomdb.core._ext.storage.transactions.read_set cimport ReadSet, read_set_clear, read_set_free, read_set_new
 from phantomdb.core._ext.storage.transactions.row_locks cimport bit_of, intents_of
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
@@ -326,6 +327,8 @@ cdef class AttachedEngine(Engine):
         cdef bint is_stale
         if status < 0:
             return self.channels.end_all(lost) if request.kind == FINISH_COMMIT else status
+        if request.kind == VALIDATE_AND_LOCK or request.kind == ADD_INTENTS:
+            intents_spill(NULL, own, &self.commit_mutex, &self.run_folder, self.memtable_bytes)
         if reads != NULL:
             request.joined_flags, status = reads.joined_flags, add_reads(&channel.reads, reads, True)
         if own != NULL:

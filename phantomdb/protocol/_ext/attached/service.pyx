@@ -21,6 +21,7 @@ from .views cimport describe_view
 from phantomdb.core._ext.storage.batch cimport Operation, operation_get
 from phantomdb.core._ext.storage.cursors.gaps cimport DeadKeys
 from phantomdb.core._ext.storage.engine cimport DURABILITY_COMMIT, Validation
+from phantomdb.core._ext.storage.full_disk cimport refuse_growing_batch
 from phantomdb.core._ext.storage.hashing cimport key_hash, prefix_of_hash
 from phantomdb.core._ext.storage.keys cimport MAX_VALUE_BYTES, PREFIX_BYTES
 from phantomdb.core._ext.storage.platform cimport (add_u32, load_u32, load_u64, mutex_destroy, mutex_init, mutex_lock,
@@ -312,7 +313,8 @@ cdef class Attachment:
             if not may_wait:
                 return BUSY
             turn = self.engine.begin_values()
-            status = entry_localise(self.engine, 0, payload, size, &stored, &has_values)
+            status = (refuse_growing_batch(self.engine, payload, size)
+                      or entry_localise(self.engine, 0, payload, size, &stored, &has_values))
             if status == 0 and self.engine.durability == DURABILITY_COMMIT:
                 status = value_log_sync(self.engine.values)
             payload, size = stored.data + ENTRY_HEADER_BYTES, stored.size - ENTRY_HEADER_BYTES

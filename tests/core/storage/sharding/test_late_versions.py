@@ -15,7 +15,7 @@ from phantomdb.core._ext.sharding.batches import decode, encode, encode_range
 from phantomdb.core._ext.sharding.state import TIMESTAMP_RANGE
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.storage.sharding.messages import BY_RANGES, Part, Read, decode_page, encode_request
+from phantomdb.core.storage.sharding.messages import IS_SORTED, Part, Read, decode_page, encode_request
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.sharding.router import MustWait, NeedsGrant
 from phantomdb.core.storage.store import commit_clock_ts
@@ -88,7 +88,7 @@ class Group:
     def prepare_in_pieces(self, name: bytes, *pieces: list[Write]) -> int:
         self.pieces[name] = [*pieces, []]
         for piece in pieces:
-            self.participant.stage(name, 16, self.part(piece, BY_RANGES if piece[0][2] is None else 0), True)
+            self.participant.stage(name, 16, self.part(piece, IS_SORTED if piece[0][2] is None else 0), True)
         self.participant.prepare(name, 16, self.part([]), True)
         return self.next_grant()
 

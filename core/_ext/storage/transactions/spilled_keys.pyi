@@ -1,0 +1,1 @@
+"""The keys of a set of intents that have left memory."""
