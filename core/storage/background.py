@@ -102,10 +102,14 @@ class Background:
             ]
         )
         self.reserve = reserve_of(store)
-        if not self.options.read_only:
-            with contextlib.suppress(StorageError, CorruptionError, OutOfMemory):  # what can be read stays readable
-                self._follow_disk()
-                self.tidy()
+        try:
+            if not self.options.read_only:
+                with contextlib.suppress(StorageError, CorruptionError, OutOfMemory):  # what can be read stays readable
+                    self._follow_disk()
+                    self.tidy()
+        except BaseException:
+            self.reserve.remove(store)
+            raise
         for thread in self._threads:
             thread.start()
         if shared:
@@ -591,7 +595,8 @@ class Background:
         """Keeps the log and the next flush small beside the disk's free space."""
         reserve, store = self.reserve, self.store
         reserve.look()
-        if (size := segment_bytes(reserve.free_bytes, self.options)) != store.log_segment_bytes:
+        size = segment_bytes(reserve.free_bytes, self.options, store.log_segment_bytes)
+        if size != store.log_segment_bytes:
             store.log_segment_bytes = size
             self.control.set_log_segment_bytes(size)
             self.control.remove_unused_log()

@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from phantomdb.core._ext.storage.control import COMPACT, LOG, EngineControl
 from phantomdb.core._ext.storage.disk.files import CREATE, File, FileSystem
-from phantomdb.core.errors import StorageError
+from phantomdb.core.errors import DatabaseClosed, StorageError
 from phantomdb.core.storage.file_names import run_name
 from phantomdb.core.storage.tree import Tree, total_bytes
 
@@ -40,11 +40,12 @@ MIN_BYTES, MAX_BYTES = 2 << 20, 256 << 20
 GRAIN_BYTES = 256 << 10  # of the file's size
 SMALL_FILE_BYTES = 8 << 20  # the file is no larger than the stores, or than this
 AMPLE_BYTES = 16 * MAX_BYTES  # with more free space there is no file
-SEGMENT_PARTS: Final = 16  # a log segment takes up to one part in so many of the free space
+SEGMENT_PARTS: Final = 16  # a log segment takes about one part in so many of the free space
 SHORTEST_SEGMENT_BYTES: Final = 128 << 10
 UNLIMITED_BYTES: Final = 1 << 62
 RESERVE_FILES = 64  # that a disk should be able to create
 LOOK_S = 0.05  # between two looks at a disk, at least
+PATIENCE_S = 1.0  # for the look of another thread
 
 _reserves: dict[tuple[int, int], Reserve] = {}  # by process, since a forked child needs its own, and device
 
@@ -79,10 +80,12 @@ def largest_file_bytes(total: int) -> int:
     return max(total // PARTS, MIN_BYTES) // FILES
 
 
-def segment_bytes(free: int, options: Options) -> int:
-    """Returns the size for the next segments of a log, on a disk with so many bytes free."""
-    room_bytes = max(free // SEGMENT_PARTS, SHORTEST_SEGMENT_BYTES)
-    return min(1 << room_bytes.bit_length() - 1, options.log_segment_bytes)  # a power of two seldom changes
+def segment_bytes(free: int, options: Options, present: int = 0) -> int:
+    """Returns the size for the next segments of a log, on a disk with so many bytes free. The `present` size stays
+    while it is near enough, since each change frees or takes space itself."""
+    size = min(max(free // SEGMENT_PARTS, SHORTEST_SEGMENT_BYTES), options.log_segment_bytes)
+    is_near = size < options.log_segment_bytes and size // 2 < present < size * 3 // 2
+    return present if is_near else size
 
 
 def reserve_of(store: Store) -> Reserve:
@@ -105,10 +108,11 @@ class Reserve:
         self.room_bytes = UNLIMITED_BYTES  # what a compaction may write before it frees its inputs
         self.file_bytes = UNLIMITED_BYTES  # the size at which a new table should end
         self.held_bytes = 0  # by the file
-        self._mutex = threading.Lock()
-        self._stores: list[Store] = []  # the file lies in the folder of the first
+        # The garbage collector may close a store in a thread that has it, and wait there for the store's threads.
+        self._mutex = threading.RLock()
+        self._stores: list[Store] = []
         self._file: File | None = None
-        self._loans = 0
+        self._loans: list[int] = []  # the threads inside lent()
         self._next_look_s = 0.0
 
     def add(self, store: Store) -> None:
@@ -120,7 +124,7 @@ class Reserve:
         """Called before the store's last flush. Removing it twice is fine."""
         with self._mutex:
             if store in self._stores:
-                self._hold(0)  # the file may lie in its folder
+                self._hold(0, store)  # the file may lie in its folder
                 self._stores.remove(store)
             if not self._stores:
                 self.is_full = False
@@ -128,57 +132,60 @@ class Reserve:
     def look(self) -> None:
         """Measures the disk, and takes or gives back the file. It wakes the stores when the disk becomes full, or is no
         longer."""
-        with self._mutex, contextlib.suppress(OSError):  # the folder is gone, which its store finds out by itself
-            if not self._stores or time.monotonic() < self._next_look_s:
-                return
-            self._next_look_s = time.monotonic() + LOOK_S
-            self._stores.sort(key=lambda store: store.is_lost)
-            available = free_bytes(self._stores[0].directory) + self.held_bytes
-            used = sum(map(_used_bytes, self._stores)) if available < AMPLE_BYTES else 0
-            needed = min(max(map(_rewrite_bytes, self._stores)), used // 2) if used else 0
-            size = min(max((used + available) // PARTS, needed, MIN_BYTES), MAX_BYTES)
-            was_full, self.is_low = self.is_full, available < 2 * size
-            self.is_full = self.is_low if was_full else available < size * 3 // 2
-            for store in self._stores:  # before the file goes. In a cluster, the node's health has the last word
-                if store.replica is None or self.is_full > was_full:
-                    store.control.set_disk_full(self.is_full)
-            wanted = min(size, max(used, SMALL_FILE_BYTES)) if available < AMPLE_BYTES else 0
-            if self.is_full:
-                wanted = 0 if self._loans else min(max(wanted // 2, needed), size, available)
-            self._hold(wanted // GRAIN_BYTES * GRAIN_BYTES)
-            self.free_bytes, self.file_bytes = available - self.held_bytes, largest_file_bytes(used + available)
-            self.room_bytes = (available if self.is_full else self.free_bytes) // 2
-            if self.is_full != was_full:
-                for store in self._stores:
-                    store.control.wake_workers(LOG | COMPACT)
+        if not self._mutex.acquire(timeout=PATIENCE_S):
+            return
+        try:
+            with contextlib.suppress(OSError, DatabaseClosed):  # a folder is gone, which its store finds out by itself
+                if self._stores and (self._loans or time.monotonic() >= self._next_look_s):
+                    self._next_look_s = time.monotonic() + LOOK_S
+                    self._follow(sorted(self._stores.copy(), key=lambda store: store.is_lost))
+        finally:
+            self._mutex.release()
+
+    def _follow(self, stores: list[Store]) -> None:
+        available = free_bytes(stores[0].directory) + self.held_bytes
+        used = sum(map(_used_bytes, stores)) if available < AMPLE_BYTES else 0
+        needed = min(max(map(_rewrite_bytes, stores)), used // 2) if used else 0
+        size = min(max((used + available) // PARTS, needed, MIN_BYTES), MAX_BYTES)
+        was_full, self.is_low = self.is_full, available < 2 * size
+        self.is_full = self.is_low if was_full else available < size * 3 // 2
+        for store in stores:  # before the file shrinks. In a cluster, the node's health has the last word
+            if store.replica is None or self.is_full > was_full:
+                store.control.set_disk_full(self.is_full)
+        wanted = min(size, max(used, SMALL_FILE_BYTES)) if available < AMPLE_BYTES else 0
+        if self.is_full:
+            wanted = 0 if self._loans else min(max(wanted // 2, needed), size, available)
+        self._hold(wanted // GRAIN_BYTES * GRAIN_BYTES, stores[0])
+        self.free_bytes, self.file_bytes = available - self.held_bytes, largest_file_bytes(used + available)
+        self.room_bytes = (available if self.is_full else self.free_bytes) // 2
+        if self.is_full != was_full:
+            for store in stores:
+                store.control.wake_workers(LOG | COMPACT)
 
     @contextlib.contextmanager
     def lent(self) -> Iterator[None]:
         """Inside the block there is no file, if the disk is full."""
-        with self._mutex:
-            self._loans, self._next_look_s = self._loans + 1, 0.0
+        self._loans.append(threading.get_ident())
         try:
             self.look()
             yield
         finally:
-            with self._mutex:
-                self._loans -= 1
+            self._loans.remove(threading.get_ident())
 
-    def _hold(self, size: int) -> None:
-        """Gives the file this size, if the disk allows it."""
+    def _hold(self, size: int, store: Store) -> None:
+        """Gives the file this size, if the disk allows it. A new one lies in the store's folder."""
         with contextlib.suppress(StorageError):
-            if self._file is None and size:
-                store = self._stores[0]
+            if (file := self._file) is None and size:
                 path = store.path(run_name(store.control.allocate_file_number()))  # an opening removes such files
-                self._file = store.file_system.open(path, CREATE)
+                file = self._file = store.file_system.open(path, CREATE)
                 store.file_system.unlink(path)
-            if self._file is not None and size != self.held_bytes:
+            if file is not None and size != self.held_bytes:
                 # Closing would not free it while a forked child has the descriptor.
-                (self._file.allocate if size > self.held_bytes else self._file.truncate)(size)
+                (file.allocate if size > self.held_bytes else file.truncate)(size)
                 self.held_bytes = size
-        if self._file is not None and not (size and self.held_bytes):
-            self._file.close()
+        if (file := self._file) is not None and not (size and self.held_bytes):
             self._file, self.held_bytes = None, 0
+            file.close()
 
 
 def _rewrite_bytes(store: Store) -> int:
