@@ -91,6 +91,7 @@ nav:
       - operations/backups.md
       - operations/upgrading.md
       - operations/storage.md
+      - operations/memory.md
       - operations/monitoring.md
       - operations/metrics.md
       - operations/cluster.md

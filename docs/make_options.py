@@ -22,9 +22,8 @@ when to change which.
   commands, backups and all nodes of a cluster have that value, until somebody names another. Opening with `read_only`
   stores nothing. `phantomdb stats` shows them. On a running node, `level_count` and the options of value files take
   effect at its next start.
-- Budgets whose default is "less with little memory" together take at most half of the memory of the machine, or of the
-  container. They [do not bound all memory](../operations/storage.md#memory). Queries use as many threads as the
-  container has processors.
+- Options whose default is "a share of `memory_bytes`" together take at most half of
+  [that budget](../operations/memory.md). Queries use as many threads as the container has processors.
 - The others hold for one opening.
 
 {Options.table()}

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import asdict
 
 from phantomdb.core.access.rights import memberships
-from phantomdb.core.activity import reports, texts
+from phantomdb.core.activity import memory, reports, texts
 from phantomdb.core.activity.messages import LockReport, Login, Report, SessionReport, StatementReport
 from phantomdb.core.catalog.objects import Schema
 from phantomdb.core.catalog.system.oids import oid
@@ -199,6 +199,13 @@ class Viewer:
                     "trips": traffic.trips,
                     "bytes": traffic.size,
                 }
+
+    def memory(self) -> Iterator[Row]:
+        """Of this process alone. A role that may not see all statements gets only the rows of its own session."""
+        sees_all = self._is_admin or ("pg_read_all_stats" in self._roles and not self._is_blind)
+        for one in (*(memory.shares(self._session.engine) if sees_all else ()), *memory.collections()):
+            if sees_all or (one.pid == self._session.backend.number and not self._is_blind):
+                yield one._asdict()
 
     def _identified(self, one: StatementReport) -> Row:
         is_own = self._sees(one.login)

@@ -193,6 +193,11 @@ class _FloatSum:
         self._was_asked = True
         return parts[0]
 
+    def shorten(self) -> None:
+        """Replaces the terms by a few with the same sum."""
+        self._was_asked = True
+        self.total()
+
 
 class DoubleSum(_FloatSum):
     def result(self) -> float | None:

@@ -4,15 +4,17 @@
 
 `rows`: the arguments of each row of the partition, in the window's order. `groups`: the number of each row's group of
 peers, from 0. `frames`: the positions (from 0) of the rows in each row's frame, in order; only first_value, last_value
-and nth_value use them. aggregates.py has the aggregates that windows use.
+and nth_value use them. aggregates.py has the aggregates that windows use. These sequences may be in files, and
+so may the result.
 """
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import groupby, repeat
 from typing import Any
 
+from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.core.errors.statements import InvalidArgumentForNthValue, InvalidArgumentForNtile
 from phantomdb.core.functions.duckdb_sql import NULLS, TAIL
 from phantomdb.core.functions.properties import Operation
@@ -27,7 +29,7 @@ def _window(
     name: str,
     arguments: tuple[Pattern, ...],
     result: Pattern | Callable[[Sequence[Type]], Type],
-    python: Callable[..., Sequence[object]],
+    python: Callable[[Rows, Sequence[int], Frames], Iterable[object]],
     duckdb: DuckDBSql,
     summary: str,
     optional: int = 0,
@@ -39,7 +41,7 @@ def _window(
             FunctionKind.WINDOW,
             arguments,
             result,
-            python,
+            lambda rows, groups, frames: spooled(python(rows, groups, frames), "window"),
             duckdb,
             optional=optional,
             is_strict=False,
@@ -49,78 +51,75 @@ def _window(
     )
 
 
-def _row_number(rows: Rows, _groups: Sequence[int], _frames: Frames) -> list[int]:
-    return list(range(1, len(rows) + 1))
+def _row_number(rows: Rows, _groups: Sequence[int], _frames: Frames) -> Iterable[int]:
+    return range(1, len(rows) + 1)
 
 
-def _rank(_rows: Rows, groups: Sequence[int], _frames: Frames) -> list[int]:
-    first: dict[int, int] = {}
-    return [first.setdefault(group, position) for position, group in enumerate(groups, 1)]
+def _peers(groups: Sequence[int]) -> Iterator[tuple[int, int]]:
+    """(the number of rows before it, its own) for each group of peers."""
+    before = 0
+    for _, equal in groupby(groups):
+        count = sum(1 for _ in equal)
+        yield before, count
+        before += count
 
 
-def _dense_rank(_rows: Rows, groups: Sequence[int], _frames: Frames) -> list[int]:
-    return [group + 1 for group in groups]
+def _rank(_rows: Rows, groups: Sequence[int], _frames: Frames) -> Iterator[int]:
+    for before, count in _peers(groups):
+        yield from repeat(before + 1, count)
 
 
-def _percent_rank(rows: Rows, groups: Sequence[int], frames: Frames) -> list[float]:
-    return [(rank - 1) / (len(rows) - 1) if len(rows) > 1 else 0.0 for rank in _rank(rows, groups, frames)]
+def _dense_rank(_rows: Rows, groups: Sequence[int], _frames: Frames) -> Iterator[int]:
+    return (group + 1 for group in groups)
 
 
-def _cume_dist(rows: Rows, groups: Sequence[int], _frames: Frames) -> list[float]:
-    sizes, up_to, last = Counter(groups), 0, -1
-    fractions = []
-    for group in groups:
-        if group != last:
-            up_to, last = up_to + sizes[group], group
-        fractions.append(up_to / len(rows))
-    return fractions
+def _percent_rank(rows: Rows, groups: Sequence[int], frames: Frames) -> Iterator[float]:
+    return ((rank - 1) / (len(rows) - 1) if len(rows) > 1 else 0.0 for rank in _rank(rows, groups, frames))
 
 
-def _ntile(rows: Rows, _groups: Sequence[int], _frames: Frames) -> list[int | None]:
+def _cume_dist(rows: Rows, groups: Sequence[int], _frames: Frames) -> Iterator[float]:
+    for before, count in _peers(groups):
+        yield from repeat((before + count) / len(rows), count)
+
+
+def _ntile(rows: Rows, _groups: Sequence[int], _frames: Frames) -> Iterable[int | None]:
     if not rows or rows[0][0] is None:
-        return [None] * len(rows)
+        return repeat(None, len(rows))
     count = rows[0][0]
     if count <= 0:
         raise InvalidArgumentForNtile
     size, larger = divmod(len(rows), count)
-    tiles: list[int | None] = []
-    for number in range(min(count, len(rows))):
-        tiles += [number + 1] * (size + (number < larger))
-    return tiles
+    return (number + 1 for number in range(min(count, len(rows))) for _ in range(size + (number < larger)))
 
 
-def _shifted(sign: int) -> Callable[[Rows, Sequence[int], Frames], list[object]]:
-    def compute(rows: Rows, _groups: Sequence[int], _frames: Frames) -> list[object]:
-        values: list[object] = []
+def _shifted(sign: int) -> Callable[[Rows, Sequence[int], Frames], Iterator[object]]:
+    def compute(rows: Rows, _groups: Sequence[int], _frames: Frames) -> Iterator[object]:
         for index, (_, *more) in enumerate(rows):
             offset = more[0] if more else 1
             other = None if offset is None else index + sign * offset
             if other is None:
-                values.append(None)
+                yield None
             elif 0 <= other < len(rows):
-                values.append(rows[other][0])
+                yield rows[other][0]
             else:
-                values.append(more[1] if len(more) > 1 else None)
-        return values
+                yield more[1] if len(more) > 1 else None
 
     return compute
 
 
-def _first_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> list[object]:
-    return [rows[frame[0]][0] if frame else None for frame in frames]
+def _first_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> Iterator[object]:
+    return (rows[frame[0]][0] if frame else None for frame in frames)
 
 
-def _last_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> list[object]:
-    return [rows[frame[-1]][0] if frame else None for frame in frames]
+def _last_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> Iterator[object]:
+    return (rows[frame[-1]][0] if frame else None for frame in frames)
 
 
-def _nth_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> list[object]:
-    values = []
+def _nth_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> Iterator[object]:
     for (_, n), frame in zip(rows, frames, strict=True):
         if n is not None and n <= 0:
             raise InvalidArgumentForNthValue
-        values.append(rows[frame[n - 1]][0] if n is not None and n <= len(frame) else None)
-    return values
+        yield rows[frame[n - 1]][0] if n is not None and n <= len(frame) else None
 
 
 def _checked(template: str, code: str, message: str) -> DuckDBSql:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Literal, get_args
 
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.storage import limits
+from phantomdb.core.support import machine
 from phantomdb.core.support.declarations import Declared, choice, flag, folder, number, thing, unnamed
 
 if TYPE_CHECKING:
@@ -21,7 +22,7 @@ Compression = Literal["lz4", "none"]
 StoredValue = int | float | str
 
 _KIB, _MIB, _TIB = 1 << 10, 1 << 20, 1 << 40
-_AS_STORED, _BY_MEMORY = "as stored", "less with little memory"
+_AS_STORED, _BY_MEMORY = "as stored", "a share of `memory_bytes`"
 
 
 def _stored(declared: Any) -> Any:
@@ -59,6 +60,14 @@ class Options(Declared):
         "",
         "trees that share the keys by hash; fixed at creation. By default 1 in a new database, and what it was"
         " made with in an old one",
+    )
+    memory_bytes: int | None = number(
+        None,
+        64 * _MIB,
+        64 * _TIB,
+        "bytes",
+        "the budget of memory, of which write buffers, caches, plans and statements get shares, unless their own"
+        " options are named. By default what the machine or its container has; then no share exceeds its default",
     )
     memtable_bytes: int = _budget(
         number(
@@ -165,8 +174,8 @@ class Options(Declared):
             16 * _MIB,
             64 * _TIB,
             "bytes",
-            "memory of the vector executor's joins, sorts and groups together; beyond it they use temporary files. "
-            "It does not bound results, changes or the row executor",
+            "memory of the vector executor's joins, sorts and groups together. The rows that all other statements hold"
+            " may take half as much again, and cached plans a quarter. Beyond that, statements use temporary files",
         )
     )
     query_temporary_bytes: int = number(16 << 30, 0, 64 * _TIB, "bytes", "what queries may use of temporary files")
@@ -219,17 +228,35 @@ class Options(Declared):
 
     def resolved(self, stored: Mapping[str, StoredValue], memory_bytes: int) -> Options:
         """With values for the options that were not named: those of `stored`, and budgets that together take at most
-        half of `memory_bytes`. The write buffer shrinks last, since it also bounds the transactions of a cluster."""
+        half of the option `memory_bytes`, or else of the argument. The write buffer shrinks last, since it also bounds
+        the transactions of a cluster."""
+        memory_bytes = self.memory_bytes or memory_bytes
         values: dict[str, Any] = {
             item.name: item.metadata["kind"](item.default) for item in fields(self) if "source" in item.metadata
         }
         values.update(stored)
         values["memtable_bytes"] = min(values["memtable_bytes"], memory_bytes // 8)
         others = ("block_cache_bytes", "column_cache_bytes", "query_memory_bytes")
-        share = min(1.0, (memory_bytes // 2 - values["memtable_bytes"]) / sum(values[name] for name in others))
+        share = (memory_bytes // 2 - values["memtable_bytes"]) / sum(values[name] for name in others)
+        share = share if self.memory_bytes else min(1.0, share)
         for name in others:
             values[name] = max(int(values[name] * share), self.__dataclass_fields__[name].metadata["low"])
         return self.with_values({name: value for name, value in values.items() if not self.is_named(name)})
+
+    @property
+    def row_bytes(self) -> int:
+        """What the rows of all statements may take outside of the vector executor before they spill."""
+        return self.query_memory_bytes // 2
+
+    @property
+    def plan_bytes(self) -> int:
+        """What cached plans may take."""
+        return self.query_memory_bytes // 4
+
+    @property
+    def unspilled_bytes(self) -> int:
+        """What those rows may take if they cannot spill."""
+        return max(self.query_memory_bytes, (self.memory_bytes or machine.memory_bytes()) // 4)
 
     @property
     def memtable_capacity_bytes(self) -> int:

@@ -16,6 +16,7 @@ class OptionArguments(TypedDict, total=False):
     durability: Durability
     sync_interval_ms: int
     partitions: int | None
+    memory_bytes: int | None
     memtable_bytes: int
     block_cache_bytes: int
     max_open_tables: int

@@ -7,9 +7,11 @@ Neither can be a semi-join, and comparing each row with each would take quadrati
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core._ext.rows.spilling.keyed import KeyCounts
 from phantomdb.core.plans.subquery_values import Row, derived
 from phantomdb.core.values import Type, Value
 from phantomdb.core.values.ordering import row_key
@@ -27,12 +29,19 @@ def _projected(row: Keys, positions: Positions) -> Keys:
     return tuple([row[position] for position in positions])
 
 
+def _set_of(rows: Iterable[Keys]) -> KeyCounts[Keys]:
+    keys: KeyCounts[Keys] = KeyCounts("subquery")
+    for row in rows:
+        keys.add(row)
+    return keys
+
+
 class _Group:
     """Rows that have values at the same positions, and NULL at the others."""
 
     def __init__(self, known: Positions, rows: Iterable[Keys]) -> None:
         self._known, self._rows = known, rows
-        self._projections: dict[Positions, set[Keys]] = {}
+        self._projections: dict[Positions, KeyCounts[Keys]] = {}
 
     def may_equal(self, wanted: Keys) -> bool:
         """Whether some row equals `wanted` wherever both have values."""
@@ -43,7 +52,7 @@ class _Group:
             projection = (_projected(row, compared) for row in self._rows)
             if len(self._projections) == PROJECTIONS_MAX:
                 return _projected(wanted, compared) in projection
-            self._projections[compared] = set(projection)
+            self._projections[compared] = _set_of(projection)
         return _projected(wanted, compared) in self._projections[compared]
 
 
@@ -51,11 +60,10 @@ class _HashedRows:
     """A row with a NULL equals no other. But it may make the answer unknown, if no pair of values differs."""
 
     def __init__(self, rows: Iterable[Keys]) -> None:
-        self._complete = set(rows)
-        by_known: dict[Positions, list[Keys]] = {}
-        for row in [row for row in self._complete if None in row]:
-            self._complete.remove(row)
-            by_known.setdefault(_known(row), []).append(row)
+        self._complete = _set_of(())
+        by_known: defaultdict[Positions, KeyCounts[Keys]] = defaultdict(lambda: _set_of(()))
+        for row in rows:
+            (by_known[_known(row)] if None in row else self._complete).add(row)
         self._with_nulls = [_Group(known, group) for known, group in by_known.items()]
         self._groups = list(self._with_nulls)
         if self._complete:

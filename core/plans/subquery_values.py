@@ -46,9 +46,8 @@ def deciding_rows(subquery: Subquery) -> Callable[[Iterable[Row]], list[Row]]:
     key = sort_key(subquery.left[0].type)
 
     def narrowed(rows: Iterable[Row]) -> list[Row]:
-        values = first_column(rows)
-        known = [value for value in values if value is not None]
-        found: list[Row] = [(choose(known, key=key),)] if known else []
-        return [*found, (None,)] if len(known) < len(values) else found
+        best = choose((row[0] for row in rows if row[0] is not None), key=key, default=None)
+        found: list[Row] = [] if best is None else [(best,)]
+        return [*found, (None,)] if any(row[0] is None for row in rows) else found
 
     return narrowed

@@ -19,6 +19,7 @@ from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.context import StatementContext
 from phantomdb.core.errors import DatabaseClosed, PhantomError
 from phantomdb.core.errors.statements import UndefinedTable
+from phantomdb.core.memory import account
 from phantomdb.core.storage.file_names import COLUMN_COPIES
 from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS, FORMAT_OF_TYPES
 from phantomdb.core.support import machine
@@ -49,6 +50,10 @@ class SharedCache(ABC):
 
     @abstractmethod
     def clear(self) -> None: ...
+
+    def shrink(self) -> None:
+        """Drops what can be made again, while statements are running."""
+        self.clear()
 
 
 class _Part(Generic[T]):
@@ -81,6 +86,9 @@ class QueryEngine:
         self._open_session = None if open_session is None else WeakMethod(open_session)
         self.store, self.shortcuts, self.transaction_bytes = store, shortcuts, store.transaction_bytes
         self.tables = TableStore(store)
+        self.limits = account.Limits.of(store.options)
+        account.assume(self.limits)
+        self.plan_bytes = 0  # about what the plans in the shared caches take
         self.parts_lock = threading.RLock()
         self.functions: ProgramFunctions | None = None  # python_functions/registration.py sets it
         self.frames: dict[str, Any] = {}  # of Database.register()
@@ -202,6 +210,19 @@ class QueryEngine:
                 instance = self._shared[kind] = self._shared[kind] if kind in self._shared else kind(*arguments)
         shared: T = instance
         return shared
+
+    def count_plan(self, size: int) -> None:
+        """Counts the bytes of something that is about to be cached. Several caches hold parts of one statement, so
+        none could free it alone: when their share is used up, all begin anew."""
+        if self.plan_bytes + size > self.store.options.plan_bytes:
+            self.shrink_caches()
+        self.plan_bytes += size
+
+    def shrink_caches(self) -> None:
+        self.plan_bytes = 0
+        for shared in list(self._shared.values()):
+            if isinstance(shared, SharedCache):
+                shared.shrink()
 
     @property
     def workspace(self) -> Workspace:

@@ -9,12 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import EFFECTS, LOCKS, MODIFIES, facts
 from phantomdb.core.query.query_executor import QueryExecutor
-from phantomdb.core.query.result import Result, Row
+from phantomdb.core.query.result import Result, Row, result_of
 from phantomdb.core.query.sessions.earlier_view import as_of_start, as_statement
 
 if TYPE_CHECKING:
@@ -59,8 +59,11 @@ class Executor(QueryExecutor):
     def _change_by_query(
         self, change: plan.Change, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]
     ) -> Result:
-        changed, types = self.rows_of(query, rows, parameters), tuple([column.type for column in query.columns])
-        return Result(query.names, types, changed if types else None, None, type(change).__name__.upper(), len(changed))
+        changed = cast("Sequence[Row]", self.source_rows(query, rows, parameters))  # only the row executor changes rows
+        tag = type(change).__name__.upper()
+        if not query.columns:
+            return Result((), (), None, None, tag, len(changed))
+        return result_of(query.names, [column.type for column in query.columns], changed, tag)
 
     def execute_many(self, statement: plan.Change, rows: RowTransaction, parameters: Sequence[Sequence[object]]) -> int:
         """Runs the change for each row of parameters; returns the total number of changed rows."""

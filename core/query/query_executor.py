@@ -16,13 +16,14 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Iterable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
+from itertools import chain
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from phantomdb.core import context
-from phantomdb.core._ext.rows.row_operators import TooManyRows
+from phantomdb.core._ext.rows.row_operators import TooManyRows, as_they_are
 from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import (
@@ -49,7 +50,7 @@ from phantomdb.core.plans.facts import (
     has_guarded_subquery,
 )
 from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.query.result import TO_STORE, Result, Row, RowStream, result_of
+from phantomdb.core.query.result import PART_ROWS, TO_STORE, Result, Row, RowStream, result_of
 from phantomdb.core.query.sessions.earlier_view import as_statement
 from phantomdb.core.support.budgets import charged_to, current_budget
 
@@ -124,16 +125,19 @@ class QueryExecutor:
         change has the `tag` TO_STORE."""
         prepared = self.prepared.of(query, rows.catalog)
         result = self._run(prepared, rows, parameters, tag)
-        return (
-            Result(prepared.names, prepared.types, result, None, tag, len(result))
-            if isinstance(result, list)
-            else result
-        )
+        return result if isinstance(result, Result) else result_of(prepared.names, prepared.types, result, tag)
 
     def rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> list[Row]:
         """All rows of a query, read before the first change is made."""
         result = self._run(self.prepared.of(query, rows.catalog), rows, parameters, TO_STORE)
-        return result if isinstance(result, list) else result.fetchall()
+        if isinstance(result, Result):
+            return result.fetchall()
+        return result if isinstance(result, list) else list(result)
+
+    def source_rows(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> Iterable[Row]:
+        """rows_of() within the budget of memory."""
+        result = self._run(self.prepared.of(query, rows.catalog), rows, parameters, TO_STORE)
+        return chain.from_iterable(result.parts(PART_ROWS)) if isinstance(result, Result) else result
 
     def consumed(
         self,
@@ -142,7 +146,7 @@ class QueryExecutor:
         parameters: Sequence[object],
         consume: Callable[[Iterable[Row]], T],
     ) -> T:
-        """Returns consume(rows_of()), if possible without a list of the rows. The query must be one of stored records,
+        """Returns consume(source_rows()), without holding them if possible. The query must be one of stored records,
         on which the row executor never gives up. `consume` may change rows, and must not return None."""
         if self.session.settings.only_executor is None and self.profiles is None:
             check = None if self.session.cancellation is None else self.session.cancellation.check
@@ -151,11 +155,11 @@ class QueryExecutor:
             )
             if result is not None:
                 return result
-        return consume(self.rows_of(query, rows, parameters))
+        return consume(self.source_rows(query, rows, parameters))
 
     def _run(
         self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], tag: str
-    ) -> list[Row] | Result:
+    ) -> Sequence[Row] | Result:
         prepared, parameters, result = self._begin(prepared, rows, parameters, is_stored=tag == TO_STORE)
         if result is not None:
             return result
@@ -168,7 +172,7 @@ class QueryExecutor:
 
     def _begin(
         self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], *, is_stored: bool = False
-    ) -> tuple[PreparedQuery, Sequence[object], list[Row] | None]:
+    ) -> tuple[PreparedQuery, Sequence[object], Sequence[Row] | None]:
         """Runs the query's fragments if they pay, and the row executor if it suits. Returns the query that was left
         for this node, its parameters, and its rows; or None in their place, if the vector executor has to run it."""
         if prepared.may_have_fragments:
@@ -197,7 +201,7 @@ class QueryExecutor:
 
     def _taken_back(
         self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], reason: PhantomError
-    ) -> list[Row]:
+    ) -> Sequence[Row]:
         """Runs a query in the row executor after the vector executor has failed. Raises `reason` if that is the answer,
         or if the row executor cannot run the query."""
         if isinstance(reason, MemoryBudgetExceeded):
@@ -225,7 +229,7 @@ class QueryExecutor:
 
     def _within_budget(
         self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], reason: MemoryBudgetExceeded
-    ) -> list[Row]:
+    ) -> Sequence[Row]:
         """Runs the query in the row executor, if the `reason` is that DuckDB might need too much memory."""
         from phantomdb.core.query.vector.bounds import Outgrown, OutOfBounds
 
@@ -243,18 +247,18 @@ class QueryExecutor:
 
     def _to_the_end(
         self, row_plan: RowPlan, rows: RowTransaction, parameters: Sequence[object], *, is_profiled: bool = False
-    ) -> list[Row]:
+    ) -> Sequence[Row]:
         """Runs a plan of the row executor, however many rows it reads."""
         require_thread()
         check = None if self.session.cancellation is None else self.session.cancellation.check
-        result: list[Row] = row_plan.run(
-            rows.transaction.core, parameters, rows=rows, check=check, is_profiled=is_profiled, may_give_up=False
+        result: Sequence[Row] = row_plan.run(
+            rows.transaction.core, parameters, rows, None, check, is_profiled, False, as_they_are
         )
         return result
 
     def _by_rows(
         self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], *, is_stored: bool = False
-    ) -> list[Row] | None:
+    ) -> Sequence[Row] | None:
         """Runs the query in the row executor; None: use the vector executor. Raises FeatureNotSupported if the session
         allows only the row executor, which cannot run it."""
         if prepared.writes_beside_calls and self.session.call_stack.statement_start is None:
@@ -263,11 +267,11 @@ class QueryExecutor:
         cancellation, only = self.session.cancellation, self.session.settings.only_executor
         check = None if cancellation is None else cancellation.check
         core, is_own = rows.transaction.core, self.profiles is not None
-        result: list[Row] | None = None
+        result: Sequence[Row] | None = None
         if only is not None or is_own:
             require_thread()
         if only is None and not is_own:
-            result = prepared.rows(core, parameters, rows, None, check)
+            result = prepared.rows(core, parameters, rows, None, check, as_they_are)
         elif only == "vector" and not _needs_session(prepared.query):
             return None
         elif row_plan := prepared.variant(parameters, core).row_plan(core, is_forced=only == "row", is_own=is_own):
@@ -287,12 +291,19 @@ class QueryExecutor:
         parameters: Sequence[object],
         *,
         may_give_up: bool,
-    ) -> list[Row] | None:
+    ) -> Sequence[Row] | None:
         """Runs a plan of the row executor. Returns None if it has read too many rows."""
         check = None if self.session.cancellation is None else self.session.cancellation.check
         try:
-            found: list[Row] = row_plan.run(
-                rows.transaction.core, parameters, rows, None, check, self.profiles is not None, may_give_up
+            found: Sequence[Row] = row_plan.run(
+                rows.transaction.core,
+                parameters,
+                rows,
+                None,
+                check,
+                self.profiles is not None,
+                may_give_up,
+                as_they_are,
             )
         except TooManyRows:
             return None
@@ -323,7 +334,7 @@ class QueryExecutor:
         row_plan = self.prepared.of(query, rows.catalog).row_plan(is_forced=True)
         if row_plan is None:
             raise FeatureNotSupported("this query is not for the row executor")
-        return self._to_the_end(row_plan, rows, parameters)
+        return list(self._to_the_end(row_plan, rows, parameters))
 
     def vector(
         self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], tag: str = "SELECT"

@@ -5,27 +5,26 @@
 
     | size u32 | row | size u32 | row | ...           a piece: some rows, written and read in their order
 
-The file has no name, so it disappears when it is closed or its process dies.
+Memory and files count in the account of the process (core/memory/account.py).
 """
 
 from __future__ import annotations
 
 import heapq
 import itertools
-import os
-import tempfile
-import weakref
 from collections.abc import Callable, Iterable, Iterator
 from operator import itemgetter
 from typing import Any, TypeVar
 
 from msgspec import Struct
 
-from phantomdb.core.errors.statements import OutOfQueryMemory
+from phantomdb.core._ext.rows.spilling.holding import SpillFile
+from phantomdb.core.memory.account import Claim, Limits, claim_for
 
 T = TypeVar("T")
 ROW_BYTES = 300  # overhead of a row in memory (objects, key), beyond twice its bytes
 READ_BYTES = 64 << 10
+FREE_BYTES = 1 << 20  # that a sort may hold however little the account has left
 FEW_ROWS = 10_000  # up to this limit, a sort keeps only the first rows in a heap
 PARTS = 16
 
@@ -57,12 +56,12 @@ class Workspace(Struct, frozen=True):
         rows: list[tuple[object, bytes]] = []
         runs: list[Iterator[T]] = []
         file: TemporaryRows | None = None
-        size = 0
+        size, claim = 0, claim_for("sort")
         for item in items:
             row = pack(item)
             rows.append((key(item), row))
             size += ROW_BYTES + 2 * len(row)
-            if size > self.memory_bytes:
+            if size > self.memory_bytes or (size > max(FREE_BYTES, claim.memory_bytes) and size > claim.grow(size)):
                 file = file or TemporaryRows(self)
                 runs.append(map(unpack, file.read(file.write(_in_order(rows)))))
                 size = 0
@@ -82,20 +81,15 @@ class TemporaryRows:
     """A file of pieces."""
 
     def __init__(self, workspace: Workspace) -> None:
-        self._file = tempfile.TemporaryFile(prefix="phantomdb-", dir=workspace.folder)  # noqa: SIM115
-        weakref.finalize(self, self._file.close)
-        self._most, self._size = workspace.file_bytes, 0
+        limits = Limits(0, 0, workspace.file_bytes, workspace.folder)
+        self._file, self._size = SpillFile(Claim("stored rows", limits)), 0
 
     def write(self, rows: Iterable[bytes]) -> tuple[int, int]:
         """Appends the rows as one piece, and returns its (start, stop) offsets."""
         start = self._size
         for row in rows:
-            self._size += 4 + len(row)
-            if self._size > self._most:
-                raise OutOfQueryMemory("temporary files would be larger than query_temporary_bytes")
-            self._file.write(len(row).to_bytes(4, "little"))
-            self._file.write(row)
-        self._file.flush()
+            self._file.append(len(row).to_bytes(4, "little"))
+            self._size = self._file.append(row)
         return start, self._size
 
     def read(self, piece: tuple[int, int]) -> Iterator[bytes]:
@@ -104,7 +98,7 @@ class TemporaryRows:
         while at < len(data) or position < stop:
             needed = 4 if len(data) - at < 4 else 4 + int.from_bytes(data[at : at + 4], "little")
             if len(data) - at < needed:
-                more = os.pread(self._file.fileno(), min(max(READ_BYTES, needed), stop - position), position)
+                more = self._file.read(position, min(position + max(READ_BYTES, needed), stop))
                 position += len(more)
                 data, at = data[at:] + more, 0
                 continue

@@ -84,7 +84,7 @@ class BaseSqlSession(ABC):
         session.configuration = self.configuration = SessionConfiguration(session)
         self.prepared: dict[str, PreparedStatement] = self.configuration.prepared
         self.notices: list[str] = session.notices  # of the last execute()
-        self._plans = session.engine.shared(PlanCache, session.engine.shortcuts.are_on)
+        self._plans = session.engine.shared(PlanCache, session.engine.shortcuts.are_on, session.engine.count_plan)
         self.frames: list[RunningRoutine] = []  # of the routines that are running, the innermost last
         self.loop_rows: list[LazyRows] = []  # of their running FOR loops, which may go on after a COMMIT
         self._scope: object = None  # of the session when _fast was chosen

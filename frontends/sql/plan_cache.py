@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -33,6 +33,8 @@ CACHED_TEXTS = 1000
 CACHED_TREES = 50  # of texts that have come only once
 CACHED_PATHS = 100
 CACHED_CHARACTERS = 100_000  # of a text; longer ones are not kept, since their trees are large
+CHARACTER_BYTES = 40  # of a text, with its tree
+KEPT_QUERIES = 20  # when the caches shrink, for the statements that are running
 
 # The key is the text, or (text, class of each parameter) if the statement fits only those classes. If the parameters
 # have names or another order, their ParameterOrder stands for the text.
@@ -73,7 +75,8 @@ class PlanCache(SharedCache):
     """The plans of one database, which all sessions share. Without shortcuts it has no room for prepared statements and
     templates, so none is ever found."""
 
-    def __init__(self, has_shortcuts: bool) -> None:
+    def __init__(self, has_shortcuts: bool, count_plan: Callable[[int], None] = lambda _size: None) -> None:
+        self._count_plan = count_plan
         self._room = CACHED_TEXTS if has_shortcuts else 0
         self._texts: Bounded[str, list[parse.Statement]] = Bounded(CACHED_TEXTS)
         self._newest: deque[parse.Statement] = deque()  # of those
@@ -90,11 +93,16 @@ class PlanCache(SharedCache):
         self.orders: Bounded[str, ParameterOrder] = Bounded(self._room)  # by text
 
     def clear(self) -> None:
+        self.shrink()
+        self.queries.clear()
+
+    def shrink(self) -> None:
         for statements in list(self._fast.values()):  # sessions refer to these
             statements.clear()
-        for cache in (self._texts, self._newest, self.bound, self.queries, self.templates, self.latest):
+        for cache in (self._texts, self._newest, self.bound, self.templates, self.latest, self.parameter_types):
             cache.clear()
-        self.parameter_types.clear()
+        for key in list(self.queries)[:-KEPT_QUERIES]:
+            self.queries.pop(key, None)
 
     def order(self, text: str, keys: tuple[int | str, ...]) -> ParameterOrder:
         """Returns the same object for all runs of a text whose parameters are `keys`."""
@@ -123,6 +131,7 @@ class PlanCache(SharedCache):
             statements = parse.split(text)
             # Definitions seldom come twice, and the trees of a migration would push out those of queries.
             if len(text) <= CACHED_CHARACTERS and not (statements and statements[0].word in parse.DEFINITIONS):
+                self._count_plan(CHARACTER_BYTES * len(text))
                 self._texts.put(text, statements)
                 self._note_new(statements)
         return statements

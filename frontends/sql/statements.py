@@ -129,7 +129,7 @@ class Statements:
         self.session = session
         self._sql: SqlSession = session.frontend("sql")
         self.prepared: dict[str, PreparedStatement] = self._sql.prepared  # those of PREPARE, too
-        self._plans = session.engine.shared(PlanCache, session.engine.shortcuts.are_on)
+        self._plans = session.engine.shared(PlanCache, session.engine.shortcuts.are_on, session.engine.count_plan)
         self.is_implicit = False
         self._scope: tuple[object, object] = None, None
         self._routes = session.engine.shared(TextRoutes)

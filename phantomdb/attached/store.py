@@ -28,6 +28,7 @@ from phantomdb.core.storage.store import LocalStore, commit_clock_ts
 from phantomdb.core.storage.store_files import as_file_system, open_tables_max
 from phantomdb.core.storage.term import Term
 from phantomdb.core.storage.transactions import KeyTransaction
+from phantomdb.core.support import machine
 from phantomdb.core.version import __version__
 from phantomdb.protocol._ext.attached.engine import AttachedEngine
 from phantomdb.protocol._ext.attached.numbers import SharedNumbers
@@ -42,7 +43,8 @@ if TYPE_CHECKING:
 
 DESCRIPTOR_COUNT = 5  # that follow the Welcome
 NO_VALUE_LOG = 1 << 30  # as a threshold: all values stay in the writes, and the owner moves the large ones
-OWN_BUDGETS = "block_cache_bytes", "column_cache_bytes", "query_memory_bytes"  # that each process has for itself
+# Those that each process has for itself.
+OWN_BUDGETS = "memory_bytes", "block_cache_bytes", "column_cache_bytes", "query_memory_bytes"
 
 
 class _Engine(AttachedEngine):
@@ -88,6 +90,7 @@ class AttachedStore(LocalStore):
     def _take_settings(self, welcome: Welcome) -> None:
         self.worker_number, self.format = welcome.number, welcome.format
         options = Options.named(welcome.options)
+        options = options.with_values({"memory_bytes": options.memory_bytes or machine.memory_bytes()})
         self.options = options.with_values({name: _share_of(options, name, self.process_count) for name in OWN_BUDGETS})
         self.transaction_bytes = options.transaction_bytes
         self.file_system = as_file_system(None)

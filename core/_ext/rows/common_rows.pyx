@@ -5,6 +5,8 @@ So a LIMIT above the scans ends a recursion, and leaves the later rows of a lock
 cimport cython
 
 from .row_operators cimport Execution, Operator, as_key, fill, pick, pull, start
+from .spilling.keyed cimport KeyCounts
+from .spilling.spool cimport Spool, new_spool
 
 cdef enum:
     CHECK_ROWS = 1024                # rows between two calls of Execution.check
@@ -16,14 +18,15 @@ cdef class CommonRows:
 
     cdef Operator source             # None: the rows are set from outside, as `latest`
     cdef tuple outputs
-    cdef list rows                   # None: not started
+    cdef Spool rows                  # None: not started
+    cdef Py_ssize_t first, stop      # as `latest`: the part of `rows` that is read
     cdef Operator running            # `source` or `step`; None: all rows are there
     cdef Operator step               # of WITH RECURSIVE, or None
     cdef tuple step_outputs
     cdef CommonRows latest           # what the step reads: the rows of the round before
     cdef Py_ssize_t round_start      # in `rows`
     cdef list functions              # UNION: a key function or None for each column; None: UNION ALL
-    cdef set seen
+    cdef KeyCounts seen
     cdef object limit_rounds         # gets the number of each round, and may raise; or None
     cdef size_t round_count
 
@@ -36,15 +39,17 @@ cdef class CommonRows:
 
     cdef tuple row_at(self, Py_ssize_t index, Execution execution):
         """None: there are not so many."""
+        if self.source is None:
+            return <tuple> self.rows.at(self.first + index) if self.first + index < self.stop else None
         if self.rows is None:
-            self.rows, self.running, self.round_start, self.round_count = [], self.source, 0, 0
-            self.seen = None if self.functions is None else set()
+            self.rows, self.running, self.round_start, self.round_count = new_spool("with"), self.source, 0, 0
+            self.seen = None if self.functions is None else KeyCounts("distinct")
             start(self.source, execution)
-        while index >= len(self.rows):
+        while index >= self.rows.count():
             if self.running is None:
                 return None
             self.advance(execution)
-        return <tuple> self.rows[index]
+        return <tuple> self.rows.at(index)
 
     cdef int advance(self, Execution execution) except -1:
         cdef tuple row
@@ -53,24 +58,22 @@ cdef class CommonRows:
             row = pick(execution.frame, self.outputs if self.running is self.source else self.step_outputs)
             if self.seen is None or self.is_new(row):
                 self.rows.append(row)
-        elif self.step is not None and self.round_start < len(self.rows):
+        elif self.step is not None and self.round_start < self.rows.count():
             self.round_count += 1
             if self.limit_rounds is not None:
                 self.limit_rounds(self.round_count)
             if execution.check is not None:
                 execution.check()                           # each round may take longer than the last
-            self.latest.rows = self.rows[self.round_start:]
-            self.running, self.round_start = self.step, len(self.rows)
+            self.latest.rows, self.latest.first, self.latest.stop = self.rows, self.round_start, self.rows.count()
+            self.running, self.round_start = self.step, self.rows.count()
             start(self.step, execution)
         else:
             self.running = None
         return 0
 
     cdef bint is_new(self, tuple row) except -1:
-        cdef Py_ssize_t count = len(self.seen)
-        self.seen.add(tuple([value if value is None or function is None else as_key(function(value))
-                             for value, function in zip(row, self.functions)]))
-        return len(self.seen) > count
+        return not self.seen.add(tuple([value if value is None or function is None else as_key(function(value))
+                                        for value, function in zip(row, self.functions)]))
 
     cdef int forget(self) except -1:
         if self.rows is None:
@@ -80,7 +83,7 @@ cdef class CommonRows:
             self.source.finish()
         finally:
             if self.step is not None:
-                self.latest.rows = None
+                self.latest.rows, self.latest.stop = None, 0
                 self.step.finish()
         return 0
 

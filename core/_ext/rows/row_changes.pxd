@@ -2,6 +2,7 @@
 from ..storage.transactions.transaction cimport TransactionCore
 from .row_format cimport RowValues
 from .row_writer cimport RowWriter, Work
+from .spilling.spool cimport Spool
 from .write_rules cimport Operation
 
 cdef class RowChange:
@@ -17,7 +18,7 @@ cdef class RowChange:
     cpdef attempt(self, TransactionCore core, rows, source, tail, bint is_raw)
     cdef object run_with(self, RowWriter writer, object source, object tail, bint is_raw)
     # Returns the number of changed rows, and appends those of RETURNING to `results`.
-    cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, list results,
+    cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, Spool results,
                           Work *work) except -1
     cdef int give(self, RowWriter writer, const RowValues *stored, tuple row, int is_updated, object tail,
-                  list results) except -1
+                  Spool results) except -1

@@ -38,7 +38,7 @@ class RowChange:
         view_checks: tuple[tuple[str | None, Callable[..., object]], ...] = (),
         unfinished: Unfinished | None = None,
         is_interleaved: bool = False,
-    ) -> int | list[_Row]:
+    ) -> int | Sequence[_Row]:
         """The number of changed rows, or the rows of RETURNING. Errors as of RowWriter. `unfinished`: of a statement
         with several changes, which the caller finishes. `is_interleaved`: it takes no source row before the previous
         one is written."""

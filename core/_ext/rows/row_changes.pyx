@@ -31,6 +31,9 @@ from .row_expressions cimport RowExpression
 from .row_format cimport RowFormat, RowValues, position_array
 from .sorted_entries cimport delete_sorted
 from .row_writer cimport ANY_ARBITER, NO_ARBITER, RowWriter, Unfinished, Work
+from .spilling.keyed cimport KeyCounts
+from .spilling.spool cimport Spool, new_spool
+from .spilling.spool import batches
 from .statement_end cimport finish
 from .write_rules cimport IndexRule, Operation
 from .writes cimport add
@@ -38,11 +41,16 @@ from .work_limit cimport is_inline
 
 cdef enum:
     MIN_SORTED_DELETES = 100
+    MAX_WRITTEN_KEYS = 1 << 19       # whose hashes an insert keeps
 
 
 cdef inline tuple values_of(tuple expressions, list row):
     cdef RowExpression expression
     return tuple([expression.value(row) for expression in expressions])
+
+
+cdef inline object listed(object changed):
+    return list(changed) if type(changed) is Spool else changed
 
 
 cpdef int require_unchanged(RowWriter writer, bytes row_key, uint64_t mark, warn=None) except -1:
@@ -109,7 +117,7 @@ cdef class RowChange:
         if self.require is not None:
             writer.view_checks = ((None, partial(self.require, tail, None)),)
         if not self.takes_numbers:
-            return self.run_with(writer, source, tail, is_raw)
+            return listed(self.run_with(writer, source, tail, is_raw))
         writer.taken = []
         try:
             changed = self.run_with(writer, source, tail, is_raw)
@@ -118,20 +126,26 @@ cdef class RowChange:
             raise
         if is_inline() and (journal := self.numbers.journal()) is not None:
             journal += writer.taken
-        return changed
+        return listed(changed)
 
     cdef object run_with(self, RowWriter writer, object source, object tail, bint is_raw):
-        cdef list results = None if self.returning is None else []
+        cdef Spool results = None if self.returning is None else new_spool("result")
         cdef bint is_whole_statement = writer.unfinished is None
-        cdef size_t count
+        cdef size_t count = 0
         cdef Work work
         try:
             writer.begin(&work, type(source) is not list or len(<list> source) > 1)
             if self.operations:      # after begin(), so that what their triggers write is noticed
                 writer.announce_all(self.operations)
-            if writer.core.engine.has_router and type(source) is not Interleaved:
-                source = with_keys_ahead(writer, self.operation, source, self.upserts)
-            count = self.write(writer, source, tail, is_raw, results, &work)
+            if type(self) is RowDelete and type(source) is not list and type(source) is not Interleaved:
+                parts = batches(source, "delete")           # it sorts the index entries of a list
+            else:
+                parts = (source,)
+            for part in parts:
+                if writer.core.engine.has_router and type(part) is not Interleaved:
+                    part = with_keys_ahead(writer, self.operation, part, self.upserts)
+                count += self.write(writer, part, tail, is_raw, results, &work)
+                part = None
         finally:
             writer.end(&work)
             if writer.numbers is not self.numbers:
@@ -139,14 +153,14 @@ cdef class RowChange:
         writer.view_checks = ()      # the actions of foreign keys pass no checks
         if is_whole_statement and writer.unfinished is not None:
             finish(writer)
-        return count if results is None else results
+        return count if results is None else results.contents()
 
-    cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, list results,
+    cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, Spool results,
                           Work *work) except -1:
         raise NotImplementedError
 
     cdef int give(self, RowWriter writer, const RowValues *stored, tuple row, int is_updated, object tail,
-                  list results) except -1:
+                  Spool results) except -1:
         cdef list whole = writer.format.decode(stored, self.returned)
         whole += row
         whole.append(is_updated)
@@ -184,16 +198,18 @@ cdef class RowInsert(RowChange):
         self.conflict, self.upserts = conflict, conflict is not None and conflict.operation is not None
         self.prepare((conflict.operation, operation) if self.upserts else (operation,), numbers, returning, returned)
 
-    cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, list results,
+    cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, Spool results,
                           Work *work) except -1:
         cdef int64_t arbiter = NO_ARBITER if self.conflict is None else self.conflict.arbiter
-        cdef set touched = set() if self.upserts and writer.free_keys is not None else None
+        cdef KeyCounts touched = KeyCounts("changed keys") if self.upserts and writer.free_keys is not None else None
         cdef int64_t next_id = 0, id_count = 0
         cdef Py_ssize_t count = 0
         cdef object row_id = None
         cdef bytes other
         cdef tuple values
         for values in source:
+            if work.hashes.count > MAX_WRITTEN_KEYS:
+                work.written = NULL
             row = writer.new_row(self.operation, values, is_raw, work)
             if row is None:
                 continue
@@ -284,7 +300,7 @@ cdef class RowUpdate(RowChange):
     def __dealloc__(self):
         free(self.fields)
 
-    cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, list results,
+    cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, Spool results,
                           Work *work) except -1:
         cdef uint32_t width = self.operation.width
         cdef uint64_t mark = work.mark
@@ -342,7 +358,7 @@ cdef class RowDelete(RowChange):
     def __init__(self, Operation operation not None, numbers, tuple returning=None, tuple returned=()):
         self.prepare((operation,), numbers, returning, returned)
 
-    cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, list results,
+    cdef Py_ssize_t write(self, RowWriter writer, object source, object tail, bint is_raw, Spool results,
                           Work *work) except -1:
         cdef tuple indexes = self.operation.indexes, row
         cdef Py_ssize_t count = 0

@@ -12,10 +12,12 @@ COUNT: Final[int]  # how many values
 ADD: Final[int]  # finish(count, sum) of whole numbers
 LEAST: Final[int]  # of values that Python compares as SQL does
 GREATEST: Final[int]
-GATHER: Final[int]  # finish(list of values)
+GATHER: Final[int]  # finish(count, list of values); finish.shortened(list) may replace a long list
 CALL: Final[int]  # state = make(); state.add(*values) for each row; state.result()
+KEEP: Final[int]  # likewise, and the state keeps the values
 
 _Compared = Callable[[Any], object] | None  # what to compare a value by, None for itself
+_Pair = tuple[tuple[Any, ...], tuple[object, ...]]
 
 class Collector(Operator):
     """Buffers all its rows before it returns the first, each as a tuple of the values at the positions `saved`."""
@@ -31,8 +33,8 @@ class SortRows(Collector):
         are computed once more for each start."""
 
 class WindowRows(Operator):
-    """Rows with window function values. compute(inputs, is_all) gets the values of `expressions` for each row, and
-    returns (row number, values for `positions`) in output order. The first row that fails one of `tests` ends them.
+    """Rows with window function values. compute(rows, is_all) gets (values of `expressions`, saved values) for each
+    row, and yields (saved values, values for `positions`). The first row that fails one of `tests` ends them.
 
     With `first_count` it reads only that many rows at first, and twice as many each time that more are needed. Unless
     these are all, `compute` leaves out the last rows, whose values later ones may change."""
@@ -41,7 +43,7 @@ class WindowRows(Operator):
         self,
         source: Operator,
         expressions: Iterable[RowExpression],
-        compute: Callable[[list[tuple[Any, ...]], bool], list[tuple[int, tuple[object, ...]]]],
+        compute: Callable[[Sequence[_Pair], bool], Iterable[_Pair]],
         saved: Iterable[int],
         positions: Iterable[int],
         first_count: int,

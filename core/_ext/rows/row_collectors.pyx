@@ -2,17 +2,24 @@
 
 A buffered row is a tuple of the columns that are still needed. A value that Python compares differently from SQL goes
 through a key function first (values/ordering.py), so that a dictionary and list.sort do what GROUP BY and ORDER BY
-mean.
+mean. All of them keep their rows in the collections of spilling/, and so give the same rows in the same order however
+little memory there is.
 """
 cimport cython
 from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE
 
+from itertools import islice
+
 from .row_expressions cimport RowExpression
 from .row_operators cimport Execution, Operator, as_key, passes, pick, pull, restore, start, values_of
+from .spilling.holding cimport Holding, size_of
+from .spilling.keyed cimport DiskTable, KeyCounts, KeyedSpool
+from .spilling.sorter cimport Sorter, precedes
+from .spilling.spool cimport Spool, new_spool
 from .work_limit cimport admitted
 
 # What an aggregate does with the values of a group.
-COUNT_ROWS, COUNT, ADD, LEAST, GREATEST, GATHER, CALL = range(7)
+COUNT_ROWS, COUNT, ADD, LEAST, GREATEST, GATHER, CALL, KEEP = range(8)
 
 cdef enum Fold:
     FOLD_COUNT_ROWS = 0              # how many rows
@@ -20,8 +27,9 @@ cdef enum Fold:
     FOLD_ADD = 2                     # finish(count, sum) of whole numbers
     FOLD_LEAST = 3                   # of values that Python compares as SQL does
     FOLD_GREATEST = 4
-    FOLD_GATHER = 5                  # finish(list of values)
+    FOLD_GATHER = 5                  # finish(count, list of values); finish.shortened(list) may replace a long list
     FOLD_CALL = 6                    # state = make(); state.add(*values) for each row; state.result()
+    FOLD_KEEP = 7                    # likewise, and the state keeps the values
 
 cdef enum JoinMode:                  # row_operators.pyx has the same
     MODE_INNER = 0
@@ -35,28 +43,27 @@ cdef class Collector(Operator):
 
     cdef Operator source
     cdef tuple saved
-    cdef list buffered               # None: not collected yet
-    cdef Py_ssize_t buffered_next
+    cdef object pending              # an iterator over the rows; None: not collected yet
+    cdef Holding holding             # that counts them
 
     cdef int start(self, Execution execution) except -1:
-        self.buffered = None
+        self.pending = self.holding = None
         return start(self.source, execution)
 
     cdef int next(self, Execution execution) except -1:
-        if self.buffered is None:
-            self.buffered = self.collected(execution)
-            self.buffered_next = 0
-        if self.buffered_next == len(self.buffered):
+        if self.pending is None:
+            self.pending = iter(self.collected(execution))
+        if (row := next(self.pending, None)) is None:
+            self.holding = None
             return 0
-        restore(execution.frame, self.saved, <tuple> self.buffered[self.buffered_next])
-        self.buffered_next += 1
+        restore(execution.frame, self.saved, <tuple> row)
         return 1
 
     cdef int finish(self) except -1:
-        self.buffered = None
+        self.pending = self.holding = None
         return self.source.finish()
 
-    cdef list collected(self, Execution execution):
+    cdef object collected(self, Execution execution):
         raise NotImplementedError
 
 
@@ -65,10 +72,6 @@ cdef class Collector(Operator):
 cdef enum:
     MOST_FIRST_ROWS = 10_000         # of a LIMIT and OFFSET for which a sort drops rows early
     SPARE_ROWS = 32                  # that it collects beyond twice as many before it first does so
-
-
-cdef list items_at(list items, list positions):
-    return [items[<Py_ssize_t> position] for position in positions]
 
 
 @cython.final
@@ -97,16 +100,15 @@ cdef class SortRows(Collector):
         count += 0 if self.offset is None else self.offset.value(frame) or 0
         return count if 0 < count <= MOST_FIRST_ROWS else 0
 
-    cdef list collected(self, Execution execution):
-        """Keeps one list of values for each key: a list for each row would keep the garbage collector busy.
-
-        If only the first rows are needed, it drops the others from time to time. The first key of the last row that it
-        has kept then rejects most of the later rows."""
-        cdef list rows = [], columns = [[] for _ in self.expressions], frame = execution.frame, order
-        cdef list key = [None] * len(columns)
+    cdef object collected(self, Execution execution):
+        """If only the first rows are needed, it drops the others from time to time. The first key of the last row that
+        it has kept then rejects most of the later rows."""
+        cdef Sorter sorter = Sorter(self.directions, "sort")
+        cdef list frame = execution.frame, key = [None] * len(self.expressions)
         cdef object value, function, last = None
-        cdef Py_ssize_t count = len(columns), needed = self.needed_rows(frame), most = 2 * needed + SPARE_ROWS, i
+        cdef Py_ssize_t count = len(key), needed = self.needed_rows(frame), most = 2 * needed + SPARE_ROWS, i
         cdef bint is_descending = count and self.directions[0][0]
+        self.holding = sorter
         while pull(self.source, execution):
             for i in range(count):
                 value = (<RowExpression> PyTuple_GET_ITEM(self.expressions, i)).value(frame)
@@ -114,37 +116,19 @@ cdef class SortRows(Collector):
                 key[i] = value if value is None or function is None else function(value)
             if last is not None and key[0] is not None and (key[0] < last if is_descending else last < key[0]):
                 continue
-            for i in range(count):
-                (<list> columns[i]).append(key[i])
-            rows.append(pick(frame, self.saved))
-            if needed and len(rows) == most:
-                order = self.order_of(columns, most)[:needed]
-                rows, columns = items_at(rows, order), [items_at(values, order) for values in columns]
-                last, most = columns[0][needed - 1], 2 * most        # rows that keep coming are sorted ever more seldom
-        return rows if len(rows) < 2 else items_at(rows, self.order_of(columns, len(rows)))
-
-    cdef list order_of(self, list columns, Py_ssize_t row_count):
-        """The sorted numbers of the rows. Those with equal keys keep their order."""
-        cdef Py_ssize_t count = len(columns), i
-        cdef list order = [i for i in range(row_count)], values, nulls
-        for i in range(count - 1, -1, -1):
-            is_descending, nulls_first = self.directions[i]
-            values = columns[i]
-            nulls = [number for number in order if values[<Py_ssize_t> number] is None]
-            if nulls:
-                order = [number for number in order if values[<Py_ssize_t> number] is not None]
-            order.sort(key=values.__getitem__, reverse=is_descending)
-            if nulls:
-                order = nulls + order if nulls_first else order + nulls
-        return order
+            sorter.add(key, pick(frame, self.saved))
+            if needed and len(sorter.rows) == most:
+                last = sorter.keep_first(needed)
+                most = min(2 * most, 4 * MOST_FIRST_ROWS)   # rows that keep coming are sorted ever more seldom
+        return sorter.finished()
 
 
 # -------------------------------------------------------------------- windows
 
 @cython.final
 cdef class WindowRows(Operator):
-    """Rows with window function values. compute(inputs, is_all) gets the values of `expressions` for each row, and
-    returns (row number, values for `positions`) in output order. The first row that fails one of `tests` ends them.
+    """Rows with window function values. compute(rows, is_all) gets (values of `expressions`, saved values) for each
+    row, and yields (saved values, values for `positions`). The first row that fails one of `tests` ends them.
 
     With `first_count` it reads only that many rows at first, and twice as many each time that more are needed. Unless
     these are all, `compute` leaves out the last rows, whose values later ones may change."""
@@ -156,10 +140,9 @@ cdef class WindowRows(Operator):
     cdef tuple positions
     cdef Py_ssize_t first_count      # 0: all
     cdef tuple tests
-    cdef list buffered
-    cdef list inputs
-    cdef list results
-    cdef Py_ssize_t result_next
+    cdef Spool buffered
+    cdef object results              # an iterator
+    cdef Py_ssize_t given_count
     cdef bint is_all
 
     def __init__(self, Operator source not None, expressions, compute, saved, positions, first_count, tests):
@@ -168,50 +151,61 @@ cdef class WindowRows(Operator):
         self.first_count, self.tests = first_count, tuple(tests)
 
     cdef int start(self, Execution execution) except -1:
-        self.buffered, self.inputs, self.results, self.result_next, self.is_all = [], [], [], 0, False
+        self.buffered, self.results, self.given_count, self.is_all = new_spool("window"), iter(()), 0, False
         return start(self.source, execution)
 
     cdef int next(self, Execution execution) except -1:
-        while self.result_next >= len(self.results):
+        while (result := next(self.results, None)) is None:
             if self.is_all:
                 return 0
             self.read_more(execution)
-        number, values = self.results[self.result_next]
-        restore(execution.frame, self.saved, self.buffered[number])
+        saved, values = result
+        restore(execution.frame, self.saved, saved)
         restore(execution.frame, self.positions, values)
         if not passes(self.tests, execution.frame):
+            self.results, self.is_all = iter(()), True
             return 0
-        self.result_next += 1
+        self.given_count += 1
         return 1
 
     cdef int read_more(self, Execution execution) except -1:
         cdef list frame = execution.frame
         cdef RowExpression expression
-        cdef Py_ssize_t count = len(self.buffered), most = 2 * count or self.first_count
+        cdef Py_ssize_t count = self.buffered.count(), most = 2 * count or self.first_count
         if count:                    # a join goes on with the outer row that it has left in the frame
-            restore(frame, self.saved, self.buffered[count - 1])
-        while most == 0 or len(self.buffered) < most:
+            restore(frame, self.saved, self.buffered.at(count - 1)[1])
+        while most == 0 or self.buffered.count() < most:
             if not pull(self.source, execution):
                 self.is_all = True
                 break
-            self.inputs.append(tuple([expression.value(frame) for expression in self.expressions]))
-            self.buffered.append(pick(frame, self.saved))
-        self.results = self.compute(admitted(self.inputs), self.is_all)
+            inputs = tuple([expression.value(frame) for expression in self.expressions])
+            self.buffered.append((admitted(inputs), pick(frame, self.saved)))
+        self.results = islice(self.compute(self.buffered.contents(), self.is_all), self.given_count, None)
+        if self.is_all:
+            self.buffered = None
         return 0
 
     cdef int finish(self) except -1:
-        self.buffered = self.inputs = self.results = None
+        self.buffered = self.results = None
         return self.source.finish()
 
 
 # -------------------------------------------------------------------- groups
+
+cdef enum:
+    GROUP_BYTES = 256                # without its keys and accumulators
+    ACCUMULATOR_BYTES = 96
+    STATE_BYTES = 400                # of an aggregate in Python
+    GATHERED_VALUES = 256            # from which a list is shortened
+
+cdef object SKIPPED = object()
+
 
 cdef class Accumulator:
     """The state of one aggregate for one group."""
 
     cdef Py_ssize_t count
     cdef object total
-    cdef set seen                    # DISTINCT
 
 
 @cython.final
@@ -224,6 +218,7 @@ cdef class Folding:
     cdef RowExpression condition
     cdef object distinct
     cdef object finish               # for FOLD_CALL: creates the state
+    cdef KeyCounts seen              # DISTINCT: the values of all groups, while they are collected
 
     def __init__(self, int kind, arguments, RowExpression condition, distinct, finish):
         self.kind, self.arguments, self.condition = kind, tuple(arguments), condition
@@ -236,29 +231,31 @@ cdef class Folding:
             state.total = 0
         elif self.kind == FOLD_GATHER:
             state.total = []
-        elif self.kind == FOLD_CALL:
+        elif self.kind >= FOLD_CALL:
             state.total = self.finish()
-        if self.distinct is not None:
-            state.seen = set()
         return state
 
-    cdef int add(self, list frame, Accumulator to) except -1:
+    cdef object input(self, list frame, tuple group_key):
+        """What add() takes of a row, or SKIPPED."""
         cdef object value, seen
         if self.condition is not None and self.condition.value(frame) is not True:
-            return 0
+            return SKIPPED
         if self.kind == FOLD_COUNT_ROWS:
-            to.count += 1
-            return 0
+            return True
         value = self.argument.value(frame)
-        if to.seen is not None and value is not None:
+        if self.distinct is not None and value is not None:
             seen = value if self.distinct is True else as_key(self.distinct(value))
-            if seen in to.seen:
-                return 0
-            to.seen.add(seen)
-        if self.kind == FOLD_CALL:
-            others = [admitted((<RowExpression> other).value(frame)) for other in self.arguments[1:]]
-            to.total.add(admitted(value), *others)
-            return 0
+            if self.seen.add((group_key, seen) if group_key else seen):
+                return SKIPPED
+        if self.kind < FOLD_CALL:
+            return value
+        return [admitted(value), *[admitted((<RowExpression> other).value(frame)) for other in self.arguments[1:]]]
+
+    cdef Py_ssize_t add(self, object value, Accumulator to) except -1:
+        """Returns the bytes by which the state has grown."""
+        if self.kind >= FOLD_CALL:
+            to.total.add(*value)
+            return size_of(value) if self.kind == FOLD_KEEP else 0
         if value is None:
             return 0
         to.count += 1
@@ -272,6 +269,10 @@ cdef class Folding:
                 to.total = value
         elif self.kind == FOLD_GATHER:
             (<list> to.total).append(value)
+            if to.count < GATHERED_VALUES:
+                return size_of(value)
+            if len(<list> to.total) >= GATHERED_VALUES:
+                to.total = self.finish.shortened(to.total)
         return 0
 
     cdef object result(self, Accumulator of):
@@ -280,19 +281,24 @@ cdef class Folding:
         if self.kind == FOLD_ADD:
             return self.finish(of.count, of.total)
         if self.kind == FOLD_GATHER:
-            return self.finish(admitted(of.total))
-        return admitted(of.total.result()) if self.kind == FOLD_CALL else of.total
+            return self.finish(of.count, admitted(of.total))
+        return admitted(of.total.result()) if self.kind >= FOLD_CALL else of.total
 
 
 @cython.final
 cdef class AggregateRows(Collector):
     """A row for each group. `keys`: (expression, key function or None). `folds`: (one of the constants above,
     arguments, condition or None, key function for DISTINCT (True: none is needed) or None, make or finish or None).
-    Without keys there is one group, even of no rows. `saved`: positions of the keys, then of the folds."""
+    Without keys there is one group, even of no rows. `saved`: positions of the keys, then of the folds.
+
+    Once the memory is used up, the rows of new groups wait in files, and so do those of all groups if states keep their
+    values. These groups are then computed one at a time."""
 
     cdef tuple keys
     cdef tuple functions             # of the keys; None: all are compared by themselves
     cdef tuple folds
+    cdef Py_ssize_t group_bytes
+    cdef bint keeps_values
 
     def __init__(self, Operator source not None, keys, folds, saved):
         items = list(keys)
@@ -302,32 +308,87 @@ cdef class AggregateRows(Collector):
         if not any([function is not None for function in self.functions]):
             self.functions = None
         self.folds = tuple([Folding(*fold) for fold in folds])
+        kinds = [(<Folding> fold).kind for fold in self.folds]
+        self.group_bytes = GROUP_BYTES + sum([ACCUMULATOR_BYTES + STATE_BYTES * (kind >= CALL) for kind in kinds])
+        self.keeps_values = KEEP in kinds
 
-    cdef list collected(self, Execution execution):
+    cdef object collected(self, Execution execution):
+        cdef Folding fold
+        cdef list group
+        self.holding = Holding("groups")
+        for fold in self.folds:
+            fold.seen = None if fold.distinct is None else KeyCounts("distinct")
+        try:
+            if self.keys:
+                return self.grouped(execution)
+            group = self.new_group(())
+            while pull(self.source, execution):
+                self.holding.require(self.add(execution.frame, group, ()))
+            return [self.results(group)]
+        finally:
+            for fold in self.folds:
+                fold.seen = None
+
+    cdef object grouped(self, Execution execution):
         cdef dict groups = {}
-        cdef list group, rows = []
-        cdef tuple values
-        cdef object existing
-        if PyTuple_GET_SIZE(self.keys) == 0:
-            group = groups[()] = self.new_group(())
-            while pull(self.source, execution):
-                self.add(execution.frame, group)
-        else:
-            while pull(self.source, execution):
-                values = self.key_values(execution.frame)
-                existing = groups.get(self.compared(values))
-                if existing is None:
-                    existing = groups[self.compared(values)] = self.new_group(values)
-                self.add(execution.frame, <list> existing)
-        for group in groups.values():
-            rows.append(<tuple> group[0] + self.results(group))
-        return rows
+        cdef DiskTable later = None
+        cdef list frame = execution.frame, group
+        cdef tuple values, key
+        cdef Py_ssize_t size
+        while pull(self.source, execution):
+            values = self.key_values(frame)
+            key = self.compared(values)
+            group, size = groups.get(key), 0
+            if later is not None and (group is None or self.keeps_values):
+                later.add(key, (values, self.inputs(frame, key)))
+                continue
+            if group is None:
+                group = groups[key] = self.new_group(values)
+                size = self.group_bytes + size_of(values) + (0 if key is values else size_of(key))
+            size += self.add(frame, group, key)
+            if later is None and not self.holding.take(size):
+                later = DiskTable(self.holding.claim)
+        if later is None:
+            return [<tuple> group[0] + self.results(group) for group in groups.values()]
+        return self._one_by_one(groups, later)
 
-    cdef int add(self, list frame, list group) except -1:
+    def _one_by_one(self, dict groups, DiskTable later):
+        for key, group in groups.items():
+            groups[key] = None
+            yield self.completed(group, later.rows_of(key) if self.keeps_values else ())
+        for key, rows in later.items():
+            if key not in groups:
+                yield self.completed(None, rows)
+
+    cdef tuple completed(self, list group, rows):
+        """The result of a group after the rows that have waited. `group` None: it has had no others."""
+        cdef Holding holding = Holding("one group")
+        cdef Py_ssize_t i
+        for values, inputs in rows:
+            if group is None:
+                group = self.new_group(values)
+            for i, value in inputs:
+                holding.require((<Folding> self.folds[i]).add(value, group[i + 1]))
+        return <tuple> group[0] + self.results(group)
+
+    cdef Py_ssize_t add(self, list frame, list group, tuple key) except -1:
+        """Returns the bytes by which the group has grown."""
+        cdef Py_ssize_t i, size = 0
+        for i in range(PyTuple_GET_SIZE(self.folds)):
+            value = (<Folding> PyTuple_GET_ITEM(self.folds, i)).input(frame, key)
+            if value is not SKIPPED:
+                size += (<Folding> PyTuple_GET_ITEM(self.folds, i)).add(value, <Accumulator> group[i + 1])
+        return size
+
+    cdef list inputs(self, list frame, tuple key):
+        """(number of a fold, its input) for those that take the row."""
+        cdef list inputs = []
         cdef Py_ssize_t i
         for i in range(PyTuple_GET_SIZE(self.folds)):
-            (<Folding> PyTuple_GET_ITEM(self.folds, i)).add(frame, <Accumulator> group[i + 1])
-        return 0
+            value = (<Folding> PyTuple_GET_ITEM(self.folds, i)).input(frame, key)
+            if value is not SKIPPED:
+                inputs.append((i, value))
+        return inputs
 
     cdef tuple key_values(self, list frame):
         cdef list values = []
@@ -364,13 +425,13 @@ cdef class DistinctRows(Operator):
 
     cdef Operator source
     cdef list keys
-    cdef set seen
+    cdef KeyCounts seen
 
     def __init__(self, Operator source not None, keys):
         self.source, self.keys = source, list(keys)
 
     cdef int start(self, Execution execution) except -1:
-        self.seen = set()
+        self.seen = KeyCounts("distinct")
         return start(self.source, execution)
 
     cdef int next(self, Execution execution) except -1:
@@ -382,8 +443,7 @@ cdef class DistinctRows(Operator):
                 value = (<RowExpression> expression).value(execution.frame)
                 values.append(value if value is None or function is None else as_key(function(value)))
             key = values[0] if len(values) == 1 else tuple(values)
-            if key not in self.seen:
-                self.seen.add(key)
+            if not self.seen.add(key):
                 return 1
         return 0
 
@@ -485,9 +545,8 @@ cdef class KeyedRows(Operator):
     cdef tuple probe
     cdef tuple functions
     cdef tuple saved
-    cdef dict table                  # None: not built yet
-    cdef list matches
-    cdef Py_ssize_t match_next
+    cdef KeyedSpool table            # None: not built yet
+    cdef object matches              # an iterator, or None
 
     def __init__(self, Operator source not None, key, probe, functions, saved):
         self.source, self.key, self.probe, self.saved = source, tuple(key), tuple(probe), tuple(saved)
@@ -497,29 +556,27 @@ cdef class KeyedRows(Operator):
 
     cdef int start(self, Execution execution) except -1:
         cdef object probe = hash_key(self.probe, self.functions, execution.frame), key
-        self.matches, self.match_next = [], 0
+        self.matches = None
         if probe is None:
             return 0
         if self.table is None:
-            self.table = {}
+            self.table = KeyedSpool("hash join")
             start(self.source, execution)
             while pull(self.source, execution):
                 key = hash_key(self.key, self.functions, execution.frame)
                 if key is not None:
-                    self.table.setdefault(key, []).append(pick(execution.frame, self.saved))
-        self.matches = self.table.get(probe, self.matches)
+                    self.table.add(key, pick(execution.frame, self.saved))
+        self.matches = self.table.rows_of(probe)
         return 0
 
     cdef int next(self, Execution execution) except -1:
-        if self.match_next == len(self.matches):
+        if self.matches is None or (row := next(self.matches, None)) is None:
             return 0
-        restore(execution.frame, self.saved, <tuple> self.matches[self.match_next])
-        self.match_next += 1
+        restore(execution.frame, self.saved, <tuple> row)
         return 1
 
     cdef int finish(self) except -1:
-        self.table = None
-        self.matches = []
+        self.table = self.matches = None
         return self.source.finish()
 
 
@@ -539,9 +596,8 @@ cdef class HashJoin(Operator):
     cdef int mode
     cdef tuple tests
     cdef tuple saved
-    cdef dict table                  # None: not built yet
-    cdef list partners               # of the left row in the frame
-    cdef Py_ssize_t partner_next
+    cdef KeyedSpool table            # None: not built yet
+    cdef object partners             # an iterator over those of the left row in the frame
     cdef bint is_matched
 
     def __init__(self, Operator left not None, Operator right not None, left_key, right_key, functions, int mode, tests,
@@ -560,12 +616,12 @@ cdef class HashJoin(Operator):
     cdef int build(self, Execution execution) except -1:
         """The right side has its own positions in the frame, so the left row is preserved."""
         cdef object key
-        self.table = {}
+        self.table = KeyedSpool("hash join")
         start(self.right, execution)
         while pull(self.right, execution):
             key = hash_key(self.right_key, self.functions, execution.frame)
             if key is not None:
-                self.table.setdefault(key, []).append(pick(execution.frame, self.saved))
+                self.table.add(key, pick(execution.frame, self.saved))
         return 0
 
     cdef int next(self, Execution execution) except -1:
@@ -577,12 +633,10 @@ cdef class HashJoin(Operator):
                 if self.table is None:                      # built only when there is a row to join
                     self.build(execution)
                 key = hash_key(self.left_key, self.functions, execution.frame)
-                self.partners = [] if key is None else self.table.get(key, [])
-                self.partner_next, self.is_matched = 0, False
-            while self.partner_next < len(self.partners):
+                self.partners, self.is_matched = iter(()) if key is None else self.table.rows_of(key), False
+            while (partner := next(self.partners, None)) is not None:
                 execution.count_row()                       # a join can run long without reading
-                restore(execution.frame, self.saved, <tuple> self.partners[self.partner_next])
-                self.partner_next += 1
+                restore(execution.frame, self.saved, <tuple> partner)
                 if not passes(self.tests, execution.frame):
                     continue
                 self.is_matched = True
@@ -644,12 +698,13 @@ cdef class MergeRows(AppendRows):
     """The rows of sources that are each in the order of `keys`, in that order. A key is (index among the copied values,
     sort key function or None, is_descending, nulls_first). Of equal rows, that of the earlier source comes first."""
 
-    cdef list keys
+    cdef list keys, directions
     cdef list heads                  # (compared values, row) of each source, or None at its end; None before the first
 
     def __init__(self, inputs, sources, targets, keys):
         AppendRows.__init__(self, inputs, sources, targets)
         self.keys = list(keys)
+        self.directions = [(is_descending, nulls_first) for _, _, is_descending, nulls_first in self.keys]
 
     cdef int start(self, Execution execution) except -1:
         self.heads = None
@@ -665,7 +720,7 @@ cdef class MergeRows(AppendRows):
         elif self.heads[self.at] is not None:                # only now: the row before may have been the last wanted
             self.heads[self.at] = self.next_of(self.at, execution)
         for i, head in enumerate(self.heads):
-            if head is not None and (first is None or self.precedes(head[0], first[0])):
+            if head is not None and (first is None or precedes(head[0], first[0], self.directions)):
                 first, self.at = head, i
         if first is None:
             return 0
@@ -677,18 +732,6 @@ cdef class MergeRows(AppendRows):
             return None
         cdef tuple row = pick(execution.frame, <tuple> self.sources[number])
         return [row[at] if key is None or row[at] is None else key(row[at]) for at, key, _, _ in self.keys], row
-
-    cdef bint precedes(self, list one, list other) except -1:
-        cdef Py_ssize_t i
-        for i, (_, _, is_descending, nulls_first) in enumerate(self.keys):
-            if one[i] is None or other[i] is None:
-                if one[i] is not other[i]:
-                    return (one[i] is None) == nulls_first
-            elif one[i] < other[i]:
-                return not is_descending
-            elif other[i] < one[i]:
-                return is_descending
-        return False
 
     cdef int finish(self) except -1:
         self.heads = None

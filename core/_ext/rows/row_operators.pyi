@@ -37,6 +37,9 @@ class RowSource:
     def __iter__(self) -> RowSource: ...
     def __next__(self) -> tuple[Any, ...]: ...
 
+def as_they_are(rows: Iterable[tuple[object, ...]]) -> Iterable[tuple[object, ...]]:
+    """As the `consume` of a run, it makes that return a list or a Spool of all its rows."""
+
 class RowProgram:
     """A query ready to run: a tree of operators, and where in a frame of `width` the columns of its result are. For
     one run at a time. `context`: its `parameters` are those of the run. `subqueries`: the SubqueryRows in its
@@ -148,6 +151,6 @@ class SubqueryRows:
     uncorrelated subquery are cached for the whole run."""
 
     def __init__(self, root: Operator, outputs: Iterable[int], limit: int, is_correlated: bool) -> None: ...
-    def __call__(self, row: Sequence[object]) -> list[tuple[Any, ...]]: ...
+    def __call__(self, row: Sequence[object]) -> Sequence[tuple[Any, ...]]: ...
     def __iter__(self) -> Iterator[tuple[object, ...]]:
         """All rows, each computed when it is asked for."""

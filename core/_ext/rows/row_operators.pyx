@@ -30,6 +30,7 @@ from ..storage.transactions.transaction cimport TransactionCore
 from .row_expressions cimport EvaluationContext, RowExpression
 from .row_reader cimport is_current, items_of
 from .row_reader import STALE as _STALE
+from .spilling.spool cimport Spool, new_spool
 
 cdef object _stale = _STALE
 
@@ -39,6 +40,13 @@ cdef enum:
 
 class TooManyRows(Exception):
     """A run has exceeded its read limit; another executor must take over."""
+
+
+def as_they_are(rows):
+    return rows
+
+
+cdef object _as_they_are = as_they_are
 
 
 # -------------------------------------------------------------------- rows in the frame
@@ -219,23 +227,30 @@ cdef class RowProgram:
               bint is_profiled=False, consume=None):
         cdef RowSource source
         cdef Execution execution = self.execution(core)
-        cdef list rows = []
+        cdef list rows
+        cdef Spool spool
         limit_reads(execution, read_limit, parameters)
         execution.check, execution.is_profiled = check, is_profiled
         if not open_execution(execution, version):
             return _stale
         try:
             self.start(execution, parameters)
-            if consume is not None and self.ignores_later_writes:
+            if consume is None:
+                rows = []
+                while pull(self.root, execution):
+                    rows.append(pick(execution.frame, self.outputs))
+                return rows
+            if self.ignores_later_writes and consume is not _as_they_are:
                 source = RowSource.__new__(RowSource)
                 source.root, source.execution, source.outputs = self.root, execution, self.outputs
                 try:
                     return consume(source)
                 finally:
                     source.execution = None
+            spool = new_spool("result")
             while pull(self.root, execution):
-                rows.append(pick(execution.frame, self.outputs))
-            return rows if consume is None else consume(rows)
+                spool.append(pick(execution.frame, self.outputs))
+            return spool.contents() if consume is _as_they_are else consume(spool.contents())
         finally:
             try:
                 self.finish(execution)
@@ -633,7 +648,7 @@ cdef class SubqueryRows:
     cdef Py_ssize_t limit
     cdef bint is_correlated
     cdef Execution execution
-    cdef list cached_rows
+    cdef object cached_rows
 
     def __init__(self, Operator root not None, outputs, Py_ssize_t limit, bint is_correlated):
         self.root, self.outputs, self.limit, self.is_correlated = root, tuple(outputs), limit, is_correlated
@@ -648,15 +663,16 @@ cdef class SubqueryRows:
 
     def __call__(self, row):
         cdef Execution execution = self.execution
-        cdef list rows
+        cdef Spool spool
         if self.cached_rows is not None:
             return self.cached_rows
-        rows = []
+        spool = new_spool("subquery")
         start(self.root, execution)
         while pull(self.root, execution):
-            rows.append(pick(execution.frame, self.outputs))
-            if len(rows) == self.limit:
+            spool.append(pick(execution.frame, self.outputs))
+            if spool.count() == self.limit:
                 break
+        rows = spool.contents()
         if not self.is_correlated:
             self.cached_rows = rows
         return rows

@@ -99,9 +99,16 @@ class RangeQuery:
         """The same for callers that must not block; None also if there are more than 100 rows."""
 
 def sample_rows(
-    reader: RowReader, core: TransactionCore | None, start: bytes, stop: bytes, most: int, sample_size: int
+    reader: RowReader,
+    core: TransactionCore | None,
+    start: bytes,
+    stop: bytes,
+    most: int,
+    sample_size: int,
+    sample_bytes: int = ...,
 ) -> tuple[int, int, bytes, list[tuple[Any, ...]]]:
     """Scans at most `most` rows with start <= key < stop, as the transaction sees them (None: as of now). Returns
-    (their number, their bytes, the last key, a deterministic reservoir sample of `sample_size` rows)."""
+    (their number, their bytes, the last key, a deterministic reservoir sample of `sample_size` rows). The sample has
+    fewer rows if they would take more than `sample_bytes`."""
 
 def spaced_keys(reader: RowReader, start: bytes, stop: bytes, most: int) -> tuple[int, list[bytes], int]: ...

@@ -23,12 +23,13 @@ from ..values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
 from .row_expressions cimport RowExpression
 from .row_operators cimport Execution, Operator, fill, passes, values_of
 from .row_reader cimport GROUP_ROWS, ROW_STACK_BYTES, ROWS_PREFIX, RowReader, _RowKeys, _Rows, items_of
+from .spilling.holding cimport Holding, size_of
 
 cdef enum:
     STACK_BYTES = 256
     MILESTONE_ROWS = 1024
     FEW_ROWS = 100                   # that may be read while others wait
-    CACHED_ROWS = 100_000            # of a PointRead, at most
+    CACHED_ROW_BYTES = 128           # of a row's place in the cache of a PointRead
     TRIED_STARTS = 64                # after so many starts a PointRead checks whether its cache pays off
 
 
@@ -45,6 +46,8 @@ cdef class PointRead(Operator):
     cdef Py_ssize_t base
     cdef bint is_done
     cdef dict cache                  # rows by their key; None: started only once, or too few hits
+    cdef Holding holding             # of the cache
+    cdef bint is_full
     cdef Py_ssize_t starts
     cdef Py_ssize_t hits
 
@@ -55,7 +58,7 @@ cdef class PointRead(Operator):
         self.is_done = False
         self.starts += 1
         if self.starts == 2:
-            self.cache, self.hits = {}, 0
+            self.cache, self.hits, self.holding, self.is_full = {}, 0, Holding("lookups"), False
         elif self.starts == TRIED_STARTS and self.hits * 4 < TRIED_STARTS:
             self.cache = None
         return 0
@@ -79,8 +82,9 @@ cdef class PointRead(Operator):
             row = self.reader.point(execution.core, execution.snapshot, values)
             if row is None:
                 return 0
-            if is_plain and len(self.cache) < CACHED_ROWS:
+            if is_plain and not self.is_full:
                 self.cache[value] = row
+                self.is_full = not self.holding.take(CACHED_ROW_BYTES + size_of(row))
         else:
             self.hits += 1
             row = <tuple> cached
@@ -88,7 +92,7 @@ cdef class PointRead(Operator):
         return passes(self.tests, execution.frame)
 
     cdef int finish(self) except -1:
-        self.cache, self.starts = None, 0
+        self.cache, self.holding, self.starts = None, None, 0
         return 0
 
 
@@ -654,14 +658,16 @@ cdef inline uint64_t mixed(uint64_t number) noexcept nogil:
 
 
 def sample_rows(RowReader reader not None, TransactionCore core, bytes start not None, bytes stop not None,
-                uint64_t most, uint64_t sample_size):
+                uint64_t most, uint64_t sample_size, Py_ssize_t sample_bytes=8 << 20):
     """Scans at most `most` rows with start <= key < stop, as the transaction sees them (None: as of now). Returns
-    (their number, their bytes, the last key, a deterministic reservoir sample of `sample_size` rows)."""
+    (their number, their bytes, the last key, a deterministic reservoir sample of `sample_size` rows). The sample has
+    fewer rows if they would take more than `sample_bytes`."""
     cdef _Rows rows = _Rows.__new__(_Rows)
     cdef uint64_t count = 0, size = 0, slot, snapshot = 0
     cdef size_t skipped = PyBytes_GET_SIZE(reader.prefix) - PREFIX_BYTES
     cdef bytes last = start
     cdef list sample = []
+    cdef Py_ssize_t kept_bytes = 0
     cdef Scan scan
     cdef Row *row
     if core is not None:
@@ -681,7 +687,12 @@ def sample_rows(RowReader reader not None, TransactionCore core, bytes start not
             if count <= sample_size:
                 sample.append(values)
             else:
+                kept_bytes -= size_of(sample[slot])
                 sample[slot] = values
+            kept_bytes += size_of(values)
+            while kept_bytes > sample_bytes and len(sample) > 1:
+                kept_bytes -= size_of(sample.pop(mixed(count + len(sample)) % len(sample)))
+                sample_size = len(sample)
         if count == most:
             last = PyBytes_FromStringAndSize(scan.buffer + row.key_offset, row.key_size)
     rows.end()

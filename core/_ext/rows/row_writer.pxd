@@ -7,6 +7,7 @@ from ..values.scalars cimport Buffer
 from .documents.index cimport Entries
 from .free_keys cimport FreeKeys
 from .row_format cimport RowFormat, RowValues
+from .spilling.spool cimport Spool
 from .write_rules cimport IndexRule, Operation, ReferenceRule, RowRules
 from .writes cimport WrittenKeys
 
@@ -38,12 +39,12 @@ cdef struct Work:                    # buffers that one call reuses for all its 
     char end_storage[ENDS_STACK_BYTES]
 
 cdef class Unfinished:
-    cdef list waiting                # (rules, then the arguments of write_waiting())
-    cdef list cascades               # of deleted parents: (reference, start, stop, the row for SET DEFAULT)
+    cdef Spool waiting               # (rules, then the arguments of write_waiting())
+    cdef Spool cascades              # of deleted parents: (reference, start, stop, the row for SET DEFAULT)
     cdef list departures             # (reference, Departure) of other parents that may have children
-    cdef list excluded               # (exclusion constraint, row key) of the rows that it has yet to check
-    cdef list orphans                # (reference, row key)
-    cdef list changes                # (triggers AFTER each row, new row, old row)
+    cdef Spool excluded              # (exclusion constraint, row key) of the rows that it has yet to check
+    cdef Spool orphans               # (reference, row key)
+    cdef Spool changes               # (triggers AFTER each row, new row, old row)
     cdef dict announced              # (trigger FOR EACH STATEMENT, event)
 
 cdef class RowWriter:

@@ -36,6 +36,7 @@ from .parents cimport has_parent
 from .row_expressions cimport RowExpression
 from .row_format cimport RowValues, differ, row_values_free, row_values_init
 from .row_reader cimport ROWS_PREFIX, items_of, read_own
+from .spilling.spool cimport new_spool
 from .write_rules cimport ColumnRule, IndexRule, Operation, ReferenceRule, RowRules
 from .writes cimport add, is_taken
 
@@ -138,8 +139,9 @@ cdef class Unfinished:
     """What the writers of a statement leave for its end."""
 
     def __cinit__(self):
-        self.waiting, self.cascades, self.departures, self.orphans, self.changes = [], [], [], [], []
-        self.excluded, self.announced = [], {}
+        self.waiting, self.changes = new_spool("constraints"), new_spool("triggers")
+        self.cascades, self.orphans = new_spool("constraints"), new_spool("constraints")
+        self.excluded, self.departures, self.announced = new_spool("constraints"), [], {}
 
 
 @cython.freelist(4)

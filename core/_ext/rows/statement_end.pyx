@@ -15,6 +15,7 @@ from contextlib import nullcontext
 
 from .ahead.keys cimport is_sharded
 from .row_writer cimport RowWriter, Unfinished, Work
+from .spilling.spool cimport Spool, new_spool
 from .write_rules cimport Operation, ReferenceRule, RowRules
 
 cdef object NO_SESSION = nullcontext()
@@ -23,11 +24,9 @@ cdef enum:
     FETCHED_ROWS = 2048              # children in groups that are asked for at once
 
 
-cdef inline list taken(list items):
-    """Empties the list, and returns what it had."""
-    cdef list copied = items[:]
-    del items[:]
-    return copied
+cdef inline Spool emptied(Spool items):
+    """An empty spool for the same kind of items."""
+    return new_spool(items.purpose) if items.count() else items
 
 
 cpdef int finish(RowWriter writer) except -1:
@@ -36,6 +35,7 @@ cpdef int finish(RowWriter writer) except -1:
     cdef dict changes                # table -> row key -> new values by position, or None to delete the row
     cdef list defaulted
     cdef tuple item
+    cdef Spool items
     if unfinished is None:
         return 0
     cdef set owned = None            # the ids of the tables that were changed as their owners
@@ -48,17 +48,20 @@ cpdef int finish(RowWriter writer) except -1:
             reference.note_unchecked(writer.core, departure.parent_key)
         for reference, row_key in unfinished.orphans:
             reference.note_unchecked(writer.core, row_key)
-        del unfinished.cascades[:], unfinished.departures[:], unfinished.orphans[:]
+        unfinished.cascades, unfinished.orphans = emptied(unfinished.cascades), emptied(unfinished.orphans)
+        unfinished.departures = []
     cdef Py_ssize_t seen = 0         # changes whose triggers before foreign keys have run
     if unfinished.orphans and not unfinished.waiting:
         seen = fire_before_foreign_keys(writer.routines, unfinished.changes, seen, owned)
     while unfinished.waiting or unfinished.cascades or unfinished.departures:
-        for item in taken(unfinished.waiting):
+        items, unfinished.waiting = unfinished.waiting, emptied(unfinished.waiting)
+        for item in items.contents():
             beside(writer, item[0]).write_waiting(*item[1:])
         if unfinished.cascades or unfinished.departures or unfinished.orphans:
             seen = fire_before_foreign_keys(writer.routines, unfinished.changes, seen, owned)
         changes = {}
-        for item in taken(unfinished.cascades):
+        items, unfinished.cascades = unfinished.cascades, emptied(unfinished.cascades)
+        for item in items.contents():
             if plan_cascade(writer, item[0], item[1], item[2], changes) and item[3] is not None:
                 defaulted.append(item)
         if unfinished.departures:
@@ -66,7 +69,8 @@ cpdef int finish(RowWriter writer) except -1:
                 if (<ReferenceRule> reference).asks_python:
                     acted = acted or {}
                     acted.setdefault(reference, []).append(departure)
-            writer.rules.plan_actions(writer.core, writer.rows, taken(unfinished.departures), changes, gone)
+            departures, unfinished.departures = unfinished.departures, []
+            writer.rules.plan_actions(writer.core, writer.rows, departures, changes, gone)
         for table, rows in changes.items():
             child = beside(writer, writer.rules.of_table(table))
             if child.rules.number == writer.rules.number or not (<object> child.rules).runs_code_of_role:
@@ -84,42 +88,54 @@ cpdef int finish(RowWriter writer) except -1:
             reference.note_actions(writer.core, writer.rows, departures)
     for reference, departures in gone.items():
         reference.check_departures(writer.core, writer.rows, departures)
-    for exclusion, row_key in taken(unfinished.excluded):
+    items, unfinished.excluded = unfinished.excluded, emptied(unfinished.excluded)
+    for exclusion, row_key in items.contents():
         exclusion.check(writer.core, writer.rows, row_key)
-    for reference, row_key in taken(unfinished.orphans):
+    items, unfinished.orphans = unfinished.orphans, emptied(unfinished.orphans)
+    for reference, row_key in items.contents():
         reference.check_orphan(writer.core, writer.rows, row_key)
     if unfinished.changes or unfinished.announced:
-        fire_triggers(writer.routines, unfinished, owned)
+        fire_triggers(writer.routines, unfinished, seen, owned)
     return 0
 
 
-cdef Py_ssize_t fire_before_foreign_keys(object routines, list changes, Py_ssize_t first, set owned) except -1:
-    """Runs the triggers that precede foreign keys for the changes from `first` on, and takes them out of these. Returns
-    the number of changes."""
+cdef Py_ssize_t fire_before_foreign_keys(object routines, Spool changes, Py_ssize_t first, set owned) except -1:
+    """Runs the triggers that precede foreign keys for the changes from `first` on. Returns the number of changes."""
     cdef Py_ssize_t at
-    for at in range(first, len(changes)):
-        triggers, new, old = changes[at]
-        while triggers and triggers[0].precedes_foreign_keys:
-            (acting(triggers[0], owned) if owned else triggers[0]).fire_after(routines, new, old, {})
-            triggers = triggers[1:]
-            changes[at] = triggers, new, old
-    return len(changes)
+    for at in range(first, changes.count()):
+        triggers, new, old = changes.at(at)
+        for trigger in triggers:
+            if not trigger.precedes_foreign_keys:
+                break
+            (acting(trigger, owned) if owned else trigger).fire_after(routines, new, old, {})
+    return changes.count()
 
 
-cdef int fire_triggers(object routines, Unfinished unfinished, set owned) except -1:
-    """Runs the triggers AFTER each row, and then those AFTER the statement."""
-    cdef list changes = taken(unfinished.changes), announced = list(unfinished.announced)
+cdef object remaining(object triggers, bint has_begun, set owned):
+    """The triggers of a change that have yet to run. `has_begun`: those that precede foreign keys have run."""
+    while has_begun and triggers and triggers[0].precedes_foreign_keys:
+        triggers = triggers[1:]
+    return [acting(trigger, owned) for trigger in triggers] if owned else triggers
+
+
+cdef int fire_triggers(object routines, Unfinished unfinished, Py_ssize_t seen, set owned) except -1:
+    """Runs the triggers AFTER each row, and then those AFTER the statement. `seen`: see fire_before_foreign_keys()."""
+    cdef Spool changes = unfinished.changes
+    cdef list announced = list(unfinished.announced)
     cdef dict transitions = {}       # trigger -> (new, old) of all rows, if it has transition tables
+    cdef Py_ssize_t at
+    unfinished.changes = emptied(changes)
     unfinished.announced.clear()
     if owned:
-        changes = [([acting(trigger, owned) for trigger in triggers], new, old) for triggers, new, old in changes]
         announced = [(acting(trigger, owned), event) for trigger, event in announced]
-    for triggers, new, old in changes:
-        for trigger in triggers:
+    for at, (triggers, new, old) in enumerate(changes.contents()):
+        for trigger in remaining(triggers, at < seen, owned):
             if trigger.keeps_rows:
-                transitions.setdefault(trigger.original, []).append((new, old))
-    for triggers, new, old in changes:
-        for trigger in triggers:
+                if trigger.original not in transitions:
+                    transitions[trigger.original] = new_spool("transition table")
+                (<Spool> transitions[trigger.original]).append((new, old))
+    for at, (triggers, new, old) in enumerate(changes.contents()):
+        for trigger in remaining(triggers, at < seen, owned):
             trigger.fire_after(routines, new, old, transitions)
     for trigger, event in announced:
         if not trigger.is_before:

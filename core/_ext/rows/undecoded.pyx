@@ -15,6 +15,7 @@ from ..values.objects cimport json_null, text_utf8
 from ..values.record cimport value_to_python
 from ..values.scalars cimport VALUE_ARRAY, VALUE_JSON, is_scalar
 from .row_expressions cimport RowExpression
+from .spilling.holding cimport size_of
 
 cdef enum:                           # what a step into a document meets
     FOUND, ABSENT, UNUSUAL
@@ -32,6 +33,16 @@ cdef class _Undecoded:
             self.decoded = value_to_python(self.kind, PyBytes_AS_STRING(self.data), PyBytes_GET_SIZE(self.data))
             self.data = None
         return self.decoded
+
+    def __sizeof__(self):
+        return 64 + (size_of(self.decoded) if self.data is None else len(self.data))
+
+    def spilled_as(self):
+        return _restored, (self.kind, self.data, self.decoded)
+
+
+def _restored(int kind, bytes data, decoded_value):
+    return decoded_value if data is None else undecoded(kind, data, len(data))
 
 
 cdef object undecoded(int kind, const char *p, size_t size):

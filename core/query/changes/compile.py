@@ -283,11 +283,10 @@ class _Compiler:
             and len(self.operations) == 1
             and not any(facts(expression).traits & (PARAMETER | SUBQUERY) for expression in self.expressions)
         )
-        # Functions and triggers could tell in which order rows are computed and written. A delete takes a list, whose
-        # index entries it sorts.
-        is_plain_update = isinstance(change, RowUpdate) and self.late is None and not reach.has_triggers
+        # Functions and triggers could tell in which order rows are computed and written.
+        is_plain = isinstance(change, RowUpdate | RowDelete) and self.late is None and not reach.has_triggers
         is_streamed = (
-            is_plain_update
+            is_plain
             and query is not None
             and facts(query.plan).traits & (RECORD | ROUTINE | SUBQUERY | VOLATILE) == RECORD
         )

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.row_expressions import RowExpression, computed_rows
+from phantomdb.core._ext.rows.spilling.spool import Spool
 from phantomdb.core.catalog.triggers import table_for
 from phantomdb.core.tables.row_triggers import Event, triggers_of
 
@@ -34,20 +35,21 @@ class ViewChange:
 
     def run(
         self, _core: object, rows: RowTransaction, source: Iterable[Row], tail: Sequence[object], *_others: object
-    ) -> int | list[Row]:
+    ) -> int | Sequence[Row]:
         """Returns the number of rows for which no trigger has returned NULL, or the rows of RETURNING for these. The
         arguments are those of RowChange.run()."""
         for trigger in self._before:
             trigger.fire_once(rows.routines, self._event)
-        count, returned = 0, list[Row]()
+        returned: Spool[Row] = Spool("result")
+        count = 0
         for values in source:
             if (row := self._fired(rows, values)) is not None:
                 count += 1
                 if self._returning is not None:
-                    returned += computed_rows(((*row, *values, 0, *tail),), self._returning)
+                    returned.append(computed_rows(((*row, *values, 0, *tail),), self._returning)[0])
         for trigger in self._after:
             trigger.fire_once(rows.routines, self._event)
-        return count if self._returning is None else returned
+        return count if self._returning is None else returned.contents()
 
     def _fired(self, rows: RowTransaction, values: Row) -> Sequence[Value] | None:
         """The row that RETURNING sees: what the last trigger returns, or the deleted row."""

@@ -11,6 +11,7 @@ from phantomdb.core._ext.rows.ahead.keys import BATCH_ROWS, with_keys_ahead
 from phantomdb.core._ext.rows.row_changes import require_unchanged, set_checks
 from phantomdb.core._ext.rows.row_expressions import RowExpression, computed_rows
 from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
+from phantomdb.core._ext.rows.spilling.keyed import KeyCounts
 from phantomdb.core._ext.rows.statement_end import finish
 from phantomdb.core.errors.statements import CardinalityViolation
 
@@ -49,7 +50,8 @@ class RowMerge:
         """Returns the number of changed rows. The arguments are those of RowChange.run()."""
         writer = RowWriter(self._rules, core, rows, rows.sequences, unfinished)
         set_checks(writer, checks)
-        touched, count, mark = set[bytes](), 0, core.mark()
+        touched: KeyCounts[bytes] = KeyCounts("changed keys")
+        count, mark = 0, core.mark()
         operations = [clause.operation for clause in self._clauses if clause.operation is not None]
         writer.announce_all(sorted(operations, key=lambda item: ("INSERT", "UPDATE", "DELETE").index(item.event)))
         if core.engine.routing is not None and not is_interleaved:  # the source has computed all else

@@ -24,12 +24,14 @@ from phantomdb.core._ext.rows.row_expressions import (
     RowExpression,
     computed_rows,
 )
+from phantomdb.core._ext.rows.spilling.keyed import KeyCounts
+from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import facts
 from phantomdb.core.plans.rewrite import references, substitute
-from phantomdb.core.query.result import TO_STORE, Result, Row
+from phantomdb.core.query.result import Result, Row, result_of
 from phantomdb.core.tables.rows import DEFAULT
 
 if TYPE_CHECKING:
@@ -45,14 +47,13 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 Cells = tuple[tuple[RowExpression, ...], ...]
 Checks = tuple[tuple[str | None, Callable[..., object]], ...]  # see row_changes.set_checks()
-ReadSubquery = Callable[[Sequence[Any]], list[Row]]  # the values of RowSubquery.outer -> the rows
-PART_ROWS = 1000  # rows that INSERT ... SELECT holds as Python's values at a time
+ReadSubquery = Callable[[Sequence[Any]], Sequence[Row]]  # the values of RowSubquery.outer -> the rows
 
 
 class Queries(Protocol):
     """What a change needs of the QueryExecutor."""
 
-    def query(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], tag: str) -> Result: ...
+    def source_rows(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> Iterable[Row]: ...
     def earlier_rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> list[Row]: ...
     def rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> list[Row]: ...
     def consumed(
@@ -107,7 +108,7 @@ class ChangeProgram(Struct, frozen=True):
         source: Iterable[Row] | None = None,
         unfinished: Unfinished | None = None,
         readers: Sequence[ReadSubquery] | None = None,
-    ) -> int | list[Row]:
+    ) -> int | Sequence[Row]:
         """Changes rows, and returns their number or the rows of RETURNING. `source`: the rows of the query or of
         VALUES, if the caller has them. `unfinished`: see RowChange.run(). `readers`: of the subqueries; without them
         these are computed first, so that they see none of the changes. After an error the caller rolls back to a
@@ -119,7 +120,7 @@ class ChangeProgram(Struct, frozen=True):
             tail = (*tail, readers)
         checks = self._checks(tail, lambda query, values: executor.earlier_rows_of(query, rows, values))
 
-        def write(source_rows: Iterable[Row]) -> int | list[Row]:
+        def write(source_rows: Iterable[Row]) -> int | Sequence[Row]:
             shaped = self.shaped(source_rows, tail)
             return self.change.run(rows.transaction.core, rows, shaped, tail, checks, unfinished, self.is_interleaved)
 
@@ -127,12 +128,9 @@ class ChangeProgram(Struct, frozen=True):
             return write(source)
         if self.query is None:
             return write(self.rows_of_cells((tail,)))
-        if self.tag == "INSERT":
-            result = executor.query(self.query, rows, parameters, TO_STORE)
-            return write(row for part in result.parts(PART_ROWS) for row in part)
         if self.is_streamed:
             return executor.consumed(self.query, rows, parameters, write)
-        return write(executor.rows_of(self.query, rows, parameters))
+        return write(executor.source_rows(self.query, rows, parameters))
 
     def run_many(self, rows: RowTransaction, parameters: Sequence[Sequence[object]]) -> int:
         """Runs an INSERT that `takes_many` for all rows of parameters as one statement."""
@@ -140,10 +138,10 @@ class ChangeProgram(Struct, frozen=True):
         changed = self.change.run(rows.transaction.core, rows, source, (), self._checks(()), None, self.is_interleaved)
         return changed if isinstance(changed, int) else len(changed)
 
-    def result(self, changed: int | list[Row]) -> Result:
+    def result(self, changed: int | Sequence[Row]) -> Result:
         if isinstance(changed, int):
             return Result((), (), None, None, self.tag, changed)
-        return Result(self.names, self.types, changed, None, self.tag, len(changed))
+        return result_of(self.names, self.types, changed, self.tag)
 
     def rows_of_cells(self, tails: Sequence[Sequence[object]]) -> Iterable[Row]:
         if not self.is_interleaved:
@@ -154,7 +152,7 @@ class ChangeProgram(Struct, frozen=True):
         """Turns the rows of the query into source rows: one for each row key, with the late expressions computed."""
         if self.key is not None:
             source = _first_of_each(source, self.key)
-            source = source if self.is_interleaved else list(source)
+            source = source if self.is_interleaved else spooled(source, "changed rows")
         if (late := self.late) is None:
             return source
         return (computed_rows(((*row, *tail),), late)[0] for row in source)
@@ -198,10 +196,9 @@ def rows_of_cells(cells: Cells, tails: Sequence[Sequence[object]]) -> list[Row]:
 
 def _first_of_each(rows: Iterable[Row], key: int) -> Iterator[Row]:
     """The rows without repetitions of the same `key`, which joins may give; the first one counts."""
-    seen: set[bytes] = set()
+    seen: KeyCounts[bytes] = KeyCounts("changed keys")
     for row in rows:
-        if row[key] not in seen:
-            seen.add(row[key])
+        if not seen.add(row[key]):
             yield row
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.statement_reads import EarlierWrites
@@ -28,7 +28,7 @@ class Changes:
         self.reads_ahead: list[Complete] = []  # that cannot hide the statement's writes
         self._statement: RowStatement | None = None
 
-    def run(self, rows: RowTransaction, frame: Frame, query: Callable[[Frame], list[Row]]) -> list[Row]:
+    def run(self, rows: RowTransaction, frame: Frame, query: Callable[[Frame], Sequence[Row]]) -> Sequence[Row]:
         """Returns the rows of `query`. Then the changes in WITH that it has not read are run, the last one first, as in
         PostgreSQL. Foreign keys, their actions and AFTER triggers wait for all changes."""
         self.earlier.begin(rows.transaction.core)

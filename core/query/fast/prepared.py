@@ -23,6 +23,7 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.rows.runs.plans import PreparedRun
+from phantomdb.core._ext.rows.spilling.holding import size_of
 from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.errors import InvalidArgument
@@ -39,6 +40,7 @@ from phantomdb.core.plans.facts import (
     facts,
     traits_of,
 )
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.engine import SharedCache
 from phantomdb.core.query.fast.dependencies import Dependencies
 from phantomdb.core.query.planning.optimizer import optimize
@@ -71,6 +73,7 @@ LEAST_STEP = 500  # of such an extension, which grows with the table
 MOST_VARIANTS = 100  # of one query; further values get its general plan
 LONGEST_VALUE = 200  # characters of a text that gets a variant
 PAUSING_ROWS = 200  # of a result, from which a cursor computes them as they are fetched
+PART_BYTES = 400  # of a node or an expression, in the plan and in what is compiled from it
 MOST_PASSED = 64  # runs that skip the row executor after one that gave up, at most
 
 
@@ -78,6 +81,11 @@ def _with_indexes(statement: S, catalog: Catalog) -> S:
     from phantomdb.core.query.planning.scores import with_indexes
 
     return with_indexes(statement, catalog)
+
+
+def _bytes_of(statement: plan.Statement) -> int:
+    parts = walk(statement)
+    return sum([PART_BYTES + size_of(part.value) if isinstance(part, plan.Literal) else PART_BYTES for part in parts])
 
 
 class PreparedQuery(PreparedRun):
@@ -450,4 +458,6 @@ class PreparedQueries(SharedCache):
         return entry[1] if entry is not None and entry[0] is source else None
 
     def _store(self, source: object, kind: Hashable, value: object) -> None:
+        if isinstance(source, plan.Query | plan.Change) and kind != "source":
+            self.engine.count_plan(_bytes_of(source))
         self._cache.put((id(source), kind), (source, value))

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
 
 SAMPLE_ROWS = 30_000  # as in PostgreSQL
+SAMPLE_BYTES = 32 << 20
 MOST_ROWS = 1 << 62
 
 
@@ -55,7 +56,8 @@ def _gathered(session: Session, rows: RowTransaction, table: Table) -> TableStat
     layout = rows.layouts.of(table)
     numbers = [column.id for column in table.columns]
     reader = layout.reader(session.engine.store.engine, numbers)
-    count, size, _, sample = sample_rows(reader, rows.transaction.core, *layout.range(), MOST_ROWS, SAMPLE_ROWS)
+    core, most_bytes = rows.transaction.core, min(SAMPLE_BYTES, session.engine.store.options.row_bytes)
+    count, size, _, sample = sample_rows(reader, core, *layout.range(), MOST_ROWS, SAMPLE_ROWS, most_bytes)
     if not count:
         return TableStatistics(table.id, 0, 0)
     return TableStatistics(

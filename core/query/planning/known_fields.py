@@ -58,6 +58,7 @@ MAX_FIELDS = 200  # of one object; an object with more is a map, and its names a
 MAX_NAMES = 10_000  # names counted in documents; the MAX_FIELDS most frequent are listed
 MAX_ELEMENTS = 20  # elements inspected in an array
 DOCUMENT_COLUMN = "_doc"  # the SQL column of a collection that holds the whole document
+SAMPLE_BYTES = 64 << 20  # the same on every machine, or processes would discover different fields
 SMALL_ROWS = 200  # a collection of at most this size is sampled after every change
 OWN_ROWS = 100  # uncommitted rows of the transaction that are inspected
 
@@ -393,7 +394,7 @@ class FieldsCache:
             from phantomdb.core.query.planning.statistics import CHANGED_FRACTION, sample_of
 
             as_of, changed = self._tables.store.now(), self._statistics().changed[table.id]
-            count, sample = sample_of(self._tables, table, [column.id for column in table.columns])
+            count, sample = sample_of(self._tables, table, [column.id for column in table.columns], None, SAMPLE_BYTES)
             inferred = known_fields(fields_of_collection(table.enforced_validator, sample))
             limit = changed + count * CHANGED_FRACTION if count > SMALL_ROWS else None
             self._entries[table.id] = _Entry(table, inferred, as_of, limit)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import pairwise
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.rows.row_reads import sample_rows
 from phantomdb.core._ext.storage.keyspace import KeySpace
@@ -17,9 +17,11 @@ from phantomdb.core.tables.layout import TableLayout
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.engine import Engine
 
+T = TypeVar("T")
 COUNTED_ROWS = 20_000  # counted one by one, in some milliseconds; the rest is estimated
 MOST_FACTOR = 50.0  # limits the estimate, as a multiple of the counted rows, if keys are not numbers
 SAMPLED_ROWS = 1000
+SAMPLED_BYTES = 8 << 20  # of wide rows, a sample has fewer
 SAMPLED_PIECES = 20
 INTERPOLATED_BYTES = 12
 
@@ -31,12 +33,13 @@ def sample_by_reading(
     core: TransactionCore | None,
     counted_rows: int,
     kept_rows: int = SAMPLED_ROWS,
+    most_bytes: int = SAMPLED_BYTES,
 ) -> tuple[float, list[tuple[Any, ...]]]:
     """Returns what statistics.sample_of() does, from the rows that this engine reads, counting up to `counted_rows`.
-    The sample has about `kept_rows` rows."""
+    The sample has about `kept_rows` rows, or as many as take about `most_bytes`."""
     start, stop = layout.range()
     reader = layout.reader(engine, numbers)
-    count, _, reached, sample = sample_rows(reader, core, start, stop, counted_rows, kept_rows)
+    count, total_bytes, reached, sample = sample_rows(reader, core, start, stop, counted_rows, kept_rows, most_bytes)
     if count < counted_rows:
         return float(count), sample
     between = _Interpolation(
@@ -45,7 +48,7 @@ def sample_by_reading(
         reached,
         count,
     )
-    size = SAMPLED_ROWS // SAMPLED_PIECES
+    size = max(2, min(SAMPLED_ROWS, most_bytes * count // total_bytes) // SAMPLED_PIECES)
     reader = layout.reader(engine, [*numbers, ROW_KEY])
     rows, more = 0.0, []
     ends = [piece / (SAMPLED_PIECES - 1) for piece in range(SAMPLED_PIECES)]  # of the rows that were not counted
@@ -68,9 +71,9 @@ def sample_by_reading(
     return count + rows, sample[:: max(1, round((count + rows) / count))] + more
 
 
-def some_of(rows: list[tuple[Any, ...]], most: int) -> list[tuple[Any, ...]]:
+def some_of(rows: Sequence[T], most: int) -> list[T]:
     """Picks rows by chance, but always alike. Every n-th row would miss values that come in turns."""
-    return rows if len(rows) <= most else Random(0).sample(rows, most)
+    return list(rows) if len(rows) <= most else Random(0).sample(rows, most)
 
 
 def rows_in_pieces(row_count: float) -> int:

@@ -22,11 +22,19 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import replace
 
 from phantomdb.core._ext.rows.runs.change_counts import ChangeCounts
+from phantomdb.core._ext.rows.spilling.holding import size_of
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.catalog.objects import ColumnStatistics, Table, TableStatistics
 from phantomdb.core.errors import CorruptionError, GroupUnavailable
 from phantomdb.core.plans.plan import ROW_KEY, ROW_RECORD
-from phantomdb.core.query.planning.sampling import COUNTED_ROWS, SAMPLED_PIECES, rows_in_pieces, sample_by_reading
+from phantomdb.core.query.planning.sampling import (
+    COUNTED_ROWS,
+    SAMPLED_BYTES,
+    SAMPLED_PIECES,
+    rows_in_pieces,
+    sample_by_reading,
+    some_of,
+)
 from phantomdb.core.tables.rows import TableStore
 from phantomdb.core.values import ANY, Kind, is_uuid
 from phantomdb.core.values.field_values import field_reader
@@ -41,6 +49,7 @@ CHANGED_ROWS = 500
 FEWEST_CHANGED_ROWS = 50  # in their place for a tiny table that may be growing: its plans read it whole
 RENEWING_CHANGES = 1 << 48  # more than any plan outlasts
 KEPT_COUNTS = 7  # of stale statistics in a row that pass on their count, after updates alone
+KEPT_BYTES = 2 << 20  # of a sample that stays for the columns that nobody has asked for yet
 LONGEST_CHARACTERS = 200  # of a value in the statistics
 NULL_BYTES = 0.125  # the overhead of any value in a record
 
@@ -89,6 +98,15 @@ class PlannerStatistics:
         self._fields: dict[tuple[int, tuple[str | int, ...]], ColumnStatistics | None] = {}
         self._documents, self._read = dict[int, Sequence[object]](), documents
         self._table, self._numbers, self._sample = table, numbers, sample
+        if not callable(sample):
+            self._take(sample)
+
+    def _take(self, sample: Sample) -> None:
+        """Keeps a small sample. Of a large one it keeps the statistics of all columns."""
+        if size_of(sample) > KEPT_BYTES:
+            self._columns.update({number: self._of_column(number, sample) for number in self._numbers})
+            sample = ()
+        self._sample = sample
 
     def column(self, number: int, path: tuple[str | int, ...] = ()) -> ColumnStatistics | None:
         """The statistics of a stored column, or of a field of the documents in it; None: there are none."""
@@ -96,16 +114,20 @@ class PlannerStatistics:
             if (number, path) not in self._fields:
                 self._fields[number, path] = self._of_field(number, path)
             return self._fields[number, path]
+        if number not in self._columns and number in self._numbers and callable(read := self._sample):
+            self._take(read())
+        sample = self._sample  # first, since another thread may put statistics in its place
         if number not in self._columns:
-            self._columns[number] = self._of_column(number)
+            self._columns[number] = None if callable(sample) else self._of_column(number, sample)
         return self._columns[number]
 
     def _of_field(self, number: int, path: tuple[str | int, ...]) -> ColumnStatistics | None:
         """Returns the statistics of a field of documents, or None if its values are lists or of several kinds."""
-        if number not in self._documents:
-            self._documents[number] = self._read(number)
+        if (documents := self._documents.get(number)) is None:
+            documents = self._read(number)
+            self._documents[number] = some_of(documents, max(1, len(documents) * KEPT_BYTES // size_of(documents)))
         read = field_reader([str(step) for step in path], ANY)
-        values = [read(document) for document in self._documents[number]]
+        values = [read(document) for document in documents]
         if not values or not {type(value) for value in values} <= _FIELD_CLASSES:
             return None
         try:
@@ -113,12 +135,9 @@ class PlannerStatistics:
         except TypeError:  # the values have no common order
             return None
 
-    def _of_column(self, number: int) -> ColumnStatistics | None:
+    def _of_column(self, number: int, sample: Sample) -> ColumnStatistics | None:
         if self._table is None or number not in self._numbers:
             return None
-        sample = self._sample
-        if callable(sample):
-            sample = self._sample = sample()
         position = self._numbers.index(number)
         values = [row[position] for row in sample]
         if not values:
@@ -372,11 +391,15 @@ def _sampled_columns(table: Table) -> list[int]:
 
 
 def sample_of(
-    tables: TableStore, table: Table, numbers: Sequence[int], core: TransactionCore | None = None
+    tables: TableStore,
+    table: Table,
+    numbers: Sequence[int],
+    core: TransactionCore | None = None,
+    most_bytes: int = SAMPLED_BYTES,
 ) -> tuple[float, list[tuple[Any, ...]]]:
     """(approximate number of rows, a sample of them with the stored columns `numbers`), as of now or as `core` sees
-    them, in some milliseconds. The same rows give the same sample. A table of up to SAMPLED_ROWS rows is returned
-    whole, in the order of its keys."""
+    them, in some milliseconds. The same rows give the same sample. A table of up to SAMPLED_ROWS rows and
+    `most_bytes` is returned whole, in the order of its keys."""
     engine = tables.store.engine
     if engine.has_rules:
         from phantomdb.core.query.fragments.samples import sample_in_groups
@@ -384,7 +407,7 @@ def sample_of(
         if (found := sample_in_groups(engine, table, numbers, core)) is not None:
             return found
     try:
-        return sample_by_reading(engine, tables.layouts.of(table), numbers, core, COUNTED_ROWS)
+        return sample_by_reading(engine, tables.layouts.of(table), numbers, core, COUNTED_ROWS, most_bytes=most_bytes)
     except CorruptionError:
         if tables.catalogs.as_of(0).get(table.id) == table:
             raise

@@ -207,6 +207,10 @@ lead(Result, RESULT)
 hide(Result, "parts", "streams", "for_programs", "with_documents")
 
 
-def result_of(names: Sequence[str], types: Sequence[Type], rows: list[Row], tag: str = "") -> Result:
-    """A result whose rows are all in memory."""
-    return Result(tuple(names), tuple(types), rows, None, tag, len(rows))
+def result_of(names: Sequence[str], types: Sequence[Type], rows: Sequence[Row], tag: str = "") -> Result:
+    """A result whose rows have all been computed: a list, or a Spool."""
+    if isinstance(rows, list):
+        return Result(tuple(names), tuple(types), rows, None, tag, len(rows))
+    from phantomdb.core.query.result.spooled import SpooledRows
+
+    return Result(tuple(names), tuple(types), None, SpooledRows(tuple(names), tuple(types), rows), tag, len(rows))

@@ -18,6 +18,7 @@ from phantomdb.core._ext.rows.row_collectors import (
     COUNT_ROWS,
     GATHER,
     GREATEST,
+    KEEP,
     LEAST,
     AggregateRows,
 )
@@ -52,6 +53,7 @@ EDGES_MAX = 4  # of one aggregation; each is planned by itself
 _NOT_TO_COPY = COMMON | ELSEWHERE | LOCKS | ROUTINE | SUBQUERY | VOLATILE
 _EXTREMES = (Operation.MINIMUM, Operation.MAXIMUM)
 _TOTALS = (Operation.SUM, Operation.AVERAGE)
+_COLLECTIONS = (Kind.ARRAY, Kind.TEXT, Kind.BYTES, Kind.JSON, Kind.ANY)
 
 
 def aggregate(preparer: Preparer, node: plan.Aggregate, wanted: Preference | None) -> PhysicalNode:
@@ -144,14 +146,20 @@ def _fold(call: plan.Expression) -> tuple[plan.AggregateCall, int, Any, Any]:
     sorts_out_repeats = call.is_distinct and distinct is None
     make = state_maker(overload, call)
     if call.order_by or sorts_out_repeats:
-        return call, CALL, distinct, sorted_aggregate(make, call, is_distinct=sorts_out_repeats)
+        return call, KEEP, distinct, sorted_aggregate(make, call, is_distinct=sorts_out_repeats)
     if call.operation in _EXTREMES and is_plain(types[0]):
         return call, LEAST if call.operation is Operation.MINIMUM else GREATEST, None, None
     if call.operation in _TOTALS and types[0].kind is Kind.INT:
         return call, ADD, distinct, overload.python().of_integers
     if call.operation in _TOTALS and types[0].kind is Kind.FLOAT:
-        return call, GATHER, distinct, _finish_floats(overload.python)
-    return call, CALL, distinct, make
+        return call, GATHER, distinct, _Floats(overload.python)
+    return call, KEEP if _keeps_values(call) else CALL, distinct, make
+
+
+def _keeps_values(call: plan.AggregateCall) -> bool:
+    """Whether the result is made of all values. Of a user's aggregate that is not known."""
+    is_bounded = call.operation in (*_EXTREMES, *_TOTALS, Operation.ANY_VALUE)
+    return call.type.kind in _COLLECTIONS and not is_bounded and plan.called_routine(call) is None
 
 
 def _is_distinct_by_first_argument(call: plan.AggregateCall) -> bool:
@@ -159,13 +167,23 @@ def _is_distinct_by_first_argument(call: plan.AggregateCall) -> bool:
     return not call.overload.keeps_nulls and all(isinstance(argument, plan.Literal) for argument in call.arguments[1:])
 
 
-def _finish_floats(make: Callable[[], Any]) -> Callable[[list[float]], object]:
-    def finish(values: list[float]) -> object:
-        state = make()
-        state.count, state.terms = len(values), values
+class _Floats:
+    """The end of a sum or an average of floats, which the operator has gathered."""
+
+    def __init__(self, make: Callable[[], Any]) -> None:
+        self._make = make
+
+    def __call__(self, count: int, terms: list[float]) -> object:
+        state = self._make()
+        state.count, state.terms = count, terms
         return state.result()
 
-    return finish
+    def shortened(self, terms: list[float]) -> list[float]:
+        """A few terms with exactly the same sum."""
+        state = self._make()
+        state.terms = terms
+        state.shorten()
+        return list(state.terms)
 
 
 def _edge(node: plan.Aggregate) -> plan.Aggregate | None:

@@ -8,12 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
+from itertools import repeat
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
 from phantomdb.core import context
 from phantomdb.core._ext.rows.row_operators import INNER, FunctionRows, NestedLoop, Operator, ValuesRows
+from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.core._ext.rows.statement_reads import EarlierRows
 from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.keys import ROWS_PREFIX
@@ -95,7 +97,7 @@ class _Subquery:
             self._rows(frame)
         return partial(self._read, frame)
 
-    def _read(self, frame: Frame, values: Sequence[object]) -> list[Row]:
+    def _read(self, frame: Frame, values: Sequence[object]) -> Sequence[Row]:
         for slot, value in zip(self._slots, values, strict=True):
             frame[slot] = value
         return self._rows(frame)
@@ -109,7 +111,7 @@ def _run(
     read_source: SubqueryRows | None,
     subqueries: Sequence[_Subquery],
     frame: Frame,
-) -> list[Row]:
+) -> Iterable[Row]:
     """Makes the change, and returns a row for each changed one."""
     caller = context.caller()
     assert caller is not None
@@ -124,10 +126,9 @@ def _run(
         prefix, core = bytes([ROWS_PREFIX]) + rows.layout(change.table).key_of(b""), rows.transaction.core
         is_written = partial(changes.earlier.is_written_since, core)
         source = (row for row in source if row[at] is None or not is_written(prefix + row[at]))
-        source = source if program.is_interleaved else list(source)
+        source = source if program.is_interleaved else spooled(source, "changed rows")
     result = session.executor.change(program, rows, evaluation.parameters, source, unfinished, readers)
-    changed: list[Row] = result.fetchall() if result.has_rows else [()] * result.row_count
-    return changed
+    return result if result.has_rows else repeat((), result.row_count)
 
 
 # -------------------------------------------------------------------- scans

@@ -11,7 +11,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import COMMON, LOCKS, ROUTINE, VOLATILE, facts
 from phantomdb.core.plans.rewrite import walk
 
-Rows = Callable[[Sequence[object]], list[tuple[object, ...]]]  # from the frame to the rows of a subquery
+Rows = Callable[[Sequence[object]], Sequence[tuple[object, ...]]]  # from the frame to the rows of a subquery
 MOST_RESULTS = 4096  # that a run keeps of one subquery
 
 
@@ -34,14 +34,14 @@ def remembered(rows: Rows, slots: Sequence[int], context: EvaluationContext) -> 
     """Wraps `rows` in a cache by the values of the outer columns, which are in `slots`."""
     key_of, kept, name = itemgetter(*slots), context.kept, object()
 
-    def read(frame: Sequence[object]) -> list[tuple[object, ...]]:
+    def read(frame: Sequence[object]) -> Sequence[tuple[object, ...]]:
         if (results := kept.get(name)) is None:
             results = kept[name] = {}
         if (result := results.get(key := key_of(frame))) is None:
             if len(results) == MOST_RESULTS:
                 results.clear()
             result = results[key] = rows(frame)
-        found: list[tuple[object, ...]] = result
+        found: Sequence[tuple[object, ...]] = result
         return found
 
     return read

@@ -264,7 +264,7 @@ class Preparer(Protocol):
 _SLOW_TO_DECODE = (Kind.JSON, Kind.ARRAY)
 
 
-ReadRows = Callable[[Any], list[Any]]  # from the frame to the rows of a subquery
+ReadRows = Callable[[Any], Sequence[Any]]  # from the frame to the rows of a subquery
 
 
 class _SharedRow:
@@ -272,7 +272,7 @@ class _SharedRow:
 
     def __init__(self, rows: SubqueryRows, columns: Sequence[plan.Column]) -> None:
         self._rows, self._columns = rows, columns
-        self._last: list[tuple[object, ...]] = []
+        self._last: Sequence[tuple[object, ...]] = []
 
     def reader(self, column: plan.Column, *, runs: bool) -> ReadRows:
         """Unless the reader `runs` the subquery, it gets the result of the last one that has."""

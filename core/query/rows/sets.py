@@ -4,13 +4,12 @@ grouping sets."""
 from __future__ import annotations
 
 import math
-from collections import Counter
-from collections.abc import Callable, Sequence
-from typing import Any
+from collections.abc import Callable, Iterator, Sequence
 
 from phantomdb.core._ext.rows.row_collectors import AppendRows, DistinctRows, WindowRows
 from phantomdb.core._ext.rows.row_expressions import ColumnValue, Constant
 from phantomdb.core._ext.rows.row_operators import ComputeRows, Operator
+from phantomdb.core._ext.rows.spilling.keyed import KeyCounts
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import EFFECTS, LOCKS, VOLATILE, facts
 from phantomdb.core.query.rows.merges import merged
@@ -26,8 +25,7 @@ from phantomdb.core.query.rows.parts import (
 from phantomdb.core.query.rows.sorts import sorted_by
 from phantomdb.core.values.ordering import row_key
 
-Rows = list[tuple[Any, ...]]
-Numbered = list[tuple[int, tuple[object, ...]]]  # (row number, additional values), as WindowRows takes them
+Pair = tuple[tuple[object, ...], tuple[object, ...]]  # as WindowRows gives and takes them
 
 
 def set_operation(preparer: Preparer, node: plan.SetOperation, wanted: Preference | None) -> PhysicalNode:
@@ -63,8 +61,7 @@ def set_operation(preparer: Preparer, node: plan.SetOperation, wanted: Preferenc
         if is_union:
             return both if node.is_all else DistinctRows(both, assembly.keys(node.columns))
         values = [*assembly.expressions(node.columns), ColumnValue(stop - 1)]
-        remaining = _remaining(node)
-        return WindowRows(both, values, lambda rows, _: remaining(rows), assembly.unique_slots(node.columns), (), 0, ())
+        return WindowRows(both, values, _remaining(node), assembly.unique_slots(node.columns), (), 0, ())
 
     rows, cost = sum(side.rows for side in sides), sum(side.cost for side in sides)
     name = f"{node.kind.value.capitalize()}{' All' if node.is_all else ''}"
@@ -95,28 +92,23 @@ def _of_sides(node: plan.SetOperation, wanted: Preference | None) -> list[Prefer
     ]
 
 
-def _remaining(node: plan.SetOperation) -> Callable[[Rows], Numbered]:
+def _remaining(node: plan.SetOperation) -> Callable[[Sequence[Pair], bool], Iterator[Pair]]:
     """A function that selects the rows of the left side that remain after INTERSECT or EXCEPT."""
     key = row_key([column.type for column in node.columns])
     is_except = node.kind is plan.SetKind.EXCEPT
 
-    def select(rows: Rows) -> Numbered:
-        others = Counter([key(row) for row in rows if not row[-1]])
-        seen = set[tuple[object, ...]]()
-        remaining: Numbered = []
-        for number, row in enumerate(rows):
+    def select(rows: Sequence[Pair], _is_all: bool) -> Iterator[Pair]:
+        others: KeyCounts[tuple[object, ...]] = KeyCounts("distinct")
+        seen: KeyCounts[tuple[object, ...]] = KeyCounts("distinct")
+        for row, _ in rows:
+            if not row[-1]:
+                others.add(key(row))
+        for row, saved in rows:
             if not row[-1]:  # the end of the left side
                 break
-            this = key(row)
-            is_there = others[this] > 0
-            if node.is_all:
-                others[this] -= is_there
-            elif this in seen:
-                continue
-            seen.add(this)
-            if is_there is not is_except:
-                remaining.append((number, ()))
-        return remaining
+            earlier = seen.add(this := key(row))
+            if (node.is_all or not earlier) and (earlier < others.count(this)) is not is_except:
+                yield saved, ()
 
     return select
 

@@ -1,15 +1,19 @@
 """Computes one window function over buffered rows, one partition after another.
 
-Pure window functions come from functions/windows.py; an aggregate adds the rows of its frame by its definition.
+Pure window functions come from functions/windows.py; an aggregate adds the rows of its frame by its definition. All
+that is as long as a partition is spooled, so a partition may be larger than memory.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import accumulate, chain, groupby, pairwise, repeat
 from typing import Any, TypeVar
 
 from phantomdb.core import context
+from phantomdb.core._ext.rows.spilling.sorter import Sorter
+from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.functions.frames import Shift, require_offset, shift_of
 from phantomdb.core.functions.properties import Operation
@@ -24,7 +28,11 @@ from phantomdb.core.values.ordering import Key, sort_key
 CHECKED_ROWS = 100_000  # of frames, between two checks for cancellation
 
 Positions = TypeVar("Positions", bound=Sequence[int])  # of the rows in a frame
-Rows = list[tuple[Any, ...]]
+T = TypeVar("T")
+Row = tuple[Any, ...]
+Rows = Sequence[Row]
+Item = tuple[int, Row, Row, Row]  # a row's number in the input, its inputs for all functions, columns, results so far
+Keyed = tuple[list[object], Item]  # with its keys for one function
 _UNBOUNDED = (BoundKind.UNBOUNDED_PRECEDING, BoundKind.UNBOUNDED_FOLLOWING)
 
 
@@ -86,6 +94,7 @@ class WindowFunction:
         self.awaited_keys: list[plan.SortKey] | None = keys[: self.partition_count]
         self.awaited_rows = 0
         has_frame = not self.is_pure or call.operation is Operation.FRAME_VALUE
+        self._needs_frames = has_frame or bool(offsets)  # which may be refused
         ends_early = self.stop in (BoundKind.PRECEDING, BoundKind.CURRENT_ROW)
         distance: int | None = None
         if call.operation is Operation.RANK:
@@ -99,96 +108,81 @@ class WindowFunction:
         if distance is not None:
             self.awaited_keys, self.awaited_rows = None, distance
 
-    def known_count(self, rows: Rows) -> int:
-        """How many of the first rows in the window's order have values that no further row changes."""
+    def known_count(self, rows: Sequence[tuple[Row, Row]], first: int) -> int:
+        """How many of the first rows in the window's order have values that no further row changes. Each row begins
+        with its inputs, among which those of this function are at `first`."""
         if self.awaited_keys is None:
             return max(0, len(rows) - self.awaited_rows)
-        keys, count = self._key_values(rows)[: len(self.awaited_keys)], len(rows) - 1
-        while count and all(values[count - 1] == values[-1] for values in keys):
+        width, count = len(self.awaited_keys), len(rows) - 1
+        last = self._keys_of(rows[count][0], first)[:width]
+        while count and self._keys_of(rows[count - 1][0], first)[:width] == last:
             count -= 1
         return count
 
-    def _key_values(self, rows: Rows) -> list[list[object]]:
-        first = self.count + self.has_condition
+    def _keys_of(self, inputs: Row, first: int) -> list[object]:
         return [
-            [None if row[position] is None else key(row[position]) for row in rows]
-            for position, (key, _, _) in enumerate(self.keys, first)
+            None if inputs[position] is None else key(inputs[position])
+            for position, (key, _, _) in enumerate(self.keys, first + self.count + self.has_condition)
         ]
 
-    def _order(self, keys: list[list[object]], count: int) -> list[int]:
-        order = list(range(count))
-        for values, (_, is_descending, nulls_first) in zip(reversed(keys), reversed(self.keys), strict=True):
-            present = [number for number in order if values[number] is not None]
-            value_of: Callable[[int], Any] = values.__getitem__
-            present.sort(key=value_of, reverse=is_descending)
-            nulls = [number for number in order if values[number] is None]
-            order = nulls + present if nulls_first else present + nulls
-        return order
+    def of(self, items: Iterable[Item], first: int, *, is_sorted: bool) -> Iterator[Item]:
+        """The items in the order of the window, each with one more result. `first`: see known_count()."""
+        keyed: Iterable[Keyed] = ((self._keys_of(item[1], first), item) for item in items)
+        if not is_sorted:
+            keyed = self._in_order(keyed)
+        stop, width = first + len(self.expressions), self.partition_count
+        for _, equal in groupby(keyed, lambda one: one[0][:width]):
+            partition = _kept(equal)
+            rows = _kept(item[1][first:stop] for _, item in partition)
+            # the number of each row's group of peers
+            groups = _kept(accumulate((one[0] != other[0] for one, other in pairwise(partition)), initial=0))
+            for (_, (number, inputs, saved, results)), value in zip(partition, self._values(rows, groups), strict=True):
+                yield number, inputs, saved, (*results, value)
 
-    def of(self, rows: Rows, *, is_sorted: bool) -> tuple[list[int], list[object]]:
-        """(numbers of the rows in the order of the window, the value of each row by number)"""
-        keys = self._key_values(rows)
-        order = list(range(len(rows))) if is_sorted else self._order(keys, len(rows))
-        results: list[object] = [None] * len(rows)
-        begin = 0
-        partition = keys[: self.partition_count]
-        for position in range(1, len(order) + 1):
-            if position == len(order) or any(values[order[position]] != values[order[begin]] for values in partition):
-                self._partition(rows, order[begin:position], keys[self.partition_count :], results)
-                begin = position
-        return order, results
+    def _in_order(self, keyed: Iterable[Keyed]) -> Iterable[Keyed]:
+        """Peers keep the order of the input, whatever other functions have done to it."""
+        sorter: Sorter[Keyed] = Sorter([*[(down, first) for _, down, first in self.keys], (False, False)], "window")
+        for one in keyed:
+            sorter.add([*one[0], one[1][0]], one)
+        return sorter
 
-    def _partition(self, rows: Rows, order: list[int], keys: Sequence[list[object]], results: list[object]) -> None:
-        groups, group = [], 0  # the number of each row's group of peers
-        for position, number in enumerate(order):
-            if position and any(values[number] != values[order[position - 1]] for values in keys):
-                group += 1
-            groups.append(group)
-        frames = self._frames(rows, order, groups, keys)
-        arguments = [rows[number][: self.count] for number in order]
+    def _values(self, rows: Rows, groups: Sequence[int]) -> Iterable[object]:
+        """The results for one partition."""
+        frames = self._frames(rows, groups) if self._needs_frames else ()
+        arguments = _kept(row[: self.count] for row in rows)
         if self.is_pure:
-            values = self.python(arguments, groups, frames)
-        else:
-            is_included = [not self.has_condition or rows[number][self.count] is True for number in order]
-            values = (
-                _folded(self.python, arguments, is_included, frames, self.removes)
-                if self.can_continue and not self.exclude
-                else _each_folded(self.python, arguments, is_included, frames)
-            )
-        for number, value in zip(order, values, strict=True):
-            results[number] = value
-
-    def _frames(
-        self, rows: Rows, order: list[int], groups: list[int], keys: Sequence[list[object]]
-    ) -> Sequence[Sequence[int]]:
-        """The positions in the frame of each row of a partition."""
-        frames = (
-            self._whole_frames(rows, order, groups)
-            if self.shift is None
-            else self._ranges(self.shift, rows, order, groups, keys[0])
+            values: Iterable[object] = self.python(arguments, groups, frames)
+            return values
+        is_included = _kept(
+            (row[self.count] is True for row in rows) if self.has_condition else repeat(True, len(rows))
         )
+        if self.can_continue and not self.exclude:
+            return _folded(self.python, arguments, is_included, frames, self.removes)
+        return _each_folded(self.python, arguments, is_included, frames)
+
+    def _frames(self, rows: Rows, groups: Sequence[int]) -> Sequence[Sequence[int]]:
+        """The positions in the frame of each row of a partition."""
+        frames = self._whole_frames(rows, groups) if self.shift is None else self._ranges(self.shift, rows, groups)
         if not self.exclude:
-            return frames
+            return _kept(frames)
         left_out = _EXCLUDED[self.exclude]
-        return [
+        return _kept(
             [other for other in frame if not left_out(other == position, groups[other] == groups[position])]
             for position, frame in enumerate(_checked(frames))
-        ]
+        )
 
-    def _ranges(self, shift: Shift, rows: Rows, order: list[int], groups: list[int], keys: list[object]) -> list[range]:
+    def _ranges(self, shift: Shift, rows: Rows, groups: Sequence[int]) -> Iterator[range]:
         """Frames of RANGE with an offset, whose bounds are the row's value minus or plus the offset."""
-        is_descending = self.keys[-1][1]
-        present = [position for position, number in enumerate(order) if keys[number] is not None]
-        first, stop = (present[0], present[-1] + 1) if present else (0, 0)
-        size, sign = len(order), -1 if is_descending else 1
+        _, is_descending, nulls_first = self.keys[-1]
+        size, sign = len(rows), -1 if is_descending else 1
         at = self.count + self.has_condition
         column = at + self.partition_count
-        compared = [shift.key(rows[number][column]) for number in order[first:stop]]
-        if is_descending:
-            compared.reverse()  # bisect needs ascending order
-        frames = []
-        for position, number in enumerate(order):
-            offsets, bounds = list(rows[number][at + len(self.keys) :]), []
+        null_count = sum(row[column] is None for row in rows)
+        first, stop = (null_count, size) if nulls_first else (0, size - null_count)
+        present = range(first, stop)[::sign]  # bisect needs ascending order
+        compared = _kept(shift.key(rows[position][column]) for position in present)
+        for position, row in enumerate(rows):
+            offsets, bounds = list(row[at + len(self.keys) :]), []
             for bound, is_stop in ((self.start, False), (self.stop, True)):
                 if bound in _UNBOUNDED:
                     bounds.append(size if bound is BoundKind.UNBOUNDED_FOLLOWING else 0)
@@ -196,28 +190,25 @@ class WindowFunction:
                 moved = None if bound is BoundKind.CURRENT_ROW else offsets.pop(0)
                 if bound is not BoundKind.CURRENT_ROW:
                     require_offset(moved)
-                if moved is None or keys[number] is None:  # the frame ends with the peers
+                if moved is None or row[column] is None:  # the frame ends with the peers
                     bounds.append(
                         bisect_right(groups, groups[position]) if is_stop else bisect_left(groups, groups[position])
                     )
                     continue
                 direction = sign if bound is BoundKind.FOLLOWING else -sign
-                limit = shift.limit(rows[number][column], moved, direction, is_stop != is_descending)
+                limit = shift.limit(row[column], moved, direction, is_stop != is_descending)
                 if is_descending:
                     bounds.append(stop - (bisect_left if is_stop else bisect_right)(compared, limit))
                 else:
                     bounds.append(first + (bisect_right if is_stop else bisect_left)(compared, limit))
-            frames.append(range(bounds[0], max(bounds)))
-        return frames
+            yield range(bounds[0], max(bounds))
 
-    def _whole_frames(self, rows: Rows, order: list[int], groups: list[int]) -> list[range]:
-        size, starts = len(order), [0]  # the first position of each group
-        starts += [position for position in range(1, size) if groups[position] != groups[position - 1]]
-        starts.append(size)
-        is_by_rows = self.unit is FrameUnit.ROWS
-        frames = []
-        for position, number in enumerate(order):
-            offsets = list(rows[number][self.count + self.has_condition + len(self.keys) :])
+    def _whole_frames(self, rows: Rows, groups: Sequence[int]) -> Iterator[range]:
+        size, is_by_rows = len(rows), self.unit is FrameUnit.ROWS
+        later = (position for position, (one, other) in enumerate(pairwise(groups), 1) if one != other)
+        starts = () if is_by_rows else _kept(chain((0,), later, (size,)))  # the first position of each group
+        for position, row in enumerate(rows):
+            offsets = list(row[self.count + self.has_condition + len(self.keys) :])
             bounds = []
             for bound, is_stop in ((self.start, False), (self.stop, True)):
                 if bound in _UNBOUNDED:
@@ -228,8 +219,7 @@ class WindowFunction:
                     moved = int(require_offset(offsets.pop(0))) * (1 if bound is BoundKind.FOLLOWING else -1)
                 at = (position if is_by_rows else groups[position]) + moved + is_stop
                 bounds.append(max(0, min(at, size)) if is_by_rows else starts[max(0, min(at, len(starts) - 1))])
-            frames.append(range(bounds[0], max(bounds)))
-        return frames
+            yield range(bounds[0], max(bounds))
 
 
 _EXCLUDED: dict[str, Callable[[bool, bool], bool]] = {  # (is it the row itself, is it a peer) -> is it excluded
@@ -239,13 +229,17 @@ _EXCLUDED: dict[str, Callable[[bool, bool], bool]] = {  # (is it the row itself,
 }
 
 
+def _kept(values: Iterable[T]) -> Sequence[T]:
+    return spooled(values, "window")
+
+
 def _distance(offset: plan.Expression | None) -> int | None:
     """How many rows away an offset leads, in either direction; None: it is no constant."""
     number = offset.argument if isinstance(offset, plan.Cast) else offset
     return abs(number.value) if isinstance(number, plan.Literal) and isinstance(number.value, int) else None
 
 
-def _checked(frames: Sequence[Positions]) -> Iterator[Positions]:
+def _checked(frames: Iterable[Positions]) -> Iterator[Positions]:
     """The frames, with checks for cancellation: together they may have as many rows as the square of the partition."""
     check, count = context.current().check, 0
     for frame in frames:
@@ -258,32 +252,29 @@ def _checked(frames: Sequence[Positions]) -> Iterator[Positions]:
 
 def _each_folded(
     make: StateMaker, arguments: Rows, is_included: Sequence[bool], frames: Sequence[Sequence[int]]
-) -> list[object]:
+) -> Iterator[object]:
     """An aggregate over the frame of each row, computed from scratch unless the row before has the same frame."""
-    results: list[object] = []
-    for number, frame in enumerate(_checked(frames)):
-        if number and frame == frames[number - 1]:
-            results.append(results[-1])
-            continue
-        state = make()
-        for position in frame:
-            if is_included[position]:
-                state.add(*arguments[position])
-        results.append(state.result())
-    return results
+    before, value = None, None
+    for frame in _checked(frames):
+        if frame != before:
+            state = make()
+            for position in frame:
+                if is_included[position]:
+                    state.add(*arguments[position])
+            before, value = frame, state.result()
+        yield value
 
 
 def _folded(
     make: Callable[[], Any], arguments: Rows, is_included: Sequence[bool], frames: Sequence[Any], removes: bool
-) -> list[object]:
+) -> Iterator[object]:
     """An aggregate over the frame of each row. It continues as long as the frame only grows. `removes`: the state may
     be able to give up the rows that leave the frame."""
-    results: list[object] = []
     state, done, value = make(), range(0), None
     removes = removes and hasattr(state, "remove")
     for number, frame in enumerate(_checked(frames)):
         if number and frame == done:
-            results.append(value)
+            yield value
             continue
         if removes and done.start < frame.start < done.stop <= frame.stop:
             leaving = filter(is_included.__getitem__, range(done.start, frame.start))
@@ -295,5 +286,4 @@ def _folded(
             if is_included[position]:
                 state.add(*arguments[position])
         value, done = state.result(), frame
-        results.append(value)
-    return results
+        yield value

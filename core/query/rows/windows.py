@@ -1,4 +1,4 @@
-"""Window functions of the row executor, for few rows, such as those of a page, for which DuckDB takes milliseconds.
+"""Window functions of the row executor.
 
     Window                 reads all its input, and sorts it for each call
     Incremental Window     gets its input in the order of all calls, and reads about as far as its own rows are read
@@ -8,7 +8,8 @@ The second serves a LIMIT, and a bound on a rank such as `WHERE rn <= 20`, which
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import islice
 
 from phantomdb.core._ext.rows.row_collectors import WindowRows
 from phantomdb.core._ext.rows.row_operators import Operator
@@ -29,7 +30,7 @@ from phantomdb.core.query.rows.parts import (
     cost_of_all,
 )
 from phantomdb.core.query.rows.sorts import estimated_count, order_of, sorted_by
-from phantomdb.core.query.rows.window_calls import Rows, WindowFunction
+from phantomdb.core.query.rows.window_calls import Item, Row, WindowFunction
 from phantomdb.core.values import BOOL
 
 MOVED_COST = 0.05  # for each row of a frame that does not only grow, at each row
@@ -118,17 +119,14 @@ class _Window:
         columns = tuple([item.column for item in self._node.items])
         expressions = [expression for function in functions for expression in function.expressions]
 
-        def compute(rows: Rows, is_all: bool) -> list[tuple[int, tuple[object, ...]]]:
-            order: list[int] = []
-            values: list[list[object]] = []
+        def compute(rows: Sequence[tuple[Row, Row]], is_all: bool) -> Iterator[tuple[Row, Row]]:
+            items: Iterable[Item] = ((number, inputs, saved, ()) for number, (inputs, saved) in enumerate(rows))
             first, known = 0, len(rows)
             for function in functions:
-                stop = first + len(function.expressions)
-                own = [row[first:stop] for row in rows]
-                order, column = function.of(own, is_sorted=first_count > 0)
-                values.append(column)
-                first, known = stop, known if is_all else min(known, function.known_count(own))
-            return [(number, tuple([column[number] for column in values])) for number in order[:known]]
+                items = function.of(items, first, is_sorted=first_count > 0)
+                known = known if is_all else min(known, function.known_count(rows, first))
+                first += len(function.expressions)
+            return ((saved, values) for _, _, saved, values in islice(items, known))
 
         def make(assembly: Assembly) -> Operator:
             operator = assembly.lazy_operator(below)

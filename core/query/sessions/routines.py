@@ -113,10 +113,10 @@ class SessionRoutines(Struct, eq=False):
         finally:
             call_stack.transition = before
 
-    def transition_rows(self, are_new: bool) -> list[Row]:
+    def transition_rows(self, are_new: bool) -> Iterator[Row]:
         """Returns the rows of the new or the old transition table of the running trigger."""
-        rows = [new if are_new else old for new, old in self._running()[0].call_stack.transition]
-        return [row for row in rows if row is not None]
+        rows = (new if are_new else old for new, old in self._running()[0].call_stack.transition)
+        return (row for row in rows if row is not None)
 
     def fire(self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None) -> Row | None:
         """Runs a trigger, and returns the row that its function returns, or None for NULL. Raises ObjectInUse if the

@@ -796,12 +796,14 @@ class Session(SessionState):
         return self.run(work, target=statement)
 
     def activity(self, name: str, catalog: Catalog) -> Iterable[Mapping[str, object]]:
-        """The rows of "sessions", "locks", "statements", "traffic" or "tls" that the session's role may see."""
+        """The rows of "sessions", "locks", "statements", "traffic", "tls" or "memory" that its role may see."""
         from phantomdb.core.activity.views import Viewer
 
         viewer = Viewer(self, catalog)
         views = {"sessions": viewer.activity, "locks": viewer.locks, "statements": viewer.statements}
-        return (views | {"traffic": viewer.sharded_statements, "tls": viewer.encryption})[name]()
+        return (views | {"traffic": viewer.sharded_statements, "tls": viewer.encryption, "memory": viewer.memory})[
+            name
+        ]()
 
     def interrupt(self) -> None:
         """Ends the running statement with StatementCancelled at its next check. Any thread may call this."""

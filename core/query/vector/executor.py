@@ -83,6 +83,16 @@ class VectorExecutor:
         self._is_closed = False
         _close_at_exit(self)
 
+    def used_bytes(self) -> tuple[int, int]:
+        """What DuckDB holds now, in memory and in temporary files."""
+        with self._lock:
+            if self._database is None or self._is_closed:
+                return 0, 0
+            with self._database.cursor() as cursor:
+                held = cursor.execute("SELECT memory_usage_bytes, temporary_storage_bytes FROM duckdb_memory()")
+                in_memory, in_files = zip(*held.fetchall(), strict=True)
+        return sum(in_memory), sum(in_files)
+
     def run(
         self,
         query: Query,

@@ -32,6 +32,16 @@ class Keyed(bytes):
 
     value: object
 
+    def spilled_as(self) -> tuple[object, tuple[bytes, object]]:
+        """For the temporary files of a sort: core/_ext/rows/spilling/codec.pyx."""
+        return _keyed, (bytes(self), self.value)
+
+
+def _keyed(key: bytes, value: object) -> Keyed:
+    element = Keyed(key)
+    element.value = value
+    return element
+
 
 class _OrderedNan(Decimal):
     """The element for a numeric NaN, which is equal to itself and above all numbers. These can then be their own
@@ -77,9 +87,7 @@ class Subtype:
         self.has_simple_texts = kind in _SIMPLE  # without a comma, bracket or backslash, and quoted only as a whole
 
     def _keyed(self, value: object) -> Keyed:
-        element = Keyed(self._key(value))
-        element.value = value
-        return element
+        return _keyed(self._key(value), value)
 
     def stored_bounds(self, lower: Bound, upper: Bound) -> str:
         """Returns the text of a span in a stored value."""

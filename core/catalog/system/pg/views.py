@@ -173,6 +173,10 @@ table(
     """userid oid, dbid oid, queryid bigint, query text, usename name, language text, node bigint, calls bigint,
     cross_group_calls bigint, max_groups int, trips bigint, bytes bigint""",
 )(partial(_of_activity, "traffic"))
+table(
+    "pg_catalog.pg_stat_memory",
+    "holder text, pid int, bytes bigint, limit_bytes bigint, temporary_bytes bigint",
+)(partial(_of_activity, "memory"))
 
 
 @table(

@@ -1,0 +1,30 @@
+"""Hash tables that go on in temporary files when the budget has no more room for them."""
+
+from collections.abc import Hashable, Iterator
+from typing import Generic, TypeVar, final
+
+from phantomdb.core._ext.rows.spilling.holding import Holding
+
+_K = TypeVar("_K", bound=Hashable)
+
+@final
+class DiskTable:
+    """Rows by their keys, in files."""
+
+    def items(self) -> Iterator[tuple[object, Iterator[object]]]: ...
+
+@final
+class KeyedSpool(Holding):
+    """The rows of each key, as a hash join needs them."""
+
+@final
+class KeyCounts(Holding, Generic[_K]):
+    """How often each key was added. It also serves as a set."""
+
+    def add(self, key: _K) -> int:
+        """Returns the count before. Raises OutOfQueryMemory if the temporary files have no room."""
+
+    def count(self, key: _K) -> int: ...
+    def __contains__(self, key: _K) -> bool: ...
+    def __len__(self) -> int: ...
+    def __iter__(self) -> Iterator[_K]: ...

@@ -1,0 +1,55 @@
+"""A large result of the row executor, whose rows count in the budget of memory and spill beyond it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import islice
+from typing import TYPE_CHECKING, cast
+
+from phantomdb.core._ext.rows.spilling.holding import size_of
+
+if TYPE_CHECKING:
+    import pyarrow as pa
+
+    from phantomdb.core._ext.rows.spilling.spool import Spool
+    from phantomdb.core.values import Type
+
+PART_BYTES = 1 << 20
+
+
+class SpooledRows:
+    """The source of such a Result. Read in parts, it needs the memory of one part."""
+
+    def __init__(self, names: tuple[str, ...], types: tuple[Type, ...], rows: Sequence[tuple[object, ...]]) -> None:
+        self._names, self._types, self._rows = names, types, rows
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return SpooledRows, (self._names, self._types, list(self._rows))
+
+    def fetchall(self) -> list[tuple[object, ...]]:
+        """The rows are the program's from now on, and count no more."""
+        rows = self._rows = self._rows if isinstance(self._rows, list) else list(self._rows)
+        return rows
+
+    def parts(self, size: int, start: int = 0) -> Iterator[list[tuple[object, ...]]]:
+        """Lists of at most `size` rows and about PART_BYTES."""
+        rows = self._rows
+        rest = (
+            islice(rows, start, None)
+            if isinstance(rows, list)
+            else cast("Spool[tuple[object, ...]]", rows).between(start, len(rows))
+        )
+        part, part_bytes = [], 0
+        for row in rest:
+            part.append(row)
+            part_bytes += size_of(row)
+            if len(part) == size or part_bytes >= PART_BYTES:
+                yield part
+                part, part_bytes = [], 0
+        if part:
+            yield part
+
+    def arrow(self) -> pa.Table:
+        from phantomdb.core.query.vector.arrow.rows import table_of
+
+        return table_of(self._names, self._types, list(self._rows), is_for_users=True)

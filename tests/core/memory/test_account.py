@@ -1,0 +1,154 @@
+"""The budget of memory: its shares, what happens when it is used up, and the view of who holds what."""
+
+from __future__ import annotations
+
+import gc
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+import phantomdb
+from phantomdb.core.errors.statements import OutOfQueryMemory
+from phantomdb.core.memory import account
+from phantomdb.core.memory.account import Claim, Limits
+from phantomdb.core.options import Options
+from phantomdb.core.query.planning.sampling import SAMPLED_BYTES
+from phantomdb.core.query.planning.statistics import sample_of
+from phantomdb.core.support import stopping
+
+pytestmark = pytest.mark.one_worker("looks at the account of one process")
+
+MIB = 1 << 20
+LIMITS = Limits(shared_bytes=100, most_bytes=200, file_bytes=0, folder=None)
+ROWS = "SELECT n, repeat('x', 10000) || n AS body FROM generate_series(1, $1::int) n"
+
+
+@pytest.fixture(autouse=True)
+def no_other_claims(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(account, "_claims", {})
+
+
+@pytest.fixture
+def db(tmp_path: Path) -> Iterator[phantomdb.Database]:
+    options = {"memory_bytes": 64 * MIB, "query_temporary_bytes": 30 * MIB}
+    with phantomdb.open(tmp_path / "db", durability="none", temporary_folder=tmp_path, **options) as db:
+        db.sql("SET phantomdb.executor = 'row'")
+        yield db
+
+
+def test_one_option_sets_the_shares_that_are_not_named() -> None:
+    on_small_machine = Options().resolved({}, 512 * MIB)
+    assert Options(memory_bytes=512 * MIB).resolved({}, 1 << 40) == on_small_machine.with_values(
+        {"memory_bytes": 512 * MIB}
+    )
+    large = Options(memory_bytes=1 << 36, block_cache_bytes=MIB).resolved({}, 512 * MIB)
+    assert large.block_cache_bytes == MIB
+    assert Options().query_memory_bytes < large.query_memory_bytes < 1 << 35
+
+
+def test_a_claim_leaves_as_much_as_it_takes_and_ends_with_its_object() -> None:
+    first, second = Claim("sort", LIMITS), Claim("sort", LIMITS)
+    assert (first.grow(50), first.grow(51)) == (50, 50)
+    assert (second.grow(26), second.grow(25)) == (0, 25)
+    del first
+    assert second.grow(50) == 50
+
+
+def test_what_cannot_spill_waits_for_others_to_make_room() -> None:
+    others, waits = [Claim("groups", LIMITS)], threading.Event()
+    others[0].process_id = 7
+    others[0].require(150)
+
+    def on_wait(begins: bool) -> None:
+        if begins:
+            waits.set()
+            others[0].release()
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(stopping.thread, "on_wait", on_wait)
+        assert Claim("groups", LIMITS).require(100) >= 100
+    assert waits.is_set()
+
+
+def test_a_wait_for_memory_ends_with_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(account, "WAIT_S", 0.0)
+    other = Claim("groups", LIMITS)
+    other.process_id = 7
+    other.require(150)
+    with pytest.raises(OutOfQueryMemory, match="try again"):
+        Claim("groups", LIMITS).require(100)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("text", "advice"),
+    [
+        (f"INSERT INTO t SELECT cardinality(array_agg(body)) FROM ({ROWS}) r", "raise memory_bytes"),
+        (f"INSERT INTO t SELECT n FROM ({ROWS}) r ORDER BY body", "query_temporary_bytes"),
+    ],
+)
+def test_what_fits_nowhere_is_refused_and_leaves_nothing(db: phantomdb.Database, text: str, advice: str) -> None:
+    db.sql("CREATE TABLE t (n int)")
+    with pytest.raises(OutOfQueryMemory, match=advice):
+        db.sql(text, [4000])
+    gc.collect()
+    assert db.sql("SELECT bytes, temporary_bytes FROM pg_stat_memory WHERE holder = 'rows'").fetchall() == [(0, 0)]
+    assert db.sql("SELECT count(*) FROM t").scalar() == 0
+    assert db.sql(text, [1000]).row_count > 0
+
+
+def test_a_missing_folder_for_temporary_files_is_named(tmp_path: Path) -> None:
+    with phantomdb.open(":memory:", memory_bytes=64 * MIB, temporary_folder=tmp_path / "gone") as db:
+        db.sql("SET phantomdb.executor = 'row'")
+        with pytest.raises(OutOfQueryMemory, match=r"No such file.*gone.*temporary_folder"):
+            db.sql(ROWS, [1000])
+
+
+def test_the_view_shows_who_holds_what_to_those_who_may_see_it(db: phantomdb.Database) -> None:
+    held = [db.sql(ROWS, [200]), db.sql(ROWS, [1000])]
+    own = "SELECT holder, bytes > 2e6, temporary_bytes > 9e6 FROM pg_stat_memory WHERE pid = pg_backend_pid()"
+    assert db.sql(own).fetchall() == [("result", True, False), ("result", False, True)]
+    shares = dict(db.sql("SELECT holder, limit_bytes FROM pg_stat_memory WHERE pid IS NULL").fetchall())
+    assert list(shares) == ["process", "memtables", "block cache", "plans", "vector executor", "rows"]
+    assert shares["process"] == 64 * MIB
+    with db.session() as other:
+        other.sql("CREATE ROLE ann; SET ROLE ann")
+        assert other.sql("SELECT * FROM pg_stat_memory").fetchall() == []
+    held.clear()
+    assert db.sql(own).fetchall() == []
+
+
+@pytest.mark.slow
+def test_the_view_shows_the_memory_of_the_vector_executor(db: phantomdb.Database) -> None:
+    db.sql("SET phantomdb.executor = 'vector'; SELECT count(*) FROM generate_series(1, 9); RESET phantomdb.executor")
+    assert db.sql("SELECT bytes <= limit_bytes FROM pg_stat_memory WHERE holder = 'vector executor'").scalar()
+
+
+@pytest.mark.slow
+def test_large_plans_do_not_stay_cached_beyond_their_share(db: phantomdb.Database) -> None:
+    def plans() -> int:
+        gc.collect()
+        return sum(type(one).__name__ == "Case" for one in gc.get_objects())
+
+    db.sql("CREATE TABLE t (id int PRIMARY KEY, name text); INSERT INTO t VALUES (1, '')")
+    before = plans()
+    for turn in range(16):
+        branches = " ".join(f"WHEN id = {number} THEN 'n{turn}'" for number in range(400 + turn))
+        assert db.sql(f"UPDATE t SET name = CASE {branches} END RETURNING name").scalar() == f"n{turn}"
+    assert plans() - before < 8
+
+
+@pytest.mark.slow
+def test_a_sample_of_wide_rows_has_fewer(db: phantomdb.Database) -> None:
+    db.sql("CREATE TABLE t (id int PRIMARY KEY, owner int, body text)")
+    db.sql("INSERT INTO t SELECT n, n % 2, repeat('x', 100000) FROM generate_series(1, 200) n")
+    table = db.queries.tables.catalogs.as_of(0).find_table("main", "public", "t")
+    count, sample = sample_of(db.queries.tables, table, [column.id for column in table.columns])
+    assert count == 200
+    assert SAMPLED_BYTES / 2 < sum(len(body) for *_, body in sample) <= SAMPLED_BYTES
+    assert max(sample)[0] > 150
+    statistics = db.queries.statistics.of(table)
+    assert not statistics._sample
+    assert statistics.column(table.columns[1].id).distinct_count == 2
