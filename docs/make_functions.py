@@ -20,10 +20,8 @@ or *calls*, by calling the definition for each row, which takes about a microsec
 
 Where we are not PostgreSQL:
 
-- Numerics have PostgreSQL's digits after the point, zeros at the end among them. The vector executor keeps one number
-  of digits for a column: quotients and averages have 16, or as many as the arguments where that is more, and texts of
-  numerics without declared digits no zeros at their end. A primary key keeps no zeros of such a numeric either.
-  Queries that store or show these digits [take the row executor](../guides/analytics.md#numerics).
+- Numerics have PostgreSQL's digits after the point, zeros at the end among them. But a primary key keeps no such zeros
+  of a numeric without a declared scale.
 - Numerics are exact. What the vector executor cannot hold, such as NaN or more than 38 digits, it
   [leaves to the row executor](../guides/analytics.md#numerics).
 - A date or timestamp is of the years 1 to 9999, or infinite; a time is before 24:00:00.

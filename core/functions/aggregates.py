@@ -265,10 +265,12 @@ def _numeric_sum_sql(arguments: Sequence[str], types: Sequence[Type], result: Ty
 
 
 def _finite_sql(name: str, type_name: str) -> DuckDBSql:
-    """DuckDB's SQL, which raises where a sum of finite floats became infinite."""
+    """DuckDB's SQL, which raises where a sum of finite floats became infinite. Its fsum() carries what each addition
+    rounds off, so that the order of the rows does not show."""
 
     def to_sql(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
-        total = f"{name}({DISTINCT}{arguments[0]}{ORDER}){TAIL}"
+        total = f"fsum({DISTINCT}{arguments[0]}){TAIL}"
+        total = f"({total} / count({DISTINCT}{arguments[0]}){TAIL})" if name == "avg" else total
         was_infinite = f"(TRUE/*for FALSE*/ AND bool_or(isinf({arguments[0]})){TAIL})"  # vector/narrowing.py
         # DuckDB computes equal aggregates once. once() would add half a millisecond to its planning.
         return (

@@ -3,9 +3,9 @@
     the row executor       when it can, and few rows are expected
     the vector executor    all others, and those of which the row executor has read far more than was expected
 
-The row executor also takes queries of any size that depend on the digits of numerics (planning/digits.py) or on the
-order of a subquery's rows (planning/orders.py), those that the vector executor hands back because it cannot hold a
-value, and those for which DuckDB might need more than a request's budget of memory (vector/bounds.py).
+The row executor also takes queries of any size that DuckDB would answer differently, apart from the reports in them
+(rows/delegated.py); those that the vector executor hands back because it cannot hold a value or runs out of memory; and
+those for which DuckDB might need more than a request's budget of memory (vector/bounds.py).
 
 Of a large query of sharded tables, the fragments run first, in the groups (fragments/). The rest is then a query like
 any other.
@@ -31,6 +31,7 @@ from phantomdb.core.errors.statements import (
     MemoryBudgetExceeded,
     NumericTooWide,
     NumericValueOutOfRange,
+    OutOfQueryMemory,
     ProgramLimitExceeded,
     QueryError,
 )
@@ -49,7 +50,7 @@ from phantomdb.core.plans.facts import (
     has_guarded_subquery,
 )
 from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.query.result import TO_STORE, Result, Row, RowStream, result_of
+from phantomdb.core.query.result import Result, Row, RowStream, result_of
 from phantomdb.core.query.sessions.earlier_view import as_statement
 from phantomdb.core.support.budgets import charged_to, current_budget
 
@@ -67,7 +68,7 @@ if TYPE_CHECKING:
     from phantomdb.core.values import Value
 
 T = TypeVar("T")
-_OWN_LIMITS = (NumericValueOutOfRange, DatetimeOutOfRange, FeatureNotSupported, ProgramLimitExceeded)
+_OWN_LIMITS = (NumericValueOutOfRange, DatetimeOutOfRange, FeatureNotSupported, ProgramLimitExceeded, OutOfQueryMemory)
 
 
 def _may_be_needless(error: PhantomError, query: plan.Query) -> bool:
@@ -105,7 +106,7 @@ class Profile(Struct, frozen=True):
 
 def is_handed_back(error: PhantomError) -> bool:
     """Whether an error may come from the limits of the vector executor, so that the row executor must decide. DuckDB's
-    numbers and timestamps have other ranges than ours, in intermediate results too."""
+    numbers and timestamps have other ranges than ours, in intermediate results too, and it spills only short rows."""
     is_internal = type(error) is PhantomError
     return is_internal or isinstance(error, _OWN_LIMITS)
 
@@ -120,8 +121,7 @@ class QueryExecutor:
     def query(
         self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], tag: str = "SELECT"
     ) -> Result:
-        """Runs a query. Pass the same `query` object each time: plans are cached by identity. The source of a
-        change has the `tag` TO_STORE."""
+        """Runs a query. Pass the same `query` object each time: plans are cached by identity."""
         prepared = self.prepared.of(query, rows.catalog)
         result = self._run(prepared, rows, parameters, tag)
         return (
@@ -132,7 +132,7 @@ class QueryExecutor:
 
     def rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> list[Row]:
         """All rows of a query, read before the first change is made."""
-        result = self._run(self.prepared.of(query, rows.catalog), rows, parameters, TO_STORE)
+        result = self._run(self.prepared.of(query, rows.catalog), rows, parameters, "SELECT")
         return result if isinstance(result, list) else result.fetchall()
 
     def consumed(
@@ -156,7 +156,7 @@ class QueryExecutor:
     def _run(
         self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], tag: str
     ) -> list[Row] | Result:
-        prepared, parameters, result = self._begin(prepared, rows, parameters, is_stored=tag == TO_STORE)
+        prepared, parameters, result = self._begin(prepared, rows, parameters)
         if result is not None:
             return result
         if self.profiles is None and (dividing := prepared.needed_division(parameters)) and self._may_delegate(rows):
@@ -167,7 +167,7 @@ class QueryExecutor:
             return self._taken_back(prepared, rows, parameters, reason)
 
     def _begin(
-        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], *, is_stored: bool = False
+        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object]
     ) -> tuple[PreparedQuery, Sequence[object], list[Row] | None]:
         """Runs the query's fragments if they pay, and the row executor if it suits. Returns the query that was left
         for this node, its parameters, and its rows; or None in their place, if the vector executor has to run it."""
@@ -175,23 +175,23 @@ class QueryExecutor:
             prepared = prepared.for_run(rows.transaction.core, parameters)
             variant = prepared.variant(parameters, rows.transaction.core)
             has_tried = not variant.is_for_vector
-            if has_tried and (result := self._by_rows(prepared, rows, parameters, is_stored=is_stored)) is not None:
+            if has_tried and (result := self._by_rows(prepared, rows, parameters)) is not None:
                 return prepared, parameters, result
             if variant.has_fragments:
-                prepared, parameters = self._after_fragments(variant, rows, parameters, is_stored=is_stored)
+                prepared, parameters = self._after_fragments(variant, rows, parameters)
             elif has_tried:
                 return prepared, parameters, None
-        return prepared, parameters, self._by_rows(prepared, rows, parameters, is_stored=is_stored)
+        return prepared, parameters, self._by_rows(prepared, rows, parameters)
 
     def _after_fragments(
-        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], *, is_stored: bool
+        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object]
     ) -> tuple[PreparedQuery, Sequence[object]]:
         """Returns what is left to run at this node, with its parameters. That is the whole query if the groups decline,
         if the session has chosen an executor, or if a STABLE function hides some of the transaction's writes."""
         distributed, rest = prepared.distributed(rows.transaction.core), None
         if distributed and not (self.session.settings.only_executor or self.session.call_stack.earlier_view):
             is_for_rows = bool(facts(prepared.query.plan).traits & (RECORD | EFFECTS))
-            is_exact = is_for_rows or prepared.is_exact(is_stored=is_stored)
+            is_exact = is_for_rows or prepared.is_exact
             rest = distributed.gather(rows, parameters, self.rows_of, is_exact=is_exact)
         return rest or (prepared.without_fragments(), parameters)
 
@@ -252,13 +252,11 @@ class QueryExecutor:
         )
         return result
 
-    def _by_rows(
-        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], *, is_stored: bool = False
-    ) -> list[Row] | None:
+    def _by_rows(self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object]) -> list[Row] | None:
         """Runs the query in the row executor; None: use the vector executor. Raises FeatureNotSupported if the session
         allows only the row executor, which cannot run it."""
         if prepared.writes_beside_calls and self.session.call_stack.statement_start is None:
-            run = partial(self._by_rows, prepared, rows, parameters, is_stored=is_stored)
+            run = partial(self._by_rows, prepared, rows, parameters)
             return as_statement(self.session.call_stack, rows, run)
         cancellation, only = self.session.cancellation, self.session.settings.only_executor
         check = None if cancellation is None else cancellation.check
@@ -274,9 +272,9 @@ class QueryExecutor:
             result = self._by_plan(prepared, row_plan, rows, parameters, may_give_up=only is None)
         elif only == "row":
             raise FeatureNotSupported("this query is not for the row executor (phantomdb.executor)")
-        if result is not None or only is not None or not prepared.is_exact(is_stored=is_stored):
+        if result is not None or only is not None or not prepared.is_exact:
             return result
-        row_plan = prepared.exact_plan(is_stored=is_stored, is_own=is_own, may_delegate=self._may_delegate(rows))
+        row_plan = prepared.exact_plan(is_own=is_own, may_delegate=self._may_delegate(rows))
         return None if row_plan is None else self._by_plan(prepared, row_plan, rows, parameters, may_give_up=False)
 
     def _by_plan(
@@ -305,7 +303,7 @@ class QueryExecutor:
         prepared, parameters, result = self._begin(self.prepared.of(query, rows.catalog), rows, parameters)
         if result is not None:
             return len(result)
-        source = self._tables(rows, parameters)
+        source = self._tables(prepared.query, rows, parameters)
         try:
             with self._for_threads(prepared.query, rows):
                 profile = self.session.engine.vector.profile(
@@ -347,7 +345,7 @@ class QueryExecutor:
             return self.session.engine.vector.run(
                 query,
                 parameters,
-                self._tables(rows, parameters),
+                self._tables(query, rows, parameters),
                 cancel=self.session.cancellation,
                 is_streamed=is_streamed,
                 bounds=bounds,
@@ -363,11 +361,11 @@ class QueryExecutor:
             raise FeatureNotSupported("this query cannot call a user's function in a transaction that has written")
         return context.use(replace(context.current(), routines=self.session.engine.detached_routines(self.session)))
 
-    def _tables(self, rows: RowTransaction, parameters: Sequence[object]) -> TransactionSource:
+    def _tables(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> TransactionSource:
         """The tables that the vector executor may scan."""
         from phantomdb.core.query.vector.sources import TransactionSource
 
-        return TransactionSource(self.prepared, rows, self.session.name, parameters)
+        return TransactionSource(self.prepared, rows, self.session.name, parameters, query)
 
     def stream(
         self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], use: Callable[[RowStream], T]
@@ -425,7 +423,7 @@ class QueryExecutor:
         from phantomdb.core.query.fragments.parts import results_of
 
         prepared, engine = self.prepared.of(query, rows.catalog), self.session.engine
-        is_exact = prepared.is_exact(is_stored=False)
+        is_exact = prepared.is_exact
         return results_of(prepared.query, engine, rows, parameters, self.rows_of, part, is_exact=is_exact)
 
     def _rehearsed(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> VectorResult:

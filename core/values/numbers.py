@@ -265,9 +265,3 @@ def write_numeric(value: Decimal, type_: Type) -> str:
     if "E" not in text and value and (type_.precision is None or len(text.partition(".")[2]) == type_.scale):
         return text
     return f"{value if type_.precision is None else round_half_away(value, max(type_.scale or 0, 0)):f}"
-
-
-def read_plain(text: str) -> Decimal:
-    """The number that `text` writes in plain digits, without trailing zeros; .00 is 0."""
-    shown = text.rstrip("0").rstrip(".") if "." in text else text
-    return Decimal(shown) if shown.strip("-") else Decimal(0)

@@ -51,7 +51,7 @@ def start_duckdb(database: Database) -> None:
     # What fails here, such as a limit on memory, must stop only the statements that need DuckDB.
     with suppress(duckdb.Error), database.queries.vector.work() as connection:
         table = connection.put(0, pa.table({"n": [1]}))
-        connection.run(f"FROM {table}", (), is_streamed=False).read_all()
+        connection.run(f"FROM {table}", (), ()).read_all()
 
 
 def _import_all(name: str) -> None:

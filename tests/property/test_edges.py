@@ -12,6 +12,7 @@ import math
 import random
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from decimal import Decimal
 from typing import Any
 
 import pytest
@@ -101,6 +102,8 @@ def _is_same(one: Any, other: Any) -> bool:
         return len(one) == len(other) and all(map(_is_same, one, other))
     if isinstance(one, float) and isinstance(other, float):
         return math.isclose(one, other, rel_tol=1e-12) or (math.isnan(one) and math.isnan(other))
+    if isinstance(one, Decimal) and isinstance(other, Decimal):
+        return f"{one:f}" == f"{other:f}"
     if isinstance(one, int) and one.bit_length() > 63:  # a document that was encoded gives these back as Decimal
         return bool(one == other)
     return type(one) is type(other) and bool(one == other)

@@ -27,6 +27,7 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.copies import making, manager
+from phantomdb.core.query.planning.row_scales import ScaleUnknown
 from phantomdb.core.values import Interval
 from phantomdb.core.values.json import write_json
 from phantomdb.frontends.sql.frontend import SqlSession
@@ -112,6 +113,9 @@ class Ways:
             answers["DuckDB"] = self.oracle(query.sql.duck)
         self.counts["queries"] += 1
         self.counts.update(query.features)
+        if isinstance(answers["vector"], ScaleUnknown):  # "auto" then takes the row executor
+            del answers["vector"], answers["copy"]
+            self.counts["scale unknown"] += 1
         if answers["row"] is None:
             del answers["row"]
         else:
@@ -207,6 +211,7 @@ def require_a_good_part(counts: Counter[str]) -> None:
     """That the comparison is one: enough queries run by the row executor, few that end in errors."""
     assert counts["row"] > counts["queries"] / 5, counts
     assert counts["copies read"] > counts["queries"] / 2, counts
+    assert counts["scale unknown"] < counts["queries"] * 0.1, counts
     assert counts["rows"] > counts["queries"] * 0.8, counts
     assert counts["refused by DuckDB"] < counts["queries"] * 0.05, counts
 

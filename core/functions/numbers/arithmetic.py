@@ -29,6 +29,7 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.functions.duckdb_casts import (
     DECIMAL_DIGITS_MAX,
     FREE_SCALE,
+    QUOTIENT_OPERAND_DIGITS,
     ROUNDED_SCALE,
     ROUNDED_TYPE,
     duckdb_type,
@@ -140,7 +141,6 @@ def _product_type(types: Sequence[Type]) -> Type:
     return coercion.product_of_digits(types[0], types[1])
 
 
-_OPERAND_DIGITS = 32  # of the types whose quotients DuckDB computes
 _SMALL_DIGITS = 18  # DuckDB computes decimals of up to this many digits in 64 bits, and raises on overflow
 
 
@@ -246,7 +246,8 @@ def _quotient_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type
 
 
 def _is_native_operand(type_: Type) -> bool:
-    return type_.precision is not None and type_.precision <= _OPERAND_DIGITS and 0 <= (type_.scale or 0) <= FREE_SCALE
+    digits = type_.precision
+    return digits is not None and digits <= QUOTIENT_OPERAND_DIGITS and 0 <= (type_.scale or 0) <= FREE_SCALE
 
 
 def _weight(digits: str) -> str:

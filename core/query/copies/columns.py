@@ -14,6 +14,7 @@ from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.catalog.keys import ID_BYTES
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.plans import plan
+from phantomdb.core.query.planning.digits import is_free
 from phantomdb.core.values import BYTES, Kind, Type
 
 if TYPE_CHECKING:
@@ -25,10 +26,19 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.layout import TableLayout
 
 IDENTITY = ("high", "low")
-ROW_GROUP = 122_880  # DuckDB writes batches of this size at once; it gathers smaller ones in memory
+ROW_GROUP = 122_880  # the most rows that DuckDB compresses together
 NARROW_BYTES = 24  # a column whose values are larger on average is copied only when a query reads it
 UNASKED_COLUMNS = 64  # at most so many are copied before a query reads them
 _OF_ANY_SIZE = frozenset({Kind.TEXT, Kind.BYTES, Kind.JSON, Kind.ANY, Kind.ARRAY})
+
+
+class Scales(NamedTuple):
+    """The scale of each row's numeric in a column that has no declared one."""
+
+    of: plan.Source
+
+
+Source = plan.Source | Scales
 
 
 class ColumnKey(NamedTuple):
@@ -38,6 +48,7 @@ class ColumnKey(NamedTuple):
     source: plan.Source
     stored_type: Type
     missing: str  # the value of rows that were written before the column was added
+    has_scales: bool = False  # it has the scales of the numerics in their place
 
     @property
     def type(self) -> Type:
@@ -61,8 +72,11 @@ class Unfit(Exception):
         self.key, self.scale = key, scale
 
 
-def key_of(table: Table, source: plan.Source) -> ColumnKey | None:
+def key_of(table: Table, source: Source) -> ColumnKey | None:
     """Returns the key of a column, or None if the table has no such column."""
+    if isinstance(source, Scales):
+        key = key_of(table, source.of)
+        return None if key is None else key._replace(has_scales=True)
     if source == plan.ROW_KEY:
         return ColumnKey(source, BYTES, "")
     number = source.stored if isinstance(source, plan.FieldSource) else source
@@ -73,7 +87,15 @@ def key_of(table: Table, source: plan.Source) -> ColumnKey | None:
 
 
 def is_current(table: Table, key: ColumnKey) -> bool:
-    return key_of(table, key.source) == key
+    return key_of(table, key.source) == key._replace(has_scales=False)
+
+
+def with_scales(keys: Iterable[ColumnKey]) -> Iterator[ColumnKey]:
+    """The columns, and the scales of those that need them."""
+    for key in keys:
+        yield key
+        if is_free(key.type) and key.type.element is None:
+            yield key._replace(has_scales=True)
 
 
 def narrow_columns(table: Table, statistics: PlannerStatistics) -> list[ColumnKey]:
@@ -114,7 +136,10 @@ class ColumnReader:
         self._layout, self._keys, self._secret = layout, list(columns), secret
         self._columns = [ArrowColumn(name, FROM_IDENTITY, half, int(Kind.INT)) for half, name in enumerate(IDENTITY)]
         self._columns += [
-            arrow_column(layout, column.name, key.source, key.type, column.scale) for key, column in columns.items()
+            arrow_column(
+                layout, column.name, Scales(key.source) if key.has_scales else key.source, key.type, column.scale
+            )
+            for key, column in columns.items()
         ]
 
     def schema(self) -> pa.Schema:

@@ -34,6 +34,8 @@ if TYPE_CHECKING:
     from phantomdb.core.query.vector.connections import DuckConnection
     from phantomdb.core.tables.layout import TableLayout
 
+VECTOR_ROWS = 2048  # DuckDB's row groups are multiples of this
+GROUP_BYTES = 32 << 20  # of a row group, which DuckDB holds uncompressed until it is full
 STEP_KEYS = 50_000  # changed rows that are in memory at a time
 
 Records = Sequence[bytes | None]  # one for each key; None: there is no such row
@@ -60,7 +62,7 @@ class ColumnCopy:
         self.alias = f"copy_{self.name.replace('-', '_')}"
         self.relation = f"{self.alias}.{self.alias}"  # a file of another copy has no such table
         self.lock = threading.Lock()
-        self.row_bytes = 0.0  # an estimate, for a copy in memory
+        self.row_bytes = 0.0  # an estimate, unless an earlier process has made the copy
         self.saved_timestamp: int | None = None  # of its description; None: the file has none
         self.is_attached = self.is_discarded = False
         self.readers: set[object] = set()  # of running statements
@@ -86,7 +88,8 @@ class ColumnCopy:
             connection.execute(f"ATTACH ':memory:' AS {self.alias}")
         else:
             path = self.path.replace("'", "''")
-            mode = f"RECOVERY_MODE no_wal_writes, ROW_GROUP_SIZE {ROW_GROUP}" if self.is_writable else "READ_ONLY"
+            group = min(int(GROUP_BYTES / (self.row_bytes or 1) / VECTOR_ROWS + 1) * VECTOR_ROWS, ROW_GROUP)
+            mode = f"RECOVERY_MODE no_wal_writes, ROW_GROUP_SIZE {group}" if self.is_writable else "READ_ONLY"
             connection.execute(f"ATTACH '{path}' AS {self.alias} (TYPE duckdb, {mode})")
         self.is_attached = True
 

@@ -15,19 +15,27 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE
 from phantomdb.core.query.copies import files
-from phantomdb.core.query.copies.columns import ColumnKey, CopiedColumn, Unfit, is_current, narrow_columns, row_bytes
-from phantomdb.core.query.copies.copy import ColumnCopy
+from phantomdb.core.query.copies.columns import (
+    ColumnKey,
+    CopiedColumn,
+    Unfit,
+    is_current,
+    narrow_columns,
+    row_bytes,
+    with_scales,
+)
+from phantomdb.core.query.copies.copy import VECTOR_ROWS, ColumnCopy
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
     from phantomdb.core.query.copies.host import Host
     from phantomdb.core.query.vector.connections import DuckConnection
+    from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.core.tables.layout import TableLayout
 
 SMALL_BYTES = 8 << 20  # a table that takes less is read so quickly that a file would gain nothing
 COMPRESSED_SHARE = 0.5  # of the estimate, assumed for a file
-WAIT_S = 3.0  # a query waits for a copy whose progress promises it so soon
-LATER_FACTOR = 4  # later ones wait longer: scans beside the making delay it for all
+WAIT_S = 30.0  # a query waits for a copy whose progress promises it so soon, since a scan beside the making delays both
 FIRST_PROGRESS_S = 0.3  # before this, the progress says little
 POLL_S = 0.02
 
@@ -39,6 +47,13 @@ class NoRoom(Exception):
         return "the copy would leave too little of the disk, or of query_temporary_bytes, free"
 
 
+class TooWide(Exception):
+    """DuckDB's smallest group of these rows would take too much of its memory."""
+
+    def __str__(self) -> str:
+        return "the rows are too long for a copy within query_memory_bytes"
+
+
 class Making:
     """A copy that is being made. `asked`: the columns that queries have read."""
 
@@ -48,14 +63,14 @@ class Making:
         self.copy: ColumnCopy | None = None
         self.unfit: set[ColumnKey] = set()  # columns that had to be left out
         self.has_ended = threading.Event()
-        self._expected_rows, self._began, self._was_awaited = 0.0, 0.0, False
+        self._expected_rows, self._began = 0.0, 0.0
 
-    def wait(self, check: Callable[[], None]) -> None:
-        """Waits until the copy is made or has failed, or until it turns out to take too long. Raises what `check`
-        raises."""
-        patience_s = WAIT_S * (LATER_FACTOR if self._was_awaited else 1)
-        deadline = time.monotonic() + 2 * patience_s  # who has waited does not give up just before the end
-        self._was_awaited = True
+    def wait(self, cancellation: Cancellation) -> None:
+        """Waits until the copy is made or has failed, or until it turns out to take too long. A statement keeps half
+        of its time for reading the rows. Raises what the cancellation's check raises."""
+        now, check = time.monotonic(), cancellation.check
+        patience_s = WAIT_S if cancellation.deadline is None else min(WAIT_S, (cancellation.deadline - now) / 4)
+        deadline = now + 2 * patience_s  # who has waited does not give up just before the end
         while not self.has_ended.wait(POLL_S) and self._remaining_s() < patience_s and time.monotonic() < deadline:
             check()
 
@@ -73,11 +88,11 @@ class Making:
         statistics = engine.statistics.of(table)
         self._expected_rows, stored_bytes = engine.statistics.size_of(table)
         keys = dict.fromkeys(
-            [*(key for key in self.asked if is_current(table, key)), *narrow_columns(table, statistics)]
+            with_scales([*(key for key in self.asked if is_current(table, key)), *narrow_columns(table, statistics)])
         )
         columns = {key: CopiedColumn(f"v{position}", FREE_SCALE) for position, key in enumerate(keys)}
         each, name = row_bytes(keys, statistics, stored_bytes), files.new_name(self.table)
-        path, folder = places.choose(name, each * self._expected_rows)
+        path, folder = places.choose(name, each, self._expected_rows)
         copy = ColumnCopy(
             files.Description(name, self.table, table.key_columns, os.urandom(16), self.timestamp, 0, 0, 0, columns),
             path,
@@ -120,15 +135,18 @@ class Places:
         self._memory_left = min(options.column_cache_bytes, options.query_memory_bytes // 8) - sum(
             copy.size for copy in others if copy.path is None
         )
+        self._group_bytes = options.query_memory_bytes // 8
         # half of the temporary files stays for what queries spill
         self._temporary_left = options.query_temporary_bytes // 2 - sum(
             copy.size for copy in others if copy.path is not None and copy.folder is None
         )
 
-    def choose(self, name: str, size: float) -> tuple[str | None, files.CopyFolder | None]:
-        """(path, folder) for ColumnCopy. May raise NoRoom or OSError."""
-        if size <= min(SMALL_BYTES, self._memory_left):
+    def choose(self, name: str, each: float, row_count: float) -> tuple[str | None, files.CopyFolder | None]:
+        """(path, folder) for a ColumnCopy whose rows have `each` bytes. May raise NoRoom, TooWide or OSError."""
+        if (size := each * row_count) <= min(SMALL_BYTES, self._memory_left):
             return None, None
+        if each * min(row_count, VECTOR_ROWS) > self._group_bytes:
+            raise TooWide
         size *= COMPRESSED_SHARE
         if self._folder is not None:
             if not files.has_room(os.path.dirname(self._folder.path), size):

@@ -1,9 +1,9 @@
 """The copies of one database: which tables get one, and their upkeep.
 
-A table gets a copy when a scan reads the same columns as an earlier one, since such a query tends to come again. Scans
-of other columns each time must first have cost about as much as the copy will. The table gets a new copy when a query
-reads a column that it lacks. If a copy cannot be made, or is lost before it has paid off, the table needs twice as many
-scans for the next.
+A table gets a copy with the first report over many rows, so that the second is fast. Else it gets one when a scan reads
+the same columns as an earlier one, since such a query tends to come again; scans of other columns each time must first
+have cost about as much as the copy will. The table gets a new copy when a query reads a column that it lacks. If a copy
+cannot be made, or is lost before it has paid off, the table needs twice as many scans for the next.
 
 One thread follows the changes, brings copies forward that fall far behind, saves them, and discards those of no use.
 It does the same for the columns of lookups (lookups.py). Commits know nothing of all this.
@@ -130,8 +130,9 @@ class ColumnCopies:
 
     # ---------------------------------------------------------------- new copies
 
-    def missed(self, table: int, keys: Sequence[ColumnKey]) -> Making | None:
-        """Notes a scan that no copy served. Returns the copy that is being made, if one is."""
+    def missed(self, table: int, keys: Sequence[ColumnKey], *, is_urgent: bool = False) -> Making | None:
+        """Notes a scan that no copy served. Returns the copy that is being made, if one is. `is_urgent`: this scan is
+        reason enough, unless earlier copies have not paid off."""
         with self._mutex:
             demand, copy = self._demand(table), self._copies.get(table)
             if len(demand.asked) > MOST_ASKED:
@@ -140,7 +141,7 @@ class ColumnCopies:
             if demand.making is None:
                 demand.scans += 1
                 demand.scanned.add(frozenset(keys))
-                is_new = copy is not None and demand.needed <= SCANS and demand.unfit.isdisjoint(keys)
+                is_new = (is_urgent or copy is not None) and demand.needed <= SCANS and demand.unfit.isdisjoint(keys)
                 is_repeated = len(demand.scanned) < demand.scans
                 if is_new or demand.scans >= max(demand.needed, 0 if is_repeated else VARIED_SCANS):
                     self._begin(table, demand)

@@ -9,7 +9,7 @@ rows are hidden in it, and read from the store beside it:
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.own_keys import own_keys
@@ -18,6 +18,7 @@ from phantomdb.core.query.copies.columns import (
     ColumnKey,
     ColumnReader,
     Columns,
+    Source,
     Unfit,
     identities,
     key_of,
@@ -28,8 +29,8 @@ from phantomdb.core.query.vector.table_reading import expired_keys
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from phantomdb.core.plans import plan
     from phantomdb.core.query.copies.copy import ColumnCopy
+    from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.core.tables.layout import TableLayout
     from phantomdb.core.tables.rows import RowTransaction
 
@@ -39,12 +40,12 @@ MOST_BESIDE = 200_000  # rows that are read beside a copy
 class CopyReading:
     """The copies that one statement holds, until its connection is released."""
 
-    def __init__(self, copies: manager.ColumnCopies, connection: DuckConnection, check: Callable[[], None]) -> None:
-        self._copies, self._connection, self._check = copies, connection, check
+    def __init__(self, copies: manager.ColumnCopies, connection: DuckConnection, cancellation: Cancellation) -> None:
+        self._copies, self._connection, self._cancellation = copies, connection, cancellation
         self._held: dict[ColumnCopy, tuple[int, Columns]] = {}  # the timestamp and columns that it sees
         self._missed: set[int] = set()
 
-    def scan(self, rows: RowTransaction, layout: TableLayout, sources: Sequence[plan.Source]) -> StoredTable | None:
+    def scan(self, rows: RowTransaction, layout: TableLayout, sources: Sequence[Source]) -> StoredTable | None:
         """These columns as `rows` sees them; None: no copy can give them. The caller records the read."""
         copy = self._copies.of(layout.table.id)
         keys = _keys(layout, sources)
@@ -72,9 +73,9 @@ class CopyReading:
             copy.relation, tuple([columns[key].name for key in keys]), copy.row_count, copy.version > 0, hidden, added
         )
 
-    def missed(self, rows: RowTransaction, layout: TableLayout, sources: Sequence[plan.Source]) -> bool:
+    def missed(self, rows: RowTransaction, layout: TableLayout, sources: Sequence[Source], *, is_urgent: bool) -> bool:
         """Notes that the statement reads these columns of a whole table, and that scan() gave none. Returns whether to
-        try again: it waits for a copy that is about to be ready."""
+        try again: it waits for a copy that is about to be ready. `is_urgent`: see ColumnCopies.missed()."""
         table, keys = layout.table.id, _keys(layout, sources)
         copy, core = self._copies.of(table), rows.transaction.core
         if keys is None or table in self._missed or (copy is not None and copy.columns_for(layout, keys) is not None):
@@ -82,10 +83,10 @@ class CopyReading:
         self._missed.add(table)
         if core.write_count and own_keys(core, *layout.range(), manager.FEW_CHANGES) is None:
             return False  # the committed rows are not what it reads
-        making = self._copies.missed(table, keys)
+        making = self._copies.missed(table, keys, is_urgent=is_urgent and bool(keys))
         if making is None or not keys:  # rows are counted much faster than they are copied
             return False
-        making.wait(self._check)
+        making.wait(self._cancellation)
         return True
 
     def _hold(self, copy: ColumnCopy, timestamp: int) -> set[bytes] | None:
@@ -95,7 +96,7 @@ class CopyReading:
         if copy in self._held:
             return copies.changes.between(copy.table, self._held[copy][0], timestamp)
         while not copy.lock.acquire(timeout=0.05):
-            self._check()
+            self._cancellation.check()
         try:
             changed = None if copy.is_discarded else copies.catch_up(copy, timestamp)
             if changed is None:
@@ -130,7 +131,7 @@ class CopyReading:
             copy.readers.discard(self)
 
 
-def _keys(layout: TableLayout, sources: Sequence[plan.Source]) -> list[ColumnKey] | None:
+def _keys(layout: TableLayout, sources: Sequence[Source]) -> list[ColumnKey] | None:
     keys = [key for source in sources if (key := key_of(layout.table, source)) is not None]
     return keys if len(keys) == len(sources) else None
 

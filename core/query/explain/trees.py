@@ -142,7 +142,7 @@ class Operators:
             self._scanned.add(way.stored.relation)
             self.names |= {
                 name: scanned.column.name or name
-                for name, scanned in zip(way.stored.columns, way.scan.columns, strict=True)
+                for name, scanned in zip(way.stored.columns, way.scan.columns, strict=False)  # scales come last
             }
         columns = set(_columns(item))
         given = [way for way in self.ways if any(f"c{scanned.column.id}" in columns for scanned in way.scan.columns)]

@@ -121,9 +121,7 @@ class PreparedQuery(PreparedRun):
         self._exact: RowPlan | None = None
         self._pausing: list[RowPlan | None] = []  # empty until it is planned
         self._dividing: tuple[RowPlan | None, list[object]] = None, []  # dividing_plan(), and its last parameters
-        self._needs_rows: dict[bool, bool] = (
-            {False: True, True: True} if is_exact else {}
-        )  # by whether its rows are stored
+        self._needs_rows: bool | None = is_exact or None  # None until is_exact has found out
         self.is_for_vector = False  # the estimates have chosen the vector executor
         self._limits = self._deciding = ()
         self._values: Values = ()  # for which this is a variant
@@ -281,45 +279,38 @@ class PreparedQuery(PreparedRun):
         self._variants[values] = variant
         return variant
 
-    def exact_plan(self, *, is_stored: bool = False, is_own: bool = False, may_delegate: bool = True) -> RowPlan | None:
-        """The plan for a query that the estimates leave to the vector executor, although its numerics would get other
-        digits there, the rows of a subquery another order, or its run quadratic time. None: they would not, or the row
-        executor cannot run it. `is_stored`: the rows are written to a table. `may_delegate`: large aggregations may be
-        queries of their own. Those count as stored, so they keep their digits, and delegate no further."""
-        if not self.is_exact(is_stored=is_stored):
+    def exact_plan(self, *, is_own: bool = False, may_delegate: bool = True) -> RowPlan | None:
+        """The plan for a query that the estimates leave to the vector executor, although that would not give the row
+        executor's answer in good time. None: it would, or the row executor cannot run it. `may_delegate`: the vector
+        executor gets the largest reports in it that it does answer."""
+        if not self.is_exact:
             return None
-        if is_stored or not may_delegate or self.origin is not self.source:
+        if not may_delegate or self.origin is not self.source:
             return self.row_plan(is_forced=True, is_own=is_own)
-        from phantomdb.core.query.planning.averages import with_divisions
-        from phantomdb.core.query.planning.digits import needs_own_digits
+        from phantomdb.core.query.rows.delegated import suits_vectors
 
         if (row_plan := None if is_own else self._exact) is None:
-            delegates = needs_own_digits(self.query, is_stored=False)
-            query = (delegates and with_divisions(self.query)) or self.query
-            row_plan = executor.prepare(query, self.catalog, self._engine, is_forced=True, delegates_groups=delegates)
+            row_plan = executor.prepare(self.query, self.catalog, self._engine, is_forced=True, delegates=suits_vectors)
             self._exact = self._exact if is_own else row_plan
         return row_plan
 
-    def is_exact(self, *, is_stored: bool) -> bool:
+    @property
+    def is_exact(self) -> bool:
         """Whether the query needs exact_plan()."""
-        if is_stored not in self._needs_rows:
-            from phantomdb.core.query.planning.digits import needs_own_digits
-            from phantomdb.core.query.planning.orders import needs_own_order
-            from phantomdb.core.query.planning.quadratic import is_quadratic_for_vectors
+        if self._needs_rows is None:
+            from phantomdb.core.query.rows.delegated import needs_rows
 
-            needs_digits = needs_own_digits(self.query, is_stored=is_stored)
-            self._needs_rows[is_stored] = (
-                needs_digits or needs_own_order(self.query) or is_quadratic_for_vectors(self.query)
-            )
-        return self._needs_rows[is_stored]
+            self._needs_rows = needs_rows(self.query)
+        return self._needs_rows
 
     def dividing_plan(self, parameters: Sequence[object], *, is_own: bool = False) -> RowPlan | None:
         """The plan in which the vector executor only adds the values of averages up. None: there is none."""
         from phantomdb.core.query.planning.averages import with_divisions
+        from phantomdb.core.query.rows.delegated import is_aggregation
 
         row_plan = None if is_own else self._dividing[0]
         if row_plan is None and (query := with_divisions(self.query)) is not None:
-            row_plan = executor.prepare(query, self.catalog, self._engine, is_forced=True, delegates_groups=True)
+            row_plan = executor.prepare(query, self.catalog, self._engine, is_forced=True, delegates=is_aggregation)
         if row_plan is not None and not is_own:
             self._dividing = row_plan, list(parameters)
         return row_plan

@@ -15,8 +15,8 @@ from msgspec import msgpack
 from phantomdb.core._ext.values.record import RecordCodec
 from phantomdb.core.query.planning.digits import is_free
 from phantomdb.core.query.vector.arrow.results import ReceivedRows
-from phantomdb.core.query.vector.arrow.rows import table_of
-from phantomdb.core.values import BYTES, Kind, Type
+from phantomdb.core.query.vector.arrow.rows import scanned_table
+from phantomdb.core.values import Kind, Type
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -79,12 +79,12 @@ class RowSet:
             rows: Sequence[Row] = piece if isinstance(piece, list) else piece.fetchall()
             yield from rows if has_all else [tuple([row[at] for at in positions]) for row in rows]
 
-    def table(self, positions: Sequence[int]) -> pa.Table:
-        """Returns the columns at these positions, for the vector executor."""
+    def table(self, positions: Sequence[int], scaled: Sequence[int] = ()) -> pa.Table:
+        """Returns the columns at these positions, for the vector executor. For `scaled` see scanned_table()."""
         import pyarrow as pa
 
         if not positions:
-            return table_of(["nothing"], [BYTES], [(b"",)] * self.row_count)
+            return scanned_table((), [()] * self.row_count)
         names, types = list(map(str, positions)), [self._types[at] for at in positions]
         arrow = [piece for piece in self._pieces if isinstance(piece, ReceivedRows)]
         batches = [batch.select(positions).rename_columns(names) for piece in arrow for batch in piece.raw_batches]
@@ -92,4 +92,4 @@ class RowSet:
         is_uniform = not any(map(is_free, types)) and all(batch.schema == batches[0].schema for batch in batches)
         if batches and is_uniform and len(arrow) == len(self._pieces):
             return pa.Table.from_batches(batches)
-        return table_of(names, types, list(self.rows(positions)))
+        return scanned_table(types, list(self.rows(positions)), scaled)

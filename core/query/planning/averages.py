@@ -10,7 +10,7 @@ It also spares a query for the top groups the divisions of all others.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace
 
@@ -20,7 +20,7 @@ from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import outputs, references, transform, walk
-from phantomdb.core.values import BIGINT, NUMERIC, decimal
+from phantomdb.core.values import BIGINT, NUMERIC, Type, decimal
 
 TOP_GROUPS_MAX = 100  # for more, dividing all at once may cost less
 
@@ -53,12 +53,12 @@ def with_late_divisions(node: plan.Node, parameters: Sequence[object]) -> plan.N
         return node
     sums = outputs(divided.input)
     early = [item for item in listed.items if item not in late and item.column not in sums]
-    top = replace(node, input=replace(sort, input=plan.Project(divided.input, (*_passed(sums), *early))))
+    top = replace(node, input=replace(sort, input=plan.Project(divided.input, (*passed(sums), *early))))
     # Without a projection of its own, the LIMIT would be printed into the SELECT that divides.
     quotients = plan.Project(
-        plan.Project(top, _passed(outputs(top))), (*divided.items, *_passed([item.column for item in early]))
+        plan.Project(top, passed(outputs(top))), (*divided.items, *passed([item.column for item in early]))
     )
-    return plan.Project(quotients, (*_passed([item.column for item in listed.items if item not in late]), *late))
+    return plan.Project(quotients, (*passed([item.column for item in listed.items if item not in late]), *late))
 
 
 def _constant(value: plan.Expression | None, parameters: Sequence[object]) -> object:
@@ -70,13 +70,30 @@ def _constant(value: plan.Expression | None, parameters: Sequence[object]) -> ob
     return value.value if isinstance(value, plan.Literal) else None
 
 
-def _passed(columns: Sequence[plan.Column]) -> tuple[plan.Item, ...]:
+def passed(columns: Sequence[plan.Column]) -> tuple[plan.Item, ...]:
     return tuple([plan.Item(column, column) for column in columns])
 
 
-def _is_average(item: plan.Item) -> bool:
-    call = item.expression
+def is_average(call: plan.Expression) -> bool:
     return isinstance(call, plan.AggregateCall) and call.operation is Operation.AVERAGE and call.type == NUMERIC
+
+
+def _is_average(item: plan.Item) -> bool:
+    return is_average(item.expression)
+
+
+def quotient_of(
+    average: plan.AggregateCall, new_column: Callable[[Type], plan.Column]
+) -> tuple[list[plan.Item], plan.Expression]:
+    """Returns the sum and the count of an average's values, and their quotient."""
+    sum_type = registry.resolve("sum", [average.arguments[0].type]).result
+    parts = [
+        plan.Item(new_column(type_), replace(average, type=type_, name=name))
+        for name, type_ in (("sum", sum_type), ("count", BIGINT))
+    ]
+    # Python divides by so wide a count. DuckDB would plan its SQL for a quotient longer than a few rows take.
+    total, count = plan.Cast(NUMERIC, parts[0].column), plan.Cast(decimal(DECIMAL_DIGITS_MAX), parts[1].column)
+    return parts, plan.Call(NUMERIC, "/", (total, count))
 
 
 def _divided(node: object) -> object:
@@ -90,14 +107,7 @@ def _divided(node: object) -> object:
             continue
         call = item.expression
         assert isinstance(call, plan.AggregateCall)
-        sum_type = registry.resolve("sum", [call.arguments[0].type]).result
-        parts = [
-            plan.Item(plan.extra_column(type_), replace(call, type=type_, name=name))
-            for name, type_ in (("sum", sum_type), ("count", BIGINT))
-        ]
+        parts, quotients[item.column] = quotient_of(call, plan.extra_column)
         aggregates += parts
-        # Python divides by so wide a count. DuckDB would plan its SQL for a quotient longer than a few rows take.
-        total, count = plan.Cast(NUMERIC, parts[0].column), plan.Cast(decimal(DECIMAL_DIGITS_MAX), parts[1].column)
-        quotients[item.column] = plan.Call(NUMERIC, "/", (total, count))
     items = [plan.Item(column, quotients.get(column, column)) for column in outputs(node)]
     return plan.Project(replace(node, aggregates=tuple(aggregates)), tuple(items))

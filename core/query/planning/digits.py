@@ -1,30 +1,33 @@
-"""Whether a query depends on digits of numerics that only the row executor has.
+"""The digits after the point that numerics have, as far as a plan tells them.
 
-A numeric without a declared scale has its own number of digits in each row. The vector executor has one number for a
-column, so zeros at the end may differ. A report can bear that. These cannot:
+    price numeric(10,2)      2            round(x, 3)          3          sum(price * 1.5)        3
+    amount numeric           each row's   coalesce(price, 0)   2 or 0     price / 3               each row's
 
-    INSERT ... SELECT n, m / 3      the digits are stored
-    n::text, scale(n)               each row's zeros at the end become visible
-    avg(n) || ' kg'                 so do a group's, in a text; in JSON it stays a number, as in the report itself
+The row executor keeps them with each value. DuckDB has one scale for a column, so the vector executor computes those
+that vary beside the values (row_scales.py).
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from decimal import Decimal
 
 from phantomdb.core.functions.duckdb_casts import FREE_SCALE
 from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import FIELD, SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.values import Kind, Type
 
-VARYING = 1  # the value's number of digits may differ from row to row
-OF_ROWS = 2  # it depends on a table's row
-OF_GROUPS = 4  # it depends on a group of rows
-_SHOWING = (Kind.TEXT, Kind.BYTES, Kind.JSON, Kind.ANY)  # kinds in which a numeric shows its digits
-_ADDING_DIGITS = (Operation.ADD, Operation.SUBTRACT, Operation.MULTIPLY)  # the operands' scales give the result's
-
-Conversion = plan.Call | plan.AggregateCall | plan.Cast
+OF_NULL = -1  # the scale of NULL, which goes with any other
+WIDENING = (Operation.ADD, Operation.SUBTRACT, Operation.REMAINDER)  # the result has the larger scale of the operands
+_CHOOSING = (
+    Operation.COALESCE,
+    Operation.EXTREME,
+    Operation.ARRAY,
+    Operation.ANY_VALUE,
+    Operation.ARRAY_AGGREGATE,
+)
 
 
 def column_definitions(tree: plan.Node) -> dict[int, plan.Expression]:
@@ -50,38 +53,10 @@ def is_free(type_: Type) -> bool:
     )
 
 
-def shows_digits(part: Conversion) -> bool:
+def shows_digits(part: plan.Call | plan.AggregateCall | plan.Cast) -> bool:
     """Whether its value tells the zeros at the end of a numeric that it gets."""
-    operation = Operation.OTHER if isinstance(part, plan.Cast) else part.operation
-    return operation is Operation.SCALE or (part.type.innermost.kind in _SHOWING and operation is not Operation.TO_CHAR)
-
-
-def needs_own_digits(query: plan.Query, *, is_stored: bool) -> bool:
-    """Whether the query shows or stores digits that the vector executor would change. `is_stored`: its rows are written
-    to a table."""
-    try:
-        definitions = column_definitions(query.plan)
-        if is_stored and not all(_is_exact(column, definitions) for column in query.columns):
-            return True
-        origins = _Origins(definitions)
-        return any(origins.shows_varying(part) for part in walk(query.plan) if isinstance(part, Conversion))
-    except RecursionError:
-        return False
-
-
-def _is_exact(value: plan.Expression, definitions: dict[int, plan.Expression]) -> bool:
-    """Whether both executors give the value the same digits."""
-    while isinstance(value, plan.Column) and value.id in definitions:
-        value = definitions[value.id]
-    return (
-        not is_free(value.type)
-        or rounded_digits(value, definitions) is not None
-        or (
-            isinstance(value, plan.AggregateCall)
-            and value.operation is Operation.SUM
-            and value.arguments[0].type.kind is Kind.INT
-        )
-    )
+    is_text = part.type.innermost.kind in (Kind.TEXT, Kind.BYTES, Kind.JSON, Kind.ANY)
+    return is_text and (isinstance(part, plan.Cast) or part.operation is not Operation.TO_CHAR)
 
 
 def rounded_digits(value: plan.Expression, definitions: Mapping[int, plan.Expression]) -> int | None:
@@ -104,66 +79,93 @@ def rounded_digits(value: plan.Expression, definitions: Mapping[int, plan.Expres
     return None
 
 
-class _Origins:
-    """Where the values of expressions come from, as the flags above."""
+def is_constant(expression: plan.Expression) -> bool:
+    """Whether it depends on no row, and has the same value throughout the statement."""
+    if not isinstance(expression, plan.Literal | plan.Parameter | plan.Call | plan.Cast | plan.Case):
+        return False
+    properties = facts(expression)
+    return not properties.columns and not properties.traits & (VOLATILE | SUBQUERY | FIELD)
 
-    def __init__(self, definitions: dict[int, plan.Expression]) -> None:
-        self._definitions = definitions
-        self._cached: dict[int, int] = {}  # by the id of the expression
 
-    def shows_varying(self, part: Conversion) -> bool:
-        arguments = (part.argument,) if isinstance(part, plan.Cast) else part.arguments
-        flags = [self._of(argument) for argument in arguments if is_free(argument.type)]
-        if not flags or not shows_digits(part):
-            return False
-        result = part.type.innermost
-        holds_numbers = result.is_json or result.kind is Kind.ANY or result.composite is not None
-        return any(one & VARYING and (one & OF_ROWS or not holds_numbers) for one in flags)
+def chosen_arguments(call: plan.Call | plan.AggregateCall) -> Sequence[int]:
+    """The positions of the arguments whose values the call gives as they are, or in an array. Empty for other calls."""
+    if call.operation in _CHOOSING:
+        return range(len(call.arguments))
+    if call.operation is Operation.NEIGHBOUR:
+        return range(0, len(call.arguments), 2)
+    return (0,) if call.operation is Operation.FRAME_VALUE or call.name == "first value" else ()
 
-    def _of(self, value: plan.Expression) -> int:
-        if id(value) not in self._cached:
-            self._cached[id(value)] = self._find(value)
-        return self._cached[id(value)]
 
-    def _find(self, value: plan.Expression) -> int:
-        match value:
-            case plan.Column() if value.id in self._definitions:
-                return self._of(self._definitions[value.id])
-            case plan.Column():
-                return OF_ROWS | VARYING * is_free(value.type)
-            case plan.Call() | plan.AggregateCall():
-                parts = value.arguments
-            case plan.WindowCall():
-                parts = value.call.arguments
-            case plan.Subquery():
-                parts = value.outputs
-            case plan.Cast():
-                parts = (value.argument,)
-            case plan.Case():
-                parts = (*[result for _, result in value.branches], value.default)
-            case _:
-                return 0
-        flags = 0
+class FixedScales:
+    """Finds the scale that a numeric of a plan, or the elements of an array, has in all rows. `of_constant` gives that
+    of an expression that depends on no row."""
+
+    def __init__(self, tree: plan.Node, of_constant: Callable[[plan.Expression], int | None]) -> None:
+        self._of_constant = of_constant
+        self._found: dict[int, tuple[int | None, plan.Expression]] = {}  # by the id of the expression, which it keeps
+        self.origins: dict[int, Sequence[plan.Expression]] = {  # what a column's values come from
+            number: (value,) for number, value in column_definitions(tree).items()
+        }
+        parts = list(walk(tree))
+        tables = {part.id: part for part in parts if isinstance(part, plan.CommonTable) and part.recursive is None}
         for part in parts:
-            flags |= self._of(part)
-        if isinstance(value, plan.AggregateCall) and value.operation is not Operation.ARRAY_AGGREGATE:
-            flags &= ~OF_ROWS
-        if isinstance(value, plan.AggregateCall | plan.WindowCall | plan.Subquery):
-            flags |= OF_GROUPS
-        if not is_free(value.type) or rounded_digits(value, self._definitions) is not None:
-            return flags & ~VARYING
-        return flags | VARYING if flags and not _has_scale_of_parts(value) else flags
+            match part:
+                case plan.Values():
+                    self._note(part.columns, part.rows)
+                case plan.SetOperation(kind=plan.SetKind.UNION):
+                    self._note(part.columns, (part.left_columns, part.right_columns))
+                case plan.SetOperation():
+                    self._note(part.columns, (part.left_columns,))
+                case plan.CommonScan() if part.table in tables:
+                    self._note(part.columns, (tables[part.table].outputs,))
 
+    def _note(self, columns: Sequence[plan.Column], rows: Sequence[Sequence[plan.Expression]]) -> None:
+        for position, column in enumerate(columns):
+            self.origins[column.id] = [row[position] for row in rows if row[position] != column]
 
-def _has_scale_of_parts(value: plan.Expression) -> bool:
-    """Whether the vector executor knows the scale of a numeric, if each of its parts has one scale in all rows."""
-    match value:
-        case _ if value.type.element is not None:
-            return False
-        case plan.Cast():
-            return value.argument.type.kind in (Kind.INT, Kind.DECIMAL)
-        case plan.WindowCall():
-            return len(value.call.arguments) == 1 and _has_scale_of_parts(value.call)
-        case plan.Call() | plan.AggregateCall() if not value.overload.unites_arguments:
-            return value.operation in _ADDING_DIGITS or value.overload.digits is Digits.OF_FIRST
-    return False
+    def of(self, value: plan.Expression) -> int | None:
+        """Returns None if the scale may vary, and OF_NULL if the value is always NULL."""
+        if id(value) not in self._found:
+            self._found[id(value)] = self._find(value), value
+        return self._found[id(value)][0]
+
+    def _find(self, value: plan.Expression) -> int | None:
+        if value.type.innermost.kind is Kind.NULL or (isinstance(value, plan.Literal) and value.value is None):
+            return OF_NULL
+        if not is_free(value.type):
+            type_ = value.type.innermost
+            return max(type_.scale or 0, 0) if type_.kind in (Kind.INT, Kind.DECIMAL) else None
+        if is_constant(value):
+            return self._of_constant(value)
+        match value:
+            case plan.Column() if value.id in self.origins:
+                return self._of_any(self.origins[value.id])
+            case plan.Cast():
+                return self.of(value.argument)
+            case plan.Case():
+                return self._of_any([*[result for _, result in value.branches], value.default])
+            case plan.WindowCall():
+                return self.of(value.call)
+            case plan.Subquery():
+                return self.of(value.outputs[0])
+            case plan.Call() | plan.AggregateCall():
+                return self._of_call(value)
+        return None
+
+    def _of_any(self, values: Iterable[plan.Expression]) -> int | None:
+        scales = set(map(self.of, values)) - {OF_NULL}
+        return None if len(scales) > 1 else next(iter(scales), OF_NULL)
+
+    def _of_call(self, call: plan.Call | plan.AggregateCall) -> int | None:
+        if call.overload.digits is Digits.OF_FIRST:
+            return self.of(call.arguments[0])
+        if positions := chosen_arguments(call):
+            return self._of_any([call.arguments[position] for position in positions])
+        if call.operation is Operation.ROUND and is_constant(digits := call.arguments[1]):
+            return self._of_constant(plan.Call(call.type, call.name, (plan.Literal(call.type, Decimal(0)), digits)))
+        if call.operation in WIDENING or call.operation is Operation.MULTIPLY:
+            left, right = map(self.of, call.arguments)
+            if left is None or right is None:
+                return None
+            return max(left, 0) + max(right, 0) if call.operation is Operation.MULTIPLY else max(left, right)
+        return rounded_digits(call, {})

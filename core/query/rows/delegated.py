@@ -3,7 +3,8 @@
 Only the row executor locks rows, changes them, and calls a function exactly as often as the plan says. A large report
 inside such a plan need not be slow for that, if it has no effects and depends on nothing around it. The same holds for
 the sums of averages that the row executor divides (planning/averages.py), and for the reports in a query whose other
-parts need an index. A plan that locks or changes rows has no fragments, but such a query of its own may have.
+parts need an index, or have an answer that only the row executor gives. A plan that locks or changes rows has no
+fragments, but such a query of its own may have.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ from phantomdb.core.plans.facts import (
 from phantomdb.core.plans.rewrite import outputs
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, PhysicalNode, Preference
 
+REPORTS = (plan.Aggregate, plan.Distinct, plan.Window, plan.Limit)  # nodes that may be worth a query of their own
 ASSUMED_ROWS = 1000.0  # of a node that the row executor cannot estimate
 FETCHED_COST = 2000.0  # of a scan of all groups, from which these should test its conditions
 KEPT_SHARE = 0.4  # ... unless more of its rows meet them
@@ -34,6 +36,25 @@ KEPT_SHARE = 0.4  # ... unless more of its rows meet them
 
 def is_independent(node: plan.Node) -> bool:
     return not facts(node).columns and not facts(node).traits & (COMMON | RECORD | VOLATILE)
+
+
+def needs_rows(query: plan.Query) -> bool:
+    """Whether the vector executor would give the query's numerics other digits, the rows of a subquery another order,
+    or its run quadratic time."""
+    from phantomdb.core.query.planning.orders import needs_own_order
+    from phantomdb.core.query.planning.quadratic import is_quadratic_for_vectors
+    from phantomdb.core.query.planning.row_scales import has_known_scales
+
+    return needs_own_order(query) or is_quadratic_for_vectors(query) or not has_known_scales(query)
+
+
+def suits_vectors(node: plan.Node) -> bool:
+    """Whether it is a report that the vector executor answers as the row executor does."""
+    return isinstance(node, REPORTS) and not needs_rows(plan.Query(node, (), outputs(node)))
+
+
+def is_aggregation(node: plan.Node) -> bool:
+    return isinstance(node, plan.Aggregate)
 
 
 def filtered_in_groups(

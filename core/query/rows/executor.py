@@ -94,7 +94,6 @@ MOST_COST_OF_ROW = 50.0  # of the result, up to which a run may pause
 MOST_KEYS = 1000  # that a subquery is expected to give, for IN to read by
 DELEGATED_COST = 20_000.0  # above it, a report inside a plan with effects is a query of its own
 _IN_ORDER = EFFECTS | LOCKS | MODIFIES  # what depends on the rows that are read, and on their order
-_REPORTS = (plan.Aggregate, plan.Distinct, plan.Window, plan.Limit)
 MOST_ALTERNATIVES = 32  # second ways to run a node in one query, which could otherwise double with each nesting
 MOST_STACKED = 32  # times in one query that a join gets the conditions of more than one join around it
 MOST_IDLE = 16  # programs that paused runs leave to a plan, however many cursors have been open
@@ -157,7 +156,7 @@ def prepare(
     core: TransactionCore | None = None,
     *,
     is_forced: bool = False,
-    delegates_groups: bool = False,
+    delegates: Callable[[plan.Node], bool] | None = None,
     counts_trips: bool = True,
     table_statistics: dict[int, PlannerStatistics] | None = None,
     deciding: set[Deciding] | None = None,
@@ -165,7 +164,7 @@ def prepare(
     """A plan for the optimized query, or None. `is_forced`: even if the vector executor is cheaper. Queries for stored
     records or with effects are always forced, since the vector executor cannot run them. `core`: a transaction whose
     own rows count in new estimates. `table_statistics` gets the statistics on which the choice rests, by table;
-    `deciding` the parameters for whose values there may be better plans. `delegates_groups`: large aggregations run as
+    `deciding` the parameters for whose values there may be better plans. `delegates`: which large nodes may run as
     queries of their own (delegated.py). Without `counts_trips` it plans sharded tables as their own groups would."""
     if core is not None and core.write_count:
         for scan in parts_among(query.plan, {plan.Scan}):
@@ -174,7 +173,7 @@ def prepare(
     asks = facts(query.plan).traits
     is_forced = is_forced or bool(asks & (RECORD | EFFECTS)) or has_irregular_recursion(query.plan)
     preparer = _Preparer(catalog, engine, query, is_forced=is_forced)
-    preparer.delegates_groups, preparer.counts_trips = delegates_groups, counts_trips
+    preparer.delegates, preparer.counts_trips = delegates, counts_trips
     try:
         root = preparer.root()
         # The vector executor has no indexes, and would compute a distance or a score for every row.
@@ -297,7 +296,8 @@ class _Preparer:
         self.hints: dict[int, list[plan.Expression]] = {}
         self.computed: dict[int, plan.Expression] = {}
         self.rankings: dict[int, RankedBy] = {}
-        self.needs_rows = self.delegates_groups = self.delegates_reports = self.has_ranking = False
+        self.needs_rows = self.delegates_reports = self.has_ranking = False
+        self.delegates: Callable[[plan.Node], bool] | None = None
         self.is_repeated = self.has_guessed = self.is_optimistic = False
         self.counts_trips = True
         self.tenant: Sequence[plan.Expression] = ()
@@ -433,7 +433,7 @@ class _Preparer:
 
     def node(self, node: plan.Node, wanted: Preference | None = None) -> PhysicalNode:
         """The cheapest physical node for `node`. Raises NotForRows if this executor cannot run it."""
-        if self._may_delegate or (self.delegates_groups and isinstance(node, plan.Aggregate)):
+        if self._may_delegate or (self.delegates is not None and self.delegates(node)):
             return self._own_or_delegated(node, wanted)
         if self.delegates_reports and isinstance(node, plan.Aggregate | plan.Distinct | plan.Limit):
             return self._own_or_delegated(node, wanted)
@@ -452,7 +452,7 @@ class _Preparer:
             self._may_delegate, self._is_beside_writes = before
 
     def _own_or_delegated(self, node: plan.Node, wanted: Preference | None) -> PhysicalNode:
-        from phantomdb.core.query.rows.delegated import delegated, filtered_in_groups, is_independent
+        from phantomdb.core.query.rows.delegated import REPORTS, delegated, filtered_in_groups, is_independent
 
         if isinstance(node, plan.Filter) and isinstance(node.input, plan.Scan) and self.engine.store.engine.has_rules:
             with suppress(NotForRows):
@@ -463,7 +463,7 @@ class _Preparer:
             physical = self._own(node, wanted)
         except NotForRows:
             return delegated(node, None, may_give_up=self.delegates_reports)
-        is_report = isinstance(node, _REPORTS) and not (isinstance(node, plan.Limit) and node.is_barrier)
+        is_report = isinstance(node, REPORTS) and not (isinstance(node, plan.Limit) and node.is_barrier)
         if not is_report or physical.cost <= DELEGATED_COST or (self.delegates_reports and physical.pair_cost):
             return physical
         return delegated(node, physical, may_give_up=self.delegates_reports)

@@ -15,11 +15,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
+from msgspec.structs import replace
+
 from phantomdb.core.errors.statements import MemoryBudgetExceeded
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.vector.connections import DuckConnection, StoredTable, Stream, TableProvider
-from phantomdb.core.values import Kind, Type, Value
+from phantomdb.core.query.vector.values import has_any_length
+from phantomdb.core.values import Type, Value
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -27,7 +30,6 @@ if TYPE_CHECKING:
     from phantomdb.core.query.vector.lowering.plans import InputTable
 
 VECTOR_ROWS = 2048  # DuckDB computes so many rows before it looks for an interrupt
-_OF_ANY_LENGTH = frozenset({Kind.TEXT, Kind.BYTES, Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.ROW})
 
 
 class OutOfBounds(MemoryBudgetExceeded):
@@ -60,21 +62,17 @@ def bounds_of(query: plan.Query, parameters: Sequence[Value], budget_bytes: int)
     scanned = [item.column for part in parts if isinstance(part, plan.Scan) for item in part.columns]
     computed = [part for part in parts if isinstance(part, plan.Call | plan.Cast | plan.Case | plan.Field)]
     vectors = max(
-        sum(_has_any_length(one.type) for one in (*scanned, *computed)),
-        sum(_has_any_length(item.column.type) for item in items),
-        sum(_has_any_length(column.type) for column in query.columns),
+        sum(has_any_length(one.type) for one in (*scanned, *computed)),
+        sum(has_any_length(item.column.type) for item in items),
+        sum(has_any_length(column.type) for column in query.columns),
     )
     value_bytes = budget_bytes // 2 // (VECTOR_ROWS * max(vectors, 1))
     for part in walk(tuple(item.expression for item in items)):  # a constant of a condition is not repeated
-        if isinstance(part, plan.Literal | plan.Parameter) and _has_any_length(part.type):
+        if isinstance(part, plan.Literal | plan.Parameter) and has_any_length(part.type):
             value = part.value if isinstance(part, plan.Literal) else parameters[part.index]
             if len(str(value)) > value_bytes:
                 raise OutOfBounds
     return Bounds(value_bytes, budget_bytes // 4)
-
-
-def _has_any_length(type_: Type) -> bool:
-    return type_.kind in _OF_ANY_LENGTH
 
 
 def _items(part: plan.Part) -> tuple[plan.Item, ...]:
@@ -85,11 +83,11 @@ def _items(part: plan.Part) -> tuple[plan.Item, ...]:
 
 def _may_be_long(part: plan.Part) -> bool:
     if isinstance(part, plan.Call | plan.AggregateCall):
-        return _has_any_length(part.type) and not part.overload.is_not_longer
+        return has_any_length(part.type) and not part.overload.is_not_longer
     if isinstance(part, plan.Subquery):
-        return _has_any_length(part.type) and part.kind is not plan.SubqueryKind.SCALAR
+        return has_any_length(part.type) and part.kind is not plan.SubqueryKind.SCALAR
     if isinstance(part, plan.TableFunction | plan.Values):  # their values come from no table
-        return any(_has_any_length(column.type) for column in part.columns)
+        return any(has_any_length(column.type) for column in part.columns)
     return False
 
 
@@ -106,11 +104,11 @@ class BoundedTables:
         self._provider.begin(connection, tables)
 
     def scan(
-        self, scan: plan.Scan | plan.VirtualTable, conditions: Sequence[plan.Expression]
+        self, scan: plan.Scan | plan.VirtualTable, conditions: Sequence[plan.Expression], scaled: Sequence[int]
     ) -> pa.Table | Stream | StoredTable:
-        data = self._provider.scan(scan, conditions)
+        data = self._provider.scan(scan, conditions, scaled)
         if isinstance(data, Stream):
-            return Stream(data.schema, data.row_count, lambda: self._checked_batches(data))
+            return replace(data, open=lambda: self._checked_batches(data))
         if not isinstance(data, StoredTable):
             self._check_table(data)
             return data
@@ -136,8 +134,8 @@ class BoundedTables:
         assert self._connection is not None
         lengths = [
             f"max(strlen(CAST({name} AS VARCHAR)))"
-            for name, type_ in zip(table.columns, types, strict=True)
-            if _has_any_length(type_)
+            for name, type_ in zip(table.columns, types, strict=False)  # scales come last
+            if has_any_length(type_)
         ]
         if lengths:
             (found,) = self._connection.execute(f"SELECT {', '.join(lengths)} FROM {table.relation}")

@@ -23,13 +23,15 @@ from phantomdb.core.plans.plan import Expression, Scan, VirtualTable
 from phantomdb.core.query.vector import values as vector_values
 from phantomdb.core.query.vector.functions import VectorFunctions
 from phantomdb.core.query.vector.lowering.plans import InputTable, Lowered
+from phantomdb.core.values import Type
 
 if TYPE_CHECKING:
     import duckdb
     import pyarrow as pa
 
-BATCH_ROWS = 122_880  # of a result; DuckDB's own row group
-STREAM_ROWS = 8_192  # of a streamed result: several batches are in memory, and rows may be wide
+BATCH_BYTES = 2 << 20  # of a result, by an estimate. Several batches are in memory at a time
+BATCH_ROWS = 122_880  # at most; DuckDB's own row group
+VALUE_BYTES = 16  # at most, of a value that has no length
 KEPT_RELATIONS = 100  # for each connection
 FEW_ROWS = 64  # DuckDB may take a smaller table for one of a single row: any order of joins will do
 
@@ -40,6 +42,7 @@ class Stream(Struct, frozen=True):
     schema: pa.Schema
     row_count: int
     open: Callable[[], Iterable[pa.RecordBatch]]
+    row_bytes: float = 0.0  # an estimate
 
 
 class StoredTable(Struct, frozen=True):
@@ -52,6 +55,7 @@ class StoredTable(Struct, frozen=True):
     has_changed: bool  # since the copy was filled
     hidden: pa.Table | None = None
     added: pa.Table | None = None
+    row_bytes: float = 0.0  # an estimate
 
 
 class Holder(Protocol):
@@ -69,10 +73,13 @@ class TableProvider(Protocol):
     def begin(self, connection: DuckConnection | None, tables: Sequence[InputTable]) -> None:
         """Called before the scans, with all of them. Without a connection they must give no StoredTable."""
 
-    def scan(self, scan: Scan | VirtualTable, conditions: Sequence[Expression]) -> pa.Table | Stream | StoredTable:
-        """The columns of the scan in their order (names do not matter), typed as by values.arrow_type(). A scan
-        without columns gets one of any type, for its row count. Rows that fail one of `conditions` may be left out. A
-        stream is read by DuckDB's threads, one at a time."""
+    def scan(
+        self, scan: Scan | VirtualTable, conditions: Sequence[Expression], scaled: Sequence[int]
+    ) -> pa.Table | Stream | StoredTable:
+        """The columns of the scan in their order (names do not matter), typed as by values.arrow_type(), and then the
+        scales of the numerics at the positions `scaled`. A scan without columns gets one of any type, for its row
+        count. Rows that fail one of `conditions` may be left out. A stream is read by DuckDB's threads, one at a
+        time."""
 
 
 # -------------------------------------------------------------------- slots
@@ -139,6 +146,10 @@ def _named(data: pa.Table | Stream, names: list[str]) -> pa.Table | Stream:
     return Stream(schema, data.row_count, lambda: (batch.rename_columns(names) for batch in data.open()))
 
 
+def _row_bytes(data: pa.Table | Stream | StoredTable) -> float:
+    return data.row_bytes if isinstance(data, Stream | StoredTable) else data.get_total_buffer_size() / (len(data) or 1)
+
+
 def _with_row_count(slot: str, column_count: int, row_count: int) -> str:
     """A query for the rows of a slot, of which DuckDB expects about `row_count`.
 
@@ -179,6 +190,7 @@ class DuckConnection:
         self._common: list[str] = []  # the WITH queries that define tables
         self._is_in_transaction = False
         self._most_slots = 0
+        self._row_bytes = 0.0  # of a row of each table together
 
     def bind(
         self, lowered: Lowered, provider: TableProvider, check: Callable[[], None], *, may_be_stored: bool = True
@@ -186,11 +198,14 @@ class DuckConnection:
         """Puts the tables of a statement into the slots. Raises what `provider` and `check` raise."""
         tables = lowered.tables
         self._most_slots = 3 * len(tables)  # a stored table may have hidden and added rows
+        self._row_bytes = 0.0
         provider.begin(self if may_be_stored else None, tables)
         for position, table in enumerate(tables):
             check()
             names = [f"c{column.id}" for column in table.columns] or ["x"]
-            data = _computed_rows(table) if table.node is None else provider.scan(table.node, table.conditions)
+            node = table.node
+            data = _computed_rows(table) if node is None else provider.scan(node, table.conditions, table.scaled)
+            self._row_bytes += _row_bytes(data)
             if isinstance(data, StoredTable):
                 select = self._select(data, len(tables) + 2 * len(self.stored), lowered.takes_top_rows)
                 self._common.append(f"{table.name}({', '.join(names)}) AS NOT MATERIALIZED ({select})")
@@ -256,11 +271,13 @@ class DuckConnection:
         """Runs a change, and returns the number of its rows."""
         return int(self.execute(sql, parameters)[0][0])
 
-    def run(self, sql: str, parameters: Sequence[object], *, is_streamed: bool) -> pa.RecordBatchReader:
-        """Runs a text over the slots, giving Arrow batches; streamed: as they are computed."""
+    def run(self, sql: str, parameters: Sequence[object], types: Sequence[Type]) -> pa.RecordBatchReader:
+        """Runs a text over the slots, giving Arrow batches as they are computed. `types`: of the result. Its texts and
+        documents are taken to be as long as the rows that they come from."""
         sql = self.whole_text(sql)
         relation = self.cursor.sql(sql, params=list(parameters)) if parameters else self._relation(sql)
-        return relation.to_arrow_reader(STREAM_ROWS if is_streamed else BATCH_ROWS)
+        row_bytes = VALUE_BYTES * (len(types) + 1) + self._row_bytes * any(map(vector_values.has_any_length, types))
+        return relation.to_arrow_reader(min(int(BATCH_BYTES / row_bytes) + 1, BATCH_ROWS))
 
     def _relation(self, sql: str) -> duckdb.DuckDBPyRelation:
         """The relation of a text over the present columns of the slots; the most recently used ones are kept."""

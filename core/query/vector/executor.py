@@ -34,6 +34,7 @@ from phantomdb.core.query.vector.lowering.plans import Lowered, lower
 from phantomdb.core.query.vector.narrowing import narrowed
 from phantomdb.core.query.vector.results import StorageFailed, VectorResult, is_fatal
 from phantomdb.core.query.vector.watch import Calls, Watch, Watchdog
+from phantomdb.core.query.workspace import Workspace
 from phantomdb.core.support import interruptible
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.cancellation import Cancellation
@@ -46,6 +47,7 @@ if TYPE_CHECKING:
 
 IDLE_CONNECTIONS_MAX = 8
 PRINTED_QUERIES = 200  # queries whose SQL text is cached
+RESULT_SHARE = 8  # a result stays in memory up to the limit divided by this
 MIBIBYTE = 1 << 20
 STOP_TIMEOUT_S = 5.0
 SHORT_ROWS = 1_000_000  # DuckDB scans so many in about 10 ms, too briefly to need interrupting
@@ -71,6 +73,7 @@ class VectorExecutor:
         self._copy_folder = copy_folder
         self._memory_limit_bytes, self._thread_count = memory_limit_bytes, thread_count
         self._temporary_folder, self._temporary_bytes = temporary_folder, temporary_bytes
+        self._workspace = Workspace(memory_limit_bytes // RESULT_SHARE, temporary_bytes, temporary_folder)
         self._lock = threading.Lock()
         self._database: duckdb.DuckDBPyConnection | None = None
         self._functions: VectorFunctions | None = None
@@ -94,7 +97,7 @@ class VectorExecutor:
         bounds: Bounds | None = None,
     ) -> VectorResult:
         """Runs a statement to its end. If streamed, runs it up to its first rows; the others are computed on demand,
-        and `provider` must give the same rows until then. A result that is not streamed must fit the memory limit.
+        and `provider` must give the same rows until then. Of a large result that is not streamed, most is in a file.
 
         Errors: those of the functions in the statement; StatementTimeout, StatementCancelled; OutOfQueryMemory;
         StatementTooComplex; FeatureNotSupported; what `provider` raises; DatabaseClosed; with `bounds`, OutOfBounds."""
@@ -130,12 +133,12 @@ class VectorExecutor:
             try:
                 if bounds is not None:
                     self._watchdog.limit_growth(result.watch, bounds.total_bytes)
-                bytes_max = 0 if is_streamed else self._memory_limit_bytes
+                workspace = None if is_streamed else self._workspace
                 result.is_short = lowered.is_linear and result.first_rows <= SHORT_ROWS
                 if result.is_short:
-                    result.start(sql, lowered.parameters, bytes_max)
+                    result.start(sql, lowered.parameters, workspace)
                 else:
-                    interruptible.call(lambda: result.start(sql, lowered.parameters, bytes_max), result.cancel)
+                    interruptible.call(lambda: result.start(sql, lowered.parameters, workspace), result.cancel)
             except BaseException as error:
                 result.close()
                 if narrow is not None and isinstance(
@@ -210,7 +213,7 @@ class VectorExecutor:
         try:
             watch.functions = functions = connection.functions.statement(context.current())
             lowered = self._lowered(query, parameters, functions)
-            result.open_scales = lowered.open_scales
+            result.fixed_scales, result.varying = lowered.fixed_scales, lowered.varying
             connection.bind(lowered, provider, watch.cancellation.check, may_be_stored=may_be_stored)
             self._watchdog.add(watch)
             watch.cancellation.check()

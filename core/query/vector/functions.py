@@ -28,8 +28,10 @@ from functools import partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
+from msgspec.structs import replace
+
 from phantomdb.core import context
-from phantomdb.core._ext.values.numerics import scale_of_quotient
+from phantomdb.core._ext.values.numerics import scale_of, scale_of_quotient
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors import statements as query_errors
 from phantomdb.core.errors.statements import (
@@ -283,11 +285,38 @@ class StatementFunctions:
         """A cast of jsonb to a number or a boolean, by way of its text."""
         native = duckdb_casts.scalar_cast(sql, target, _quoted(_NUMBER_TEXT))
         if native is not None:
-            kernel = Kernel(lambda _document: None, number_texts)  # NULL leaves a row to the cast's definition
-            self._functions.ensure(
-                _NUMBER_TEXT, kernel, (BYTES,), TEXT, is_strict=True, asks_context=False, is_volatile=False
-            )
+            self._number_text()
         return native
+
+    def _number_text(self) -> str:
+        kernel = Kernel(lambda _document: None, number_texts)  # NULL leaves a row to the cast's definition
+        self._functions.ensure(
+            _NUMBER_TEXT, kernel, (BYTES,), TEXT, is_strict=True, asks_context=False, is_volatile=False
+        )
+        return _quoted(_NUMBER_TEXT)
+
+    def scale_of_cast(self, sql: str, source: Type, is_explicit: bool) -> str:
+        """SQL text of the scale of the numeric that a cast gives. DuckDB itself reads that of plain digits."""
+        name, convert = f"scale of {_label(source)} as numeric", casts.caster(source, NUMERIC, is_explicit)
+        self._functions.ensure(
+            name,
+            lambda value: _scale(convert(value)),
+            (source,),
+            INT,
+            is_strict=True,
+            asks_context=False,
+            is_volatile=False,
+        )
+        if source not in (TEXT, JSON):
+            return self._invoke(name, [sql], (source,), False)
+
+        def body(names: Sequence[str]) -> str:
+            text = names[0] if source == TEXT else f"{self._number_text()}({names[0]})"
+            plain = "CASE WHEN regexp_full_match({0}, '-?[0-9.]+') THEN strlen(split_part({0}, '.', 2)) END"
+            read = duckdb_sql.once([text], lambda texts: f"CAST({plain.format(*texts)} AS INTEGER)")
+            return f"CASE WHEN {names[0]} IS NOT NULL THEN coalesce({read}, {_quoted(name)}({names[0]})) END"
+
+        return duckdb_sql.once([sql], body)
 
     def sort_key(self, sql: str, type_: Type) -> str:
         """SQL text of the key by which DuckDB orders, groups and joins a value: the value itself, the key of its data
@@ -420,17 +449,18 @@ class StatementFunctions:
         if duckdb_sql.DIVIDE in text:
             text = text.replace(duckdb_sql.DIVIDE, self._average(resolved.arguments[0]))
         if duckdb_sql.VARIANCE in text:
+            gives_scale = resolved.result == INT
             self._functions.ensure(
-                _VARIANCE,
-                _variance,
+                name := f"{'scale of ' * gives_scale}{_VARIANCE}",
+                (lambda *sums: _scale(_variance(*sums))) if gives_scale else _variance,
                 (BIGINT, NUMERIC, NUMERIC, INT, BOOL, BOOL),
-                NUMERIC,
-                scale=ROUNDED_SCALE,
+                resolved.result,
+                scale=_scale_of(resolved),
                 is_strict=True,
                 asks_context=False,
                 is_volatile=False,
             )
-            text = text.replace(duckdb_sql.VARIANCE, _quoted(_VARIANCE))
+            text = text.replace(duckdb_sql.VARIANCE, _quoted(name))
         return self._with_zone(text)
 
     def _average(self, type_: Type) -> str:
@@ -524,6 +554,31 @@ class StatementFunctions:
     def _as_parameter(argument: str, type_: Type) -> str:
         name = _parameter_type(type_)
         return f"CAST({argument} AS {name})" if name != duckdb_type(type_) else argument
+
+
+def scale_variant(resolved: Resolved) -> Resolved:
+    """The function that gives the scale of this one's numeric result. Of the aggregates that round, DuckDB computes
+    only variances, whose last step is ours."""
+    overload, python = resolved.overload, resolved.overload.python
+    if overload.operation is Operation.DIVIDE:
+        overload = replace(overload, python=scale_of_quotient, duckdb=None)
+    elif overload.kind is FunctionKind.SCALAR:
+        overload = replace(overload, python=lambda *values: _scale(python(*values)), duckdb=None)
+    else:
+        overload = replace(overload, python=lambda: _ScaleOfAggregate(python()))
+    return Resolved(overload, resolved.arguments, INT)
+
+
+class _ScaleOfAggregate:
+    def __init__(self, state: Any) -> None:
+        self._state, self.add = state, state.add
+
+    def result(self) -> int | None:
+        return _scale(self._state.result())
+
+
+def _scale(value: Any) -> int | None:
+    return None if value is None else scale_of(value) if value.is_finite() else 0
 
 
 def _with_bytes(type_: Type) -> Type:

@@ -7,13 +7,13 @@ import math
 import re
 import weakref
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core.errors import PhantomError, database_closed
-from phantomdb.core.errors.statements import OutOfQueryMemory
 from phantomdb.core.plans.plan import Query
 from phantomdb.core.query.vector import values
+from phantomdb.core.query.vector.arrow.kept import KeptBatches
 from phantomdb.core.query.vector.arrow.results import ArrowRows, Row
 from phantomdb.core.query.vector.arrow.values import require_short_intervals
 from phantomdb.core.query.vector.bounds import Outgrown
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.vector.connections import DuckConnection, Holder
     from phantomdb.core.query.vector.profiles import VectorProfile
     from phantomdb.core.query.vector.watch import Calls, Watch
+    from phantomdb.core.query.workspace import Workspace
 
 T = TypeVar("T")
 # A reader of Arrow passes on only the text of DuckDB's error.
@@ -67,31 +68,31 @@ class VectorResult(ArrowRows):
         super().__init__(query.names, [column.type for column in query.columns])
         self._connection, self.watch, self._calls = connection, watch, calls
         self._pending: deque[pa.RecordBatch] = deque()
-        self._all: list[pa.RecordBatch] | None = None  # of a result that is not streamed
+        self._all: KeptBatches | None = None  # of a result that is not streamed
+        self._kept: Iterator[pa.RecordBatch] = iter(())  # those of them that are not yet fetched
         self._rows: list[Row] = []  # converted, not yet fetched
         self._at = 0
+        self.fixed_scales: Mapping[int, int] = {}  # see Lowered
         self.is_short = False  # too short to need interrupting by Ctrl-C
         self._end = weakref.finalize(self, release, connection, watch)
         self._end.atexit = False  # the executor closes them all
 
-    def start(self, sql: str, parameters: Sequence[object], bytes_max: int) -> None:
-        """Runs the text and buffers all batches; if `bytes_max` is 0, only the first. Raises OutOfQueryMemory if they
-        exceed `bytes_max`."""
+    def start(self, sql: str, parameters: Sequence[object], workspace: Workspace | None) -> None:
+        """Runs the text and keeps all batches in the workspace; without one it computes only the first."""
         connection = self._connection
-        reader = self._call(lambda: connection.run(sql, parameters, is_streamed=not bytes_max))
+        reader = self._call(lambda: connection.run(sql, parameters, self.types))
         self.watch.reader = reader
         self._schema = self._result_schema(reader.schema)
-        size = 0
-        while (batch := self._next()) is not None:
-            self._pending.append(batch)
-            size += batch.nbytes
-            if not bytes_max:
-                self.watch.growth_bytes_max = None  # it is too late for another executor
-                return
-            if size > bytes_max:
-                raise OutOfQueryMemory("the result is larger than query_memory_bytes; stream it, or ask for less")
-        self.close()
-        self._all = list(self._pending) if bytes_max else None
+        if workspace is not None:
+            kept = KeptBatches(self._schema if self.types else reader.schema, workspace)
+            for batch in self._unfetched():
+                kept.add(batch)
+            self._all, self._kept = kept, iter(kept)
+        elif (first := self._next()) is None:
+            self.close()
+        else:
+            self._pending.append(first)
+            self.watch.growth_bytes_max = None  # it is too late for another executor
 
     def buffer(self, bytes_max: int) -> bool:
         """Computes up to about `bytes_max` of a stream ahead. Returns whether that is all of it."""
@@ -192,9 +193,12 @@ class VectorResult(ArrowRows):
         import pyarrow as pa
 
         fields = []
-        actual_types = schema.types if self.types else []  # a result without columns has a dummy one
-        for name, type_, actual in zip(self.names, self.types, actual_types, strict=True):
-            fields.append(pa.field(name, actual if values.is_open(type_) else values.arrow_type(type_)))
+        for position, (name, type_) in enumerate(zip(self.names, self.types, strict=True)):
+            arrow_type = schema.types[position] if values.is_open(type_) else values.arrow_type(type_)
+            if position in self.fixed_scales:
+                arrow_type = values.with_scale(arrow_type, self.fixed_scales[position])
+            fields.append(pa.field(name, arrow_type))
+        fields += [pa.field("", pa.int32()) for _ in self.varying]
         return pa.schema(fields)
 
     def _converted(self, batch: pa.RecordBatch) -> pa.RecordBatch:
@@ -219,6 +223,8 @@ class VectorResult(ArrowRows):
     def _unfetched(self) -> Iterator[pa.RecordBatch]:
         while self._pending:
             yield self._pending.popleft()
+        while (batch := next(self._kept, None)) is not None:  # `yield from` would close it with this generator
+            yield batch
         while (batch := self._next()) is not None:
             yield batch
         self.close()
@@ -256,7 +262,7 @@ class VectorResult(ArrowRows):
     @property
     def row_count(self) -> int:
         """The number of rows of a result that is not streamed."""
-        return sum(batch.num_rows for batch in self._all or ())
+        return 0 if self._all is None else self._all.row_count
 
     def streams(self, size: int) -> Iterator[bytes]:
         """All rows, for ReceivedRows in another process; of a streamed result those not yet fetched."""

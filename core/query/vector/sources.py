@@ -26,23 +26,31 @@ from phantomdb.core.indexes.keys import ByteRange
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjunction
 from phantomdb.core.plans.evaluate import compile_expression
+from phantomdb.core.plans.facts import AGGREGATE, facts
 from phantomdb.core.query.copies import manager
+from phantomdb.core.query.copies.columns import Source
 from phantomdb.core.query.copies.reading import CopyReading
 from phantomdb.core.query.planning.access import choose
+from phantomdb.core.query.result import Row
+from phantomdb.core.query.vector.arrow.rows import scanned_table
 from phantomdb.core.query.vector.connections import DuckConnection, StoredTable, Stream
-from phantomdb.core.query.vector.table_reading import TableReading, projection_of
+from phantomdb.core.query.vector.table_reading import TableReading, projection_of, sources_of
+from phantomdb.core.query.vector.values import has_any_length
 from phantomdb.core.storage.transactions import Reader
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction
-from phantomdb.core.values import BYTES
 
 if TYPE_CHECKING:
     import pyarrow as pa
 
     from phantomdb.core.query.fast.prepared import PreparedQueries
     from phantomdb.core.query.fragments.row_sets import RowSet
+    from phantomdb.core.query.planning.statistics import PlannerStatistics
     from phantomdb.core.query.vector.lowering.plans import InputTable
+
+SHORT_BYTES = 250  # of a row's texts; with more, a copy costs too much to make it for the first report
+ASSUMED_BYTES = 1000  # of a value whose length the statistics do not tell
 
 
 class _Part(Struct, frozen=True):
@@ -62,31 +70,39 @@ class Way(Struct, frozen=True):
 
 
 class TransactionSource:
-    """What a statement of one transaction may scan."""
+    """What a query of one transaction may scan."""
 
     def __init__(
-        self, prepared: PreparedQueries, rows: RowTransaction, database: str, parameters: Sequence[object]
+        self,
+        prepared: PreparedQueries,
+        rows: RowTransaction,
+        database: str,
+        parameters: Sequence[object],
+        query: plan.Query,
     ) -> None:
+        self._query = query
         self.prepared, self.engine = prepared, prepared.engine
         self.rows, self.database, self._parameters = rows, database, parameters
-        self._check = (context.current().cancellation or Cancellation()).check
+        self._cancellation = context.current().cancellation or Cancellation()
+        self._check = self._cancellation.check
         self._copies: CopyReading | None = None
         self._tables: Sequence[InputTable] = ()
         self.ways: list[Way] = []
 
     def begin(self, connection: DuckConnection | None, tables: Sequence[InputTable]) -> None:
         copies = self.engine.copies
-        self._copies = CopyReading(copies, connection, self._check) if connection and copies.is_allowed else None
+        self._copies = CopyReading(copies, connection, self._cancellation) if connection and copies.is_allowed else None
         self._tables, self.ways = tables, []
 
     def scan(
-        self, node: plan.Scan | plan.VirtualTable, conditions: Sequence[plan.Expression]
+        self, node: plan.Scan | plan.VirtualTable, conditions: Sequence[plan.Expression], scaled: Sequence[int]
     ) -> pa.Table | Stream | StoredTable:
         """The columns of the node in their order; see connections.TableProvider."""
         if isinstance(node, plan.FrameScan):
             return _of_frame(node)
         if isinstance(node, plan.GivenRows):
-            return cast("RowSet", self._parameters[node.parameter]).table([item.stored for item in node.columns])
+            given = cast("RowSet", self._parameters[node.parameter])
+            return given.table([item.stored for item in node.columns], scaled)
         if isinstance(node, plan.VirtualTable):
             return self._virtual(node)
         rows = self.rows if node.as_of is None else self._past(node.as_of)
@@ -95,12 +111,14 @@ class TransactionSource:
             raise UndefinedTable(f'relation "{name}" did not exist at that moment', table=name)
         layout = rows.layout(node.table)
         part = self._part(node, layout, conditions) if conditions else None
-        if part is not None and part.rows is not None and (table := self._selected(part.rows, rows)) is not None:
+        if part is not None and part.rows is not None and (selected := self._selected(part.rows, rows)) is not None:
             index = part.access.index
             self.ways.append(Way(node, "rows by the primary key" if index is None else f"rows by index {index.name}"))
-            return table
+            return scanned_table([item.column.type for item in node.columns], selected, scaled)
         key_range = None if part is None else self._range(part.access, layout)
-        data = self._many(node, rows, layout, key_range)
+        data = self._many(node, scaled, rows, layout, key_range)
+        if isinstance(data, Stream | StoredTable):
+            data = replace(data, row_bytes=_text_bytes(node, self.engine.statistics.of(layout.table)))
         if isinstance(data, StoredTable):
             rows.space.cover(*(key_range or layout.range()))
             beside = "" if data.hidden is None else f", but {data.hidden.num_rows:,} of its rows from the store"
@@ -110,9 +128,14 @@ class TransactionSource:
         return data
 
     def _many(
-        self, node: plan.Scan, rows: RowTransaction, layout: TableLayout, key_range: ByteRange | None
+        self,
+        node: plan.Scan,
+        scaled: Sequence[int],
+        rows: RowTransaction,
+        layout: TableLayout,
+        key_range: ByteRange | None,
     ) -> pa.Table | Stream | StoredTable:
-        copies, sources = self._copies, [item.source for item in node.columns]
+        copies, sources = self._copies, sources_of(node, scaled)
         if copies is not None and (stored := copies.scan(rows, layout, sources)) is not None:
             return stored
         statistics, is_present = self.engine.statistics, rows is self.rows
@@ -120,7 +143,7 @@ class TransactionSource:
         reading = TableReading(
             layout,
             rows,
-            projection_of(layout, node),
+            projection_of(layout, node, scaled),
             key_range or layout.range(),
             self._check,
             row_count,
@@ -129,8 +152,12 @@ class TransactionSource:
         )
         if key_range is not None and (table := reading.table()) is not None:
             return table  # a small part is no reason to copy the whole
-        if copies is not None and is_present and (row_count >= manager.FEWEST_ROWS or self._has_large()):
-            may_have_copy_now = copies.missed(rows, layout, self._all_sources(node.table))
+        is_short = _text_bytes(node, statistics.of(layout.table)) <= SHORT_BYTES
+        may_pay = is_present and (is_short or not _gives_all_rows(self._query.plan))
+        if copies is not None and may_pay and (row_count >= manager.FEWEST_ROWS or self._has_large()):
+            is_report = bool(facts(self._query.plan).traits & AGGREGATE)
+            is_urgent = is_report and is_short and (row_count >= manager.LARGE_ROWS or self._has_large())
+            may_have_copy_now = copies.missed(rows, layout, self._all_sources(node.table), is_urgent=is_urgent)
             if may_have_copy_now and (stored := copies.scan(rows, layout, sources)) is not None:
                 return stored
         table = reading.table() if key_range is None else None
@@ -148,19 +175,18 @@ class TransactionSource:
             self.engine.statistics.of(table).row_count >= manager.LARGE_ROWS for table in tables
         )
 
-    def _all_sources(self, table: int) -> list[plan.Source]:
+    def _all_sources(self, table: int) -> list[Source]:
         """What the statement reads of a table in all its scans."""
         return [
-            item.source
+            source
             for other in self._tables
             if isinstance(other.node, plan.Scan) and other.node.table == table and other.node.as_of is None
-            for item in other.node.columns
+            for source in sources_of(other.node, other.scaled)
         ]
 
     def _virtual(self, node: plan.VirtualTable) -> pa.Table:
         """A table made from the catalog."""
         from phantomdb.core.catalog import system
-        from phantomdb.core.query.vector.arrow.rows import table_of
 
         schema, _, name = node.name.rpartition(".")
         table = system.find(schema, name)
@@ -170,14 +196,7 @@ class TransactionSource:
             system.VirtualContext(self.rows.catalog, self.database, context.current().user, fields),
             [item.stored for item in node.columns],
         )
-        if not node.columns:
-            return table_of(["nothing"], [BYTES], [(b"",)] * len(rows))
-        types = [item.column.type for item in node.columns]
-        return table_of(
-            [str(position) for position in range(len(types))],
-            types,
-            rows,
-        )
+        return scanned_table([item.column.type for item in node.columns], rows)
 
     def _past(self, as_of: plan.Expression) -> RowTransaction:
         """Returns the rows as of an earlier timestamp, through a read-only transaction that ends with its last
@@ -211,21 +230,11 @@ class TransactionSource:
 
         return self.prepared.derived(node, make)
 
-    def _selected(self, query: plan.Query, rows: RowTransaction) -> pa.Table | None:
+    def _selected(self, query: plan.Query, rows: RowTransaction) -> list[Row] | None:
         """The rows that a key or an index selects; None if there are too many."""
-        from phantomdb.core.query.vector.arrow.rows import table_of
-
         prepared = self.prepared.of(query, rows.catalog).without_fragments()
-        selected = prepared.rows(rows.transaction.core, self._parameters, rows=rows, check=self._check)
-        if selected is None:
-            return None
-        if not query.columns:
-            return table_of(["nothing"], [BYTES], [(b"",)] * len(selected))
-        return table_of(
-            [str(position) for position in range(len(query.columns))],
-            [column.type for column in query.columns],
-            selected,
-        )
+        selected: list[Row] | None = prepared.rows(rows.transaction.core, self._parameters, rows, None, self._check)
+        return selected
 
     def _range(self, access: Access, layout: TableLayout) -> ByteRange | None:
         """The part of the primary key that has all rows of an access; None: all of it."""
@@ -251,11 +260,20 @@ class TransactionSource:
         )
 
 
-def _of_frame(node: plan.FrameScan) -> pa.Table | Stream:
-    from phantomdb.core.query.vector.arrow.rows import table_of
+def _gives_all_rows(node: plan.Node) -> bool:
+    """Whether all rows of a table become those of the result. A copy saves little of the time for long ones."""
+    return _gives_all_rows(node.input) if isinstance(node, plan.Project | plan.Sort) else isinstance(node, plan.Scan)
 
+
+def _text_bytes(node: plan.Scan, statistics: PlannerStatistics) -> float:
+    """An estimate of the texts, documents and arrays in a row of the scan."""
+    sources = [item.source for item in node.columns if has_any_length(item.column.type)]
+    known = [statistics.column(source) if isinstance(source, int) and source >= 0 else None for source in sources]
+    return sum(ASSUMED_BYTES if column is None else column.average_bytes for column in known)
+
+
+def _of_frame(node: plan.FrameScan) -> pa.Table | Stream:
     frame, positions = node.data, node.positions
     if (schema := frame.schema(positions)) is not None:
-        return Stream(schema, max(1, frame.estimated_rows), partial(frame.batches, positions))
-    names = [str(number) for number in range(len(positions))]
-    return table_of(names, [item.column.type for item in node.columns], list(frame.rows(positions)))
+        return Stream(schema, max(1, frame.estimated_rows), partial(frame.batches, positions), ASSUMED_BYTES)
+    return scanned_table([item.column.type for item in node.columns], list(frame.rows(positions)))

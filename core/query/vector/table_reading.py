@@ -21,6 +21,7 @@ from phantomdb.core.errors.statements import NumericTooWide
 from phantomdb.core.functions.duckdb_casts import FREE_SCALE
 from phantomdb.core.indexes.keys import ByteRange
 from phantomdb.core.plans import plan
+from phantomdb.core.query.copies.columns import Scales, Source
 from phantomdb.core.query.vector.connections import Stream
 from phantomdb.core.support import traffic
 from phantomdb.core.tables.indexes import scan_index
@@ -38,12 +39,20 @@ if TYPE_CHECKING:
 DECIMAL_DIGITS = 38
 EAGER_BYTES = 8 << 20  # of a table, or a part of it
 
-Projection = Sequence[tuple[plan.Source, Type]]  # stored columns and their types
+Projection = Sequence[tuple[Source, Type]]  # stored columns and their types
+Digits = tuple[int, int]  # the precision and the scale of an ArrowColumn
+_OF_SCALES = 0, 0
 
 
-def projection_of(layout: TableLayout, scan: plan.Scan) -> Projection:
-    if scan.columns:
-        return [(item.source, item.column.type) for item in scan.columns]
+def sources_of(scan: plan.Scan, scaled: Sequence[int]) -> list[Source]:
+    """What the columns of a scan come from, and then the scales of those at the positions `scaled`."""
+    sources = [item.source for item in scan.columns]
+    return [*sources, *[Scales(sources[position]) for position in scaled]]
+
+
+def projection_of(layout: TableLayout, scan: plan.Scan, scaled: Sequence[int] = ()) -> Projection:
+    if types := [item.column.type for item in scan.columns]:
+        return list(zip(sources_of(scan, scaled), [*types, *[types[position] for position in scaled]], strict=True))
     source = layout.table.primary_key[0] if not layout.has_hidden_key else plan.ROW_KEY  # for the row count
     return [(source, BYTES if source == plan.ROW_KEY else layout.table.column_by_id(source).type)]
 
@@ -81,7 +90,7 @@ class TableReading:
         self._check, self._row_count, self._seen = check, row_count, seen
         self._in_any_order = in_any_order and not rows.transaction.core.write_count
         # of numerics without a declared scale: DuckDB rounds to the smaller scale when it combines two
-        self._scales: dict[plan.Source, int] = {}
+        self._scales: dict[Source, int] = {}
         self._least_scale = FREE_SCALE
 
     def table(self) -> pa.Table | None:
@@ -107,7 +116,8 @@ class TableReading:
         free = [
             (source, type_)
             for source, type_ in self.projection
-            if _is_free(type_) or (isinstance(source, plan.FieldSource) and type_.kind not in (Kind.ANY, Kind.JSON))
+            if (_is_free(type_) and not isinstance(source, Scales))
+            or (isinstance(source, plan.FieldSource) and type_.kind not in (Kind.ANY, Kind.JSON))
         ]
         if free:  # the scan cannot restart once DuckDB has begun
             first = TableReading(self.layout, self.rows, free, self.range, self._check, self._row_count)
@@ -210,45 +220,46 @@ def _is_free(type_: Type) -> bool:
     return type_.kind is Kind.DECIMAL and (type_.precision is None or _width(type_) > DECIMAL_DIGITS)
 
 
-def arrow_column(layout: TableLayout, name: str, source: plan.Source, type_: Type, scale: int) -> ArrowColumn:
+def arrow_column(layout: TableLayout, name: str, source: Source, type_: Type, scale: int) -> ArrowColumn:
     """Returns how the reader decodes a column. `scale` applies to a numeric without a declared one."""
+    digits = DECIMAL_DIGITS, scale
+    if isinstance(source, Scales):
+        source, digits = source.of, _OF_SCALES
     if isinstance(source, plan.FieldSource):
-        return _field_column(layout, name, source, scale)
+        return _field_column(layout, name, source, digits)
     if source == plan.ROW_KEY:
         return ArrowColumn(name, FROM_ROW_KEY, 0, int(Kind.BYTES))
     table = layout.table
     if table.is_read_from_key(source) and not layout.has_hidden_key:
-        return _typed(name, FROM_KEY, table.key_columns.index(source), type_, scale)
+        return _typed(name, FROM_KEY, table.key_columns.index(source), type_, digits)
     return _typed(
-        name, FROM_RECORD, table.record_columns.index(source), type_, scale, table.column_by_id(source).missing
+        name, FROM_RECORD, table.record_columns.index(source), type_, digits, table.column_by_id(source).missing
     )
 
 
-def _field_column(layout: TableLayout, name: str, source: plan.FieldSource, scale: int) -> ArrowColumn:
+def _field_column(layout: TableLayout, name: str, source: plan.FieldSource, digits: Digits) -> ArrowColumn:
     table, type_ = layout.table, source.type
     is_key = table.is_read_from_key(source.stored)
     position = (table.key_columns if is_key else table.record_columns).index(source.stored)
     default = field_reader(source.path, type_, source.reading)(table.column_by_id(source.stored).missing)
-    element = None if type_.element is None else _typed("item", FROM_RECORD, position, type_.element, scale)
+    element = None if type_.element is None else _typed("item", FROM_RECORD, position, type_.element, digits)
     return ArrowColumn(
         name,
         FROM_KEY if is_key else FROM_RECORD,
         position,
         int(type_.kind),
         type_.bits or 64,
-        DECIMAL_DIGITS,
-        scale,
+        *digits,
         element,
         default,
         FieldPath(source.path, type_.kind, source.path, source.reading),
     )
 
 
-def _typed(name: str, source: int, position: int, type_: Type, scale: int, default: object = None) -> ArrowColumn:
+def _typed(name: str, source: int, position: int, type_: Type, digits: Digits, default: object = None) -> ArrowColumn:
     element = None
     if type_.kind is Kind.ARRAY and type_.element is not None:
-        element = _typed("item", source, position, type_.element, scale)
-    precision = DECIMAL_DIGITS
+        element = _typed("item", source, position, type_.element, digits)
     if type_.kind is Kind.DECIMAL and type_.precision is not None and _width(type_) <= DECIMAL_DIGITS:
-        precision, scale = _width(type_), type_.scale or 0
-    return ArrowColumn(name, source, position, int(type_.kind), type_.bits or 64, precision, scale, element, default)
+        digits = _width(type_), type_.scale or 0
+    return ArrowColumn(name, source, position, int(type_.kind), type_.bits or 64, *digits, element, default)

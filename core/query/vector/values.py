@@ -13,15 +13,14 @@ from collections.abc import Sequence
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.values.numerics import GROUP, SIGNIFICANT_DIGITS, scale_of
 from phantomdb.core.errors.statements import NumericTooWide
-from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE, ROUNDED_SCALE
+from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE
 from phantomdb.core.query.vector.arrow import values as arrow_values
 from phantomdb.core.query.vector.arrow.values import read_document
 from phantomdb.core.query.vector.lowering.literals import digits_of
-from phantomdb.core.values import JSON_TEXT, NUMERIC, Kind, Type
+from phantomdb.core.values import JSON_TEXT, Kind, Type
 from phantomdb.core.values.json import write_json
-from phantomdb.core.values.numbers import EXACT, round_half_away
+from phantomdb.core.values.numbers import EXACT
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -67,8 +66,6 @@ def to_python(column: pa.ChunkedArray | pa.Array, type_: Type) -> list[object]:
     """The values of a column as the API gives them; NULL is None."""
     if type_.element is not None and type_.element.kind is Kind.ROW:
         return [rows for chunk in getattr(column, "chunks", (column,)) for rows in _lists_of_rows(chunk, type_.element)]
-    if type_ == NUMERIC and getattr(column.type, "scale", 0) >= ROUNDED_SCALE:
-        return [None if value is None else without_spare_zeros(value) for value in column.to_pylist()]
     code = _CODES.get((type_.kind, type_.bits))
     if code is None or column.null_count:
         return arrow_values.decoder(type_)(column)
@@ -81,31 +78,24 @@ def to_python(column: pa.ChunkedArray | pa.Array, type_: Type) -> list[object]:
     return values
 
 
-def with_few_digits(column: pa.Array) -> pa.Array:
-    """Reduces numerics from DuckDB's fixed scale to as few as the column needs: 9.50, 12.25."""
+def with_scale(type_: pa.DataType, scale: int) -> pa.DataType:
+    """The type of numerics, or of arrays of them, with that scale. Raises NumericTooWide if Arrow has none."""
     import pyarrow as pa
 
-    is_list = pa.types.is_list(column.type)
-    current = column.type.value_type if is_list else column.type
-    if not pa.types.is_decimal(current) or current.scale < FREE_SCALE:
-        return column
-    for scale in _FEW_DIGITS:
-        reduced = pa.decimal128(DECIMAL_DIGITS_MAX, scale)
-        try:
-            return column.cast(pa.list_(reduced) if is_list else reduced)
-        except pa.ArrowInvalid:  # a value needs more digits
-            continue
-    return column
+    if pa.types.is_list(type_):
+        return pa.list_(with_scale(type_.value_type, scale))
+    if scale > DECIMAL_DIGITS_MAX:
+        raise NumericTooWide(f"a numeric has more than {DECIMAL_DIGITS_MAX} digits after the point")
+    return type_ if getattr(type_, "scale", None) == scale else pa.decimal128(DECIMAL_DIGITS_MAX, scale)
 
 
-def without_spare_zeros(value: Decimal) -> Decimal:
-    """A quotient with the digits that the row executor gives it, as far as its value tells them: PostgreSQL rounds to
-    whole groups of four digits, of which at least 17 are significant. 0 and 1 have 20 digits after the point."""
-    size = value.adjusted() + 1
-    scale = scale_of(value)
-    least = _SCALE_OF_ONE if not value or value.copy_abs() == 1 else max(SIGNIFICANT_DIGITS + 1 - size, 0)
-    needed = max(least, scale_of(EXACT.normalize(value)))
-    return round_half_away(value, scale - max(scale - needed, 0) // GROUP * GROUP)
+def with_digits(numbers: Sequence[Any], scales: Sequence[Any]) -> list[object]:
+    """Gives each numeric its scale, or a larger one if its value needs that."""
+    units = {scale: Decimal((0, (1,), -(scale or 0))) for scale in set(scales)}
+    return [
+        None if number is None else exact if (exact := _quantize(number, units[scale])) == number else _trim(number)
+        for number, scale in zip(numbers, scales, strict=True)
+    ]
 
 
 def _lists_of_rows(column: pa.ListArray, type_: Type) -> list[Any]:
@@ -131,6 +121,10 @@ def _as_declared(column: pa.Array, type_: Type) -> pa.Array:
     return column if is_open(type_) or column.type == (declared := arrow_type(type_)) else column.cast(declared)
 
 
+def has_any_length(type_: Type) -> bool:
+    return type_.kind in (Kind.TEXT, Kind.BYTES, Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.ROW)
+
+
 def is_open(type_: Type) -> bool:
     """Whether the data decides the Arrow type: a row, a numeric without a precision, or an array of those."""
     if type_.kind is Kind.ROW:
@@ -140,8 +134,7 @@ def is_open(type_: Type) -> bool:
     return type_.kind is Kind.DECIMAL and type_.precision is None
 
 
-_SCALE_OF_ONE = 20
-_FEW_DIGITS = (0, 1, 2, 3, 4, 6)
+_quantize, _trim = EXACT.quantize, EXACT.normalize
 # the type codes of the array module, for reading numbers straight from a buffer
 _CODES = {(Kind.INT, 16): "h", (Kind.INT, 32): "i", (Kind.INT, 64): "q", (Kind.FLOAT, 32): "f", (Kind.FLOAT, 64): "d"}
 

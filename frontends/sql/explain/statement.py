@@ -173,7 +173,7 @@ def _statement(
         source, is_for_rows = tree.node(statement.source), True
     else:
         query = sql.session.executor.source_of(statement)
-        source, is_for_rows = _query(sql, query, values, tree, profiles, is_stored=True)
+        source, is_for_rows = _query(sql, query, values, tree, profiles)
     changed = catalog.relation(statement.table)
     shown = ExplainedNode(f"{type(statement).__name__} on {changed.name}", {}, [source])
     if (
@@ -193,8 +193,6 @@ def _query(
     values: Sequence[object],
     tree: Tree,
     profiles: Sequence[Profile],
-    *,
-    is_stored: bool = False,
 ) -> tuple[ExplainedNode, bool]:
     measured = next((profile for profile in profiles if profile.query is query), None)
     rows = sql.session.transaction_state.rows
@@ -218,7 +216,7 @@ def _query(
     else:
         row_plan = None if only == "vector" or profiles else prepared.variant(values).row_plan(is_forced=only == "row")
         if row_plan is None and only is None and not profiles:
-            row_plan = prepared.exact_plan(is_stored=is_stored)
+            row_plan = prepared.exact_plan()
         is_for_rows = row_plan is not None
         if row_plan is None or tree.is_verbose:
             shown = tree.node(prepared.query.plan)

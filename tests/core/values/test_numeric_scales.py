@@ -7,7 +7,6 @@ from decimal import Decimal
 
 import pytest
 
-from phantomdb.core.values.numbers import read_plain
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
 
@@ -110,19 +109,6 @@ def test_a_projection_keeps_the_values_of_numeric_columns(sql: SqlSession) -> No
         "SELECT v, array_agg(DISTINCT upper(p::text)) FROM t GROUP BY GROUPING SETS ((v), ()) ORDER BY v"
     ).fetchall()
     assert [v for v, _ in found] == [Decimal("0.5"), Decimal("1.23"), Decimal(10), Decimal(100), None, None]
-
-
-def test_numbers_from_duckdb_are_read_with_their_scale() -> None:
-    assert [str(read_plain(text)) for text in ("1.50", "-0.50", "10", "0.00", ".00", "-.00", ".50", "100.0")] == [
-        "1.5",
-        "-0.5",
-        "10",
-        "0",
-        "0",
-        "0",
-        "0.5",
-        "100",
-    ]
 
 
 @pytest.fixture(scope="module")

@@ -13,6 +13,7 @@ from typing import Any
 import pyarrow as pa
 import pytest
 
+from phantomdb.core._ext.values.numerics import scale_of
 from phantomdb.core.functions import registry
 from phantomdb.core.plans import plan as p
 from phantomdb.core.query.vector import values as vector_values
@@ -87,13 +88,17 @@ class MemorySource:
     def begin(self, connection: Any, tables: Any) -> None:
         """It has no stored tables."""
 
-    def scan(self, scan: Any, conditions: Sequence[p.Expression]) -> Any:
+    def scan(self, scan: Any, conditions: Sequence[p.Expression], scaled: Sequence[int] = ()) -> Any:
         self.scans.append(scan)
         self.conditions.append(tuple(conditions))
         types, rows = self.tables[scan.table]
         arrays = [
             vector_values.to_arrow([row[item.source] for row in rows], types[item.source]) for item in scan.columns
         ] or [pa.nulls(len(rows))]
+        for source in [scan.columns[position].source for position in scaled]:
+            arrays.append(
+                pa.array([None if row[source] is None else scale_of(row[source]) for row in rows], pa.int32())
+            )
         table = pa.Table.from_arrays(arrays, [str(position) for position in range(len(arrays))])
         if not self.as_stream:
             return table

@@ -34,7 +34,7 @@ cdef struct ArrowArray:
 cdef struct ColumnType:
     int kind                         # core/values Kind
     int bits                         # INT: 16, 32, 64; FLOAT: 32, 64
-    int precision                    # DECIMAL
+    int precision                    # DECIMAL; 0: the column has the scales of the values, as integers of 32 bits
     int scale
     int needed_scale                 # 0, or the scale needed by a value that did not fit
     ColumnType *element              # ARRAY
@@ -59,7 +59,7 @@ cdef struct Batch:
 cdef Batch *batch_new(ColumnType **types, uint32_t count, size_t row_count) noexcept nogil       # NULL: no memory
 cdef void batch_release(Batch *batch) noexcept nogil
 cdef void batch_trim(Batch *batch) noexcept nogil                   # gives back what is reserved and not used
-cdef size_t batch_bytes(const Batch *batch) noexcept nogil          # of texts and the like
+cdef size_t batch_bytes(const Batch *batch) noexcept nogil
 cdef int column_null(Column *column, ColumnType *type) noexcept nogil
 
 # Fills an array of the specification; 0 or NO_MEMORY.

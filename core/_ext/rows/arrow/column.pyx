@@ -89,10 +89,10 @@ cdef int value_width(const ColumnType *type) noexcept nogil:
         return 0
     if type.kind == VALUE_INT or type.kind == VALUE_FLOAT:
         return type.bits // 8
+    if type.kind == VALUE_DATE or type.append == append_scale:
+        return 4
     if type.kind == VALUE_DECIMAL or type.kind == VALUE_INTERVAL:
         return 16
-    if type.kind == VALUE_DATE:
-        return 4
     if VALUE_TIME <= type.kind <= VALUE_TIMESTAMPTZ:
         return 8
     return -2 if type.kind == VALUE_ARRAY else -1
@@ -285,6 +285,26 @@ cdef int append_decimal(Column *column, ColumnType *type, const char *p, size_t 
                        scale)
 
 
+cdef int append_scale(Column *column, ColumnType *type, const char *p, size_t size) noexcept nogil:
+    """The number of a decimal's digits after the point."""
+    cdef char storage[STACK_DIGITS]
+    cdef Buffer digits
+    cdef Number number
+    cdef int32_t scale
+    cdef int status = 0
+    if size and <uint8_t> p[0] <= DECIMAL_SMALL_MAX:
+        scale = <uint8_t> p[0] - <int> DECIMAL_SCALE_BIAS
+    else:
+        buffer_init(&digits, storage, STACK_DIGITS)
+        status = number_get(p, size, &number, &digits)
+        buffer_free(&digits)
+        scale = <int32_t> -number.exponent if status == 0 and number.form <= DECIMAL_NEGATIVE else 0
+    scale = max(scale, 0)
+    if status == 0:
+        status = buffer_append(&column.values, <char *> &scale, 4)
+    return present(column) if status == 0 else status
+
+
 cdef int append_data(Column *column, ColumnType *type, const char *p, size_t size) noexcept nogil:
     cdef int status
     if type.kind == VALUE_TEXT and not is_utf8(p, size):
@@ -347,6 +367,8 @@ cdef int column_type(ColumnType *type, int kind, int bits, int precision, int sc
         type.append, format = append_int, b"s" if bits == 16 else b"i" if bits == 32 else b"l"
     elif kind == VALUE_FLOAT and (bits == 32 or bits == 64):
         type.append, format = append_float, b"f" if bits == 32 else b"g"
+    elif kind == VALUE_DECIMAL and precision == 0:
+        type.append, format = append_scale, b"i"
     elif kind == VALUE_DECIMAL and 1 <= precision <= MAX_PRECISION and 0 <= scale <= precision:
         snprintf(type.format, FORMAT_BYTES, "d:%d,%d", precision, scale)
         type.append, format = append_decimal, type.format
@@ -466,9 +488,7 @@ cdef size_t batch_bytes(const Batch *batch) noexcept nogil:
     for i in range(batch.column_count):
         column = &batch.columns[i]
         while column != NULL:
-            total += column.data.size
-            if column.child != NULL:
-                total += column.child.values.size
+            total += column.values.size + column.data.size
             column = column.child
     return total
 

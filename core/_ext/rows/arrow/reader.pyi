@@ -18,8 +18,9 @@ class ArrowColumn:
     """An output column. `source`: FROM_KEY or FROM_RECORD, at `position` of that codec, or FROM_ROW_KEY, the key after
     its prefix as binary, or FROM_IDENTITY, the high (`position` 0) or low half of a number that stands for that key.
     `kind`: core/values Kind, with `bits` for int (16, 32, 64) and float (32, 64), `precision`
-    (1 to 38) and `scale` for decimal, `element` for array. `default`: the value of rows that were written without the
-    column. `path`: the column is this field of the document at `position`. InvalidArgument: there is no such column."""
+    (1 to 38) and `scale` for decimal, `element` for array. With the precision 0 it has the scales of the decimals, as
+    integers of 32 bits. `default`: the value of rows that were written without the column. `path`: the column is this
+    field of the document at `position`. InvalidArgument: there is no such column."""
 
     def __new__(
         cls,
@@ -49,7 +50,7 @@ class ArrowBatch:
     def __arrow_c_schema__(self) -> object: ...
 
 class ArrowReader(Iterator[ArrowBatch]):
-    """Batches of at most `batch_rows` rows, or fewer when their texts take 64 MiB. Keys begin with `prefix_length`
+    """Batches of at most `batch_rows` rows, or fewer when they take 4 MiB. Keys begin with `prefix_length`
     bytes that are skipped. In a transaction the whole range of the scan counts as read. The reader takes ownership of
     the scan. CorruptionError: a row is damaged; InvalidArgument: a value does not fit its column; FieldMismatch: a
     field does not. After an error the reader is exhausted. `scan` may be a list of (key, record); `secret`: 16 bytes

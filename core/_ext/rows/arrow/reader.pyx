@@ -33,7 +33,8 @@ cdef enum ColumnSource:
     SOURCE_IDENTITY = 3
 
 cdef enum:
-    BATCH_TEXT_BYTES = 67108864      # a batch ends when its texts reach this; offsets would allow 2 GiB
+    BATCH_BYTES = 4 << 20            # a batch ends when it reaches this
+    RESERVED_BYTES = 16              # for each value of a new batch, at most
     MAX_BATCH_ROWS = 1 << 24
 
 FROM_KEY = SOURCE_KEY
@@ -210,6 +211,7 @@ cdef class ArrowReader:
     cdef _ColumnLayout layout
     cdef size_t prefix_length
     cdef int64_t batch_rows
+    cdef int64_t reserved_rows
     cdef uint32_t key_count          # key columns to decode: up to the last one that is used
     cdef bint reads_record
     cdef Field *fields               # [key_count]
@@ -232,6 +234,7 @@ cdef class ArrowReader:
         self.key, self.record = key, record
         self.prefix_length, self.batch_rows = prefix_length, batch_rows
         self.layout = _ColumnLayout(columns)
+        self.reserved_rows = min(batch_rows, BATCH_BYTES // (RESERVED_BYTES * (self.layout.count + 1)) + 1)
         for column in self.layout.columns:
             if column.source == SOURCE_KEY:
                 if key is None or column.position >= key.count:
@@ -285,7 +288,7 @@ cdef class ArrowReader:
             raise StopIteration
         if scan.owner is not None:
             scan.owner.check_open()
-        batch = batch_new(self.layout.types, self.layout.count, self.batch_rows)
+        batch = batch_new(self.layout.types, self.layout.count, self.reserved_rows)
         if batch == NULL:
             raise MemoryError()
         scan.is_filling = True
@@ -297,13 +300,13 @@ cdef class ArrowReader:
 
     cdef ArrowBatch next_of_pairs(self):
         cdef int64_t most = min(self.batch_rows, max(len(self.pairs) - self.pair_next, 0))
-        cdef Batch *batch = batch_new(self.layout.types, self.layout.count, most + 1)
+        cdef Batch *batch = batch_new(self.layout.types, self.layout.count, min(most + 1, self.reserved_rows))
         cdef bytes key, value
         cdef int status = 0
         if batch == NULL:
             raise MemoryError()
         try:
-            while status == 0 and batch.length < most and batch_bytes(batch) < BATCH_TEXT_BYTES:
+            while status == 0 and batch.length < most and batch_bytes(batch) < BATCH_BYTES:
                 key, value = self.pairs[self.pair_next]
                 if key is None or value is None:
                     raise TypeError("a key and a record are bytes")
@@ -332,7 +335,7 @@ cdef class ArrowReader:
     cdef int fill(self, Batch *batch, Scan scan) noexcept nogil:
         cdef Row *row
         cdef int status
-        while batch.length < self.batch_rows and batch_bytes(batch) < BATCH_TEXT_BYTES:
+        while batch.length < self.batch_rows and batch_bytes(batch) < BATCH_BYTES:
             if scan.row_next == scan.row_count:
                 if scan.is_at_end:
                     return 0

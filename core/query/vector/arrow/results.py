@@ -9,34 +9,36 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
+from msgspec import DecodeError, msgpack
+
 from phantomdb.core.errors import CorruptionError
 from phantomdb.core.query.vector import values
-from phantomdb.core.values import Type
+from phantomdb.core.values import INT, Type
 
 if TYPE_CHECKING:
     import pyarrow as pa
 
 Row = tuple[object, ...]
-_OPEN_SCALES = b"open scales"  # in the schema that is sent
+# In the schema of a stream that is sent: the positions of the numerics whose scales vary, and those scales. They are no
+# columns, since earlier releases know none.
+_VARYING, _SCALES = b"open scales", b"scales"
+_decode_scales = msgpack.Decoder(list[list[int | None]]).decode
 
 
 class ArrowRows:
-    """Converts the batches of a result. `open_scales`: the numeric columns whose scale may be larger than their values
-    need; see Lowered."""
+    """Converts the batches of a result. After the query's columns, a batch has the scales of the numerics at the
+    positions `varying`."""
 
     def __init__(self, names: Sequence[str], types: Sequence[Type]) -> None:
         self.names, self.types = tuple(names), tuple(types)
-        self.open_scales: frozenset[int] = frozenset()
+        self.varying: tuple[int, ...] = ()
         self._schema: pa.Schema | None = None
 
     def _for_users(self, batch: pa.RecordBatch) -> pa.RecordBatch:
         import pyarrow as pa
 
         return pa.RecordBatch.from_arrays(
-            [
-                values.for_users(column, type_)
-                for column, type_ in zip(batch.columns, self.types, strict=bool(self.types))
-            ],
+            [values.for_users(column, type_) for column, type_ in zip(batch.columns, self.types, strict=False)],
             schema=self._user_schema(),
         )
 
@@ -47,37 +49,36 @@ class ArrowRows:
         return pa.schema(
             [
                 field if values.is_open(type_) else field.with_type(values.user_type(type_))
-                for field, type_ in zip(self._schema, self.types, strict=True)
+                for field, type_ in zip(self._schema, self.types, strict=False)
             ]
         )
 
     def _rows_of(self, batch: pa.RecordBatch) -> list[Row]:
         if not self.types:
             return [()] * batch.num_rows
-        columns = [
-            values.with_few_digits(column) if position in self.open_scales else column
-            for position, column in enumerate(batch.columns)
-        ]
-        return list(
-            zip(
-                *[values.to_python(column, type_) for column, type_ in zip(columns, self.types, strict=True)],
-                strict=True,
-            )
-        )
+        columns = [values.to_python(column, type_) for column, type_ in zip(batch.columns, self.types, strict=False)]
+        for position, scales in zip(self.varying, batch.columns[len(self.types) :], strict=True):
+            columns[position] = values.with_digits(columns[position], values.to_python(scales, INT))
+        return list(zip(*columns, strict=True))
 
     def _streams(self, batches: Iterable[pa.RecordBatch], size: int) -> Iterator[bytes]:
         """For ReceivedRows: self-contained streams of about `size` bytes each."""
         import pyarrow as pa
 
-        assert self._schema is not None
-        schema = self._schema.with_metadata({_OPEN_SCALES: ",".join(map(str, self.open_scales))})
         for batch in batches:
             count = max(1, batch.num_rows * size // max(1, batch.nbytes))
             for start in range(0, batch.num_rows, count):
-                sink = pa.BufferOutputStream()
-                with pa.ipc.new_stream(sink, schema) as writer:
-                    writer.write_batch(batch.slice(start, count))
+                part, sink = self._for_sending(batch.slice(start, count)), pa.BufferOutputStream()
+                with pa.ipc.new_stream(sink, part.schema) as writer:
+                    writer.write_batch(part)
                 yield sink.getvalue().to_pybytes()
+
+    def _for_sending(self, batch: pa.RecordBatch) -> pa.RecordBatch:
+        if not self.varying:
+            return batch
+        scales = msgpack.encode([values.to_python(column, INT) for column in batch.columns[len(self.types) :]])
+        about = {_VARYING: ",".join(map(str, self.varying)), _SCALES: scales}
+        return batch.select(range(len(self.types))).replace_schema_metadata(about)
 
     def _parts(self, batches: Iterable[pa.RecordBatch], size: int, start: int) -> Iterator[list[Row]]:
         """The rows from `start` on, at most `size` at a time, so that fewer objects exist at once."""
@@ -98,17 +99,26 @@ class ReceivedRows(ArrowRows):
         try:
             for data in streams:
                 with pa.ipc.open_stream(data) as reader:
-                    self._batches += reader
-                    self._schema = reader.schema
+                    if len(reader.schema) != len(self.types):
+                        raise ValueError("it has other columns")
+                    self._batches += map(self._with_scales, reader)
+                    self._schema = reader.schema.remove_metadata()
             assert self._schema is not None
-            if len(self._schema) != len(self.types):
-                raise ValueError("it has other columns")
-            for batch in self._batches:
-                batch.validate()
-            scales = (self._schema.metadata or {}).get(_OPEN_SCALES, b"").decode()
-            self.open_scales = frozenset(map(int, scales.split(","))) if scales else frozenset()
-        except (pa.ArrowException, OSError, ValueError) as error:
+        except (pa.ArrowException, OSError, ValueError, IndexError, DecodeError) as error:
             raise CorruptionError(f"a result cannot be read: {error}") from None
+
+    def _with_scales(self, batch: pa.RecordBatch) -> pa.RecordBatch:
+        """Undoes _for_sending(). An earlier release sends no scales, and its numerics lose the zeros at their end."""
+        import pyarrow as pa
+
+        batch.validate()
+        about = batch.schema.metadata or {}
+        positions = [int(text) for text in about.get(_VARYING, b"").split(b",") if text]
+        self.varying = tuple([position for position in positions if self.types[position].element is None])
+        scales = _decode_scales(about[_SCALES]) if _SCALES in about else [[0] * len(batch)] * len(self.varying)
+        for _, column in zip(self.varying, scales, strict=True):
+            batch = batch.append_column("", pa.array(column, pa.int32()))
+        return batch.replace_schema_metadata()
 
     @property
     def raw_batches(self) -> Sequence[pa.RecordBatch]:

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
+from phantomdb.core._ext.values.numerics import scale_of
 from phantomdb.core.errors.statements import NumericTooWide
-from phantomdb.core.values import Kind, Type
+from phantomdb.core.values import BYTES, INT, Kind, Type
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -32,3 +33,14 @@ def table_of(
     if is_for_users:
         arrays = [for_users(array, type_) for array, type_ in zip(arrays, types, strict=True)]
     return pa.Table.from_arrays(arrays, list(names))
+
+
+def scanned_table(types: Sequence[Type], rows: Sequence[Sequence[Any]], scaled: Sequence[int] = ()) -> pa.Table:
+    """The rows of a scan, and then the scales of the numerics at the positions `scaled`. Rows without columns get one,
+    for their count."""
+    if not types:
+        return table_of(["nothing"], [BYTES], [(b"",)] * len(rows))
+    if scaled:
+        rows = [(*row, *[None if row[at] is None else scale_of(row[at]) for at in scaled]) for row in rows]
+        types = [*types, *[INT] * len(scaled)]
+    return table_of([str(position) for position in range(len(types))], types, rows)

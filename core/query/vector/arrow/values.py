@@ -18,7 +18,7 @@ from phantomdb.core._ext.values import document
 from phantomdb.core.errors.statements import DatetimeOutOfRange, NumericTooWide
 from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE
 from phantomdb.core.values import JSON_NULL, Interval, JsonNull, Kind, Type
-from phantomdb.core.values.numbers import read_plain, round_half_away
+from phantomdb.core.values.numbers import round_half_away
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -119,8 +119,17 @@ def item_decoder(type_: Type, numerics_are_texts: bool) -> Convert | None:
         inner = item_decoder(type_.element, numerics_are_texts)
         return None if inner is None else lambda items: [None if item is None else inner(item) for item in items]
     if type_.kind is Kind.DECIMAL and type_.precision is None and numerics_are_texts:
-        return read_plain  # drops the trailing zeros of DuckDB's fixed scale
+        return read_numeric
     return _DECODERS.get(type_.kind)
+
+
+def read_numeric(text: str) -> Decimal:
+    """Reads DuckDB's text of a numeric. Its own scale may follow after a blank."""
+    number, _, scale = text.partition(" ")
+    if not scale:
+        return Decimal(number)
+    whole, _, fraction = number.partition(".")
+    return Decimal(f"{whole or 0}.{fraction.rstrip('0').ljust(int(scale), '0')}")
 
 
 def read_document(data: bytes, names: tuple[str, ...] | None = None) -> object:

@@ -20,10 +20,10 @@ from phantomdb.core.functions import registry
 from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE, has_any_blanks, without_blanks
 from phantomdb.core.functions.duckdb_sql import once
 from phantomdb.core.functions.frames import require_offset
-from phantomdb.core.functions.properties import COMPARISONS, Digits, Operation
+from phantomdb.core.functions.properties import COMPARISONS, Operation
 from phantomdb.core.functions.registry import Resolved, Volatility
 from phantomdb.core.plans.evaluate import MAX_CHAIN, compile_expression
-from phantomdb.core.plans.facts import FIELD, SUBQUERY, VOLATILE, facts
+from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.plan import (
     AggregateCall,
     BoundKind,
@@ -45,18 +45,20 @@ from phantomdb.core.plans.plan import (
     WindowCall,
 )
 from phantomdb.core.plans.rewrite import along, chain, walk
-from phantomdb.core.query.planning.digits import is_free, rounded_digits, shows_digits
-from phantomdb.core.query.vector.functions import SHARING, asks_context
+from phantomdb.core.query.planning.digits import is_constant, rounded_digits, shows_digits
+from phantomdb.core.query.planning.row_scales import ScaleOf, WithScale
+from phantomdb.core.query.vector.functions import SHARING, asks_context, scale_variant
 from phantomdb.core.query.vector.lowering.literals import literal, parameter_type_name, parameter_value
 from phantomdb.core.query.vector.lowering.scales import (
     common_scale,
     may_round,
     native_product,
+    of_constant,
     rescaled,
     scale_of,
-    with_precision,
+    written_with,
 )
-from phantomdb.core.values import ANY, BOOL, DOUBLE, JSON, NUMERIC, TEXT, Kind, Type, Value, decimal
+from phantomdb.core.values import ANY, BOOL, DOUBLE, JSON, TEXT, Kind, Type, Value
 from phantomdb.core.values.order_bytes import order_bytes
 
 MAX_NESTING = 200  # levels of an expression
@@ -92,6 +94,7 @@ class Functions(Protocol):
     def cast(self, sql: str, source: Type, target: Type, is_explicit: bool = False) -> str: ...
     def sort_key(self, sql: str, type_: Type) -> str: ...
     def call(self, resolved: Resolved, arguments: Sequence[str], lists: Mapping[int, list[object]] = ...) -> str: ...
+    def scale_of_cast(self, sql: str, source: Type, is_explicit: bool) -> str: ...
     def float_arithmetic(self, steps: str, operands: Sequence[str]) -> str: ...
     def is_in_utc(self) -> bool: ...
     def aggregate(
@@ -123,6 +126,12 @@ class Environment(Struct):
         self.is_statement_bound = self.is_statement_bound or any(_asks_context(part) for part in walk(expression))
         return cast(Value, compile_expression(expression, {}, EvaluationContext(self.parameters))(()))
 
+    def scale_of_constant(self, expression: Expression) -> int | None:
+        try:
+            return of_constant(self.evaluate(expression))
+        except (QueryError, MemoryError):  # it is raised if execution reaches it
+            return 0
+
 
 def _asks_context(part: object) -> bool:
     match part:
@@ -141,7 +150,10 @@ ItemPrinter = Callable[[Type, Sequence[Value]], str]  # (type, values) -> SELECT
 
 def overload_of(call: Call | AggregateCall) -> Resolved:
     """The overload a call means; its arguments have been converted already."""
-    return registry.resolve(call.name, tuple([argument.type for argument in call.arguments]))
+    resolved = registry.resolve(call.name, tuple([argument.type for argument in call.arguments]))
+    if any(isinstance(argument, WithScale) for argument in call.arguments):  # a text, which only the definition reads
+        return Resolved(replace(resolved.overload, duckdb=None), resolved.arguments, resolved.result)
+    return resolved
 
 
 class ExpressionPrinter(Struct):
@@ -199,12 +211,18 @@ class ExpressionPrinter(Struct):
         match expression:
             case Call():
                 return self.call(expression)
-            case Cast():
-                digits = self.known_digits(expression.argument)
-                source = expression.argument.type if digits is None else decimal(DECIMAL_DIGITS_MAX, digits)
+            case Cast(argument=WithScale(value=value, scale=scale)) if expression.type == TEXT:
+                return written_with(self.print(value), self.print(scale))
+            case Cast(argument=argument):
                 return self.environment.functions.cast(
-                    self.print(expression.argument), source, expression.type, expression.is_explicit
+                    self.print(argument), argument.type, expression.type, expression.is_explicit
                 )
+            case WithScale():  # for read_numeric(). DuckDB takes milliseconds to plan written_with()
+                return f"(CAST({self.print(expression.value)} AS VARCHAR) || ' ' || {self.print(expression.scale)})"
+            case ScaleOf(value=Cast(argument=argument, is_explicit=is_explicit)):
+                return self.environment.functions.scale_of_cast(self.print(argument), argument.type, is_explicit)
+            case ScaleOf(value=Call() as call):
+                return self.environment.functions.call(scale_variant(overload_of(call)), self.arguments(call))
             case Case():
                 *values, default = self.united([*(value for _, value in expression.branches), expression.default])
                 branches = " ".join(
@@ -244,13 +262,7 @@ class ExpressionPrinter(Struct):
             return f"${number}"
         return f"CAST(${number} AS {parameter_type_name(value, parameter.type)})"
 
-    @staticmethod
-    def is_constant(expression: Expression) -> bool:
-        """Depends on no row and has the same value throughout the statement."""
-        if not isinstance(expression, Literal | Parameter | Call | Cast | Case):
-            return False
-        properties = facts(expression)
-        return not properties.columns and not properties.traits & (VOLATILE | SUBQUERY | FIELD)
+    is_constant = staticmethod(is_constant)
 
     @staticmethod
     def is_volatile(expression: Expression) -> bool:
@@ -281,13 +293,6 @@ class ExpressionPrinter(Struct):
             return text
         if call.operation not in _MEMBERSHIP and (text := self.for_each_item(call)) is not None:
             return text
-        if any(is_free(argument.type) for argument in call.arguments) and shows_digits(call):
-            call = replace(call, arguments=tuple(map(self.declared, call.arguments)))
-        if call.type == NUMERIC and (call.operation is Operation.DIVIDE or call.overload.digits is Digits.NONE):
-            operands = [
-                with_precision(argument, self.definitions, self.environment.parameters) for argument in call.arguments
-            ]
-            call = replace(call, arguments=tuple(operands))
         arguments = self.arguments(call)
         return self.rounded(call, self.environment.functions.call(overload_of(call), arguments, self.long_lists(call)))
 
@@ -299,19 +304,6 @@ class ExpressionPrinter(Struct):
             if digits is None
             else (f"CAST({text} AS DECIMAL({DECIMAL_DIGITS_MAX - FREE_SCALE + digits},{digits}))")
         )
-
-    def known_digits(self, value: Expression) -> int | None:
-        """The digits after the point of a numeric whose type has none, such as round(x, 2) or sum(coalesce(price, 0));
-        None for any other value."""
-        if (digits := rounded_digits(value, self.definitions)) is not None or value.type != NUMERIC:
-            return digits
-        scale = scale_of(value, self.definitions, self.environment.parameters)
-        return scale if scale is not None and scale < FREE_SCALE else None
-
-    def declared(self, value: Expression) -> Expression:
-        """A numeric with known digits as one of that scale, whose text keeps the zeros at its end."""
-        digits = self.known_digits(value)
-        return value if digits is None else Cast(decimal(DECIMAL_DIGITS_MAX, digits), value)
 
     def long_lists(self, call: Call) -> dict[int, Items]:
         """The arguments that are long constant arrays, by position."""
@@ -598,14 +590,21 @@ class ExpressionPrinter(Struct):
             for key in keys
         )
 
-    def aggregate(self, call: AggregateCall, volatile: Texts, over: str = "", ignore_nulls: bool = False) -> str:
+    def folded(self, value: Expression, volatile: Texts) -> str:
+        """Returns the text of an item of Aggregate or Window. For `volatile` see aggregate()."""
+        gives_scale = isinstance(value, ScaleOf)
+        value = value.value if isinstance(value, ScaleOf) else value
+        if isinstance(value, WindowCall):
+            return self.aggregate(value.call, volatile, self.over(value), value.ignore_nulls, gives_scale)
+        assert isinstance(value, AggregateCall)
+        return self.aggregate(value, volatile, "", False, gives_scale)
+
+    def aggregate(self, call: AggregateCall, volatile: Texts, over: str, ignore_nulls: bool, gives_scale: bool) -> str:
         """Returns the text of an aggregate. Volatile arguments are appended to `volatile`, and the caller adds them to
         the input, since DuckDB's SQL for a function may name an argument several times. `over` is the text of OVER
         (...), where there is one."""
         if call.operation is Operation.ROUTINE:
             raise FeatureNotSupported("an aggregate of CREATE AGGREGATE in a query that needs the vector executor")
-        if shows_digits(call):
-            call = replace(call, arguments=tuple(map(self.declared, call.arguments)))
 
         def once(expression: Expression) -> str:
             if not self.is_volatile(expression) or (call.is_distinct and call.order_by):  # both need the same text
@@ -644,7 +643,7 @@ class ExpressionPrinter(Struct):
         return self.rounded(
             call,
             self.environment.functions.aggregate(
-                overload_of(call),
+                scale_variant(overload_of(call)) if gives_scale else overload_of(call),
                 arguments,
                 is_distinct=call.is_distinct,
                 order_by=f"ORDER BY {self.order(keys)}" if keys else "",
@@ -663,7 +662,7 @@ class ExpressionPrinter(Struct):
         flags = [str(flag).upper() for flag in (key.is_descending, key.nulls_first)]
         return functions.call(registry.resolve("sorted by rank", (call.type, BOOL, BOOL)), [items, *flags])
 
-    def window(self, call: WindowCall, volatile: Texts) -> str:
+    def over(self, call: WindowCall) -> str:
         parts = []
         if call.partition_by:
             parts.append(f"PARTITION BY {', '.join(map(self.equality_key, call.partition_by))}")
@@ -671,7 +670,7 @@ class ExpressionPrinter(Struct):
             parts.append(f"ORDER BY {self.order(call.order_by)}")
         if call.frame is not None:
             parts.append(self.frame(call.frame, call.order_by))
-        return self.aggregate(call.call, volatile, f"OVER ({' '.join(parts)})", call.ignore_nulls)
+        return f"OVER ({' '.join(parts)})"
 
     def frame(self, frame: Frame, keys: Sequence[SortKey]) -> str:
         start = self._bound(frame.start, frame.start_offset, keys)

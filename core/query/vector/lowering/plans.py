@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import itertools
 import re
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from msgspec import Struct, field
@@ -39,7 +39,6 @@ from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.plan import (
     TRUE,
     Aggregate,
-    AggregateCall,
     Column,
     CommonScan,
     CommonTable,
@@ -64,15 +63,15 @@ from phantomdb.core.plans.plan import (
     Values,
     VirtualTable,
     Window,
-    WindowCall,
     With,
 )
 from phantomdb.core.query.planning.averages import with_late_divisions
-from phantomdb.core.query.planning.digits import column_definitions, is_free
+from phantomdb.core.query.planning.digits import column_definitions
+from phantomdb.core.query.planning.row_scales import with_scales
 from phantomdb.core.query.vector.lowering.expressions import Environment, ExpressionPrinter, conjuncts_of, has_sort_key
 from phantomdb.core.query.vector.lowering.operands import with_operands_first
-from phantomdb.core.query.vector.lowering.outer_order import with_outer_order
-from phantomdb.core.query.vector.lowering.scales import rescaled, scale_of
+from phantomdb.core.query.vector.lowering.scales import rescaled
+from phantomdb.core.query.vector.lowering.sorted_rows import with_sorted_rows
 from phantomdb.core.values import NUMERIC, Kind, Type, Value, array
 
 MAX_NESTING = 200  # levels of nodes
@@ -90,13 +89,15 @@ class InputTable(Struct, frozen=True):
     columns: tuple[Column, ...]
     rows: tuple[tuple[Value, ...], ...] = ()
     conditions: tuple[Expression, ...] = ()  # of a scan: the text applies them in any case
+    scaled: tuple[int, ...] = ()  # the positions of a scan's numerics whose scales are the last of `columns`
 
 
 class Lowered(Struct, frozen=True):
     sql: str  # its columns are r0, r1, ...
     tables: tuple[InputTable, ...]
     parameters: tuple[object, ...]  # for $1, $2, ...
-    open_scales: frozenset[int]  # numeric columns whose scale is known only from their values
+    fixed_scales: Mapping[int, int]  # of the numerics without a declared one, by position
+    varying: tuple[int, ...]  # the positions of the other such numerics, whose scales follow the query's columns
     is_linear: bool  # one scan and only cheap functions: the time follows from the row count
     takes_top_rows: bool  # somewhere it has ORDER BY with LIMIT or OFFSET, over rows that are no groups
 
@@ -106,19 +107,17 @@ def lower(query: Query, environment: Environment) -> Lowered:
     UndefinedFunction."""
     try:
         query = replace(query, plan=with_late_divisions(query.plan, environment.parameters))
-        printer = _Printer(environment)
         ids = itertools.count(FIRST_ITEMS - 1, -1)
-        tree = with_operands_first(with_outer_order(query.plan, ids), ids)
-        printer.expressions.definitions = definitions = column_definitions(tree)
-        outputs = [(column.id, f"r{position}") for position, column in enumerate(query.columns)]
-        sql, values = _numbered(printer.select(tree, outputs), printer.expressions.values)
-        scales = frozenset(
-            position
-            for position, column in enumerate(query.columns)
-            if is_free(column.type) and scale_of(column, definitions, environment.parameters) is None
-        )
+        query = replace(query, plan=with_operands_first(with_sorted_rows(query.plan, ids), ids))
+        scaled = with_scales(query, environment.scale_of_constant, ids)
+        fixed = {position: scale for position, scale in scaled.of_result.items() if isinstance(scale, int)}
+        varying = {position: scale for position, scale in scaled.of_result.items() if isinstance(scale, Column)}
+        printer = _Printer(environment, scaled.of_columns)
+        printer.expressions.definitions = column_definitions(scaled.tree)
+        outputs = [(column.id, f"r{position}") for position, column in enumerate((*query.columns, *varying.values()))]
+        sql, values = _numbered(printer.select(scaled.tree, outputs), printer.expressions.values)
         is_linear = len(printer.tables) == 1 and not (printer.makes_rows or environment.asks_context)
-        return Lowered(sql, tuple(printer.tables), values, scales, is_linear, printer.takes_top_rows)
+        return Lowered(sql, tuple(printer.tables), values, fixed, tuple(varying), is_linear, printer.takes_top_rows)
     except RecursionError:
         raise StatementTooComplex from None
 
@@ -141,6 +140,7 @@ def _numbered(sql: str, values: Sequence[object]) -> tuple[str, tuple[object, ..
 
 class _Printer(Struct, dict=True):
     environment: Environment
+    scales: Mapping[int, Column]  # of numerics, by their ids
     tables: list[InputTable] = field(default_factory=list)
     names: int = 0  # how many of x1, x2, ... are in use
     depth: int = 0
@@ -232,7 +232,9 @@ class _Printer(Struct, dict=True):
         pushed = [condition for condition in conditions if self.is_about(condition, own)]
         if isinstance(node, Scan) and node.as_of is not None and not isinstance(node.as_of, Literal):
             node = replace(node, as_of=Literal(node.as_of.type, self.constant(node.as_of)))
-        name = self.table(node, columns, conditions=pushed)
+        scaled = [position for position, column in enumerate(columns) if column.id in self.scales]
+        scales = [self.scales[columns[position].id] for position in scaled]
+        name = self.table(node, [*columns, *scales], conditions=pushed, scaled=scaled)
         keys = _padded_keys(node) if isinstance(node, Scan) else []
         padded = ", ".join(f"rpad(c{key.id}, {key.type.length}, ' ') AS c{key.id}" for key in keys)
         return f"(SELECT * REPLACE ({padded}) FROM {name})" if keys else name
@@ -249,9 +251,10 @@ class _Printer(Struct, dict=True):
         columns: Sequence[Column],
         rows: Sequence[tuple[Value, ...]] = (),
         conditions: Sequence[Expression] = (),
+        scaled: Sequence[int] = (),
     ) -> str:
         name = f"scan_{len(self.tables)}"
-        self.tables.append(InputTable(name, node, tuple(columns), tuple(rows), tuple(conditions)))
+        self.tables.append(InputTable(name, node, tuple(columns), tuple(rows), tuple(conditions), tuple(scaled)))
         return name
 
     def values(self, node: Values) -> str:
@@ -331,8 +334,7 @@ class _Printer(Struct, dict=True):
             items.append(f"{name} AS c{item.column.id}")
         volatile: list[str] = []
         for item in node.aggregates:
-            assert isinstance(item.expression, AggregateCall)
-            items.append(f"{self.expressions.aggregate(item.expression, volatile)} AS c{item.column.id}")
+            items.append(f"{self.expressions.folded(item.expression, volatile)} AS c{item.column.id}")
         for column, positions in node.grouping:
             bits = [
                 f"{2**power} * {f'GROUPING({keys[position]})' if position in used else 1}"
@@ -354,8 +356,7 @@ class _Printer(Struct, dict=True):
     def window(self, node: Window) -> str:
         items, volatile = [], list[str]()
         for item in node.items:
-            assert isinstance(item.expression, WindowCall)
-            items.append(f", {self.expressions.window(item.expression, volatile)} AS c{item.column.id}")
+            items.append(f", {self.expressions.folded(item.expression, volatile)} AS c{item.column.id}")
         return f"SELECT *{''.join(items)}{_with_added(f' FROM {self.relation(node.input)}', volatile)}"
 
     def distinct(self, node: Distinct) -> str:

@@ -25,10 +25,9 @@ from phantomdb.core.plans.plan import (
     Parameter,
     WindowCall,
 )
-from phantomdb.core.query.planning.digits import rounded_digits
+from phantomdb.core.query.planning.digits import OF_NULL, rounded_digits
 from phantomdb.core.query.vector.functions import raise_sql
-from phantomdb.core.query.vector.lowering.literals import digits_of
-from phantomdb.core.values import NUMERIC, Kind, Type, decimal
+from phantomdb.core.values import NUMERIC, Kind, Type
 
 BIGINT_DIGITS = 19
 NATIVE_SCALE_MAX = 32  # of a product that DuckDB computes: six digits before the point at least
@@ -83,26 +82,6 @@ def scale_of(expression: Expression, definitions: Mapping[int, Expression], para
     return None
 
 
-def with_precision(
-    operand: Expression, definitions: Mapping[int, Expression], parameters: Sequence[object]
-) -> Expression:
-    """The operand of a division in a type with a precision, where each row has that type's digits. DuckDB divides only
-    those itself."""
-    if operand.type != NUMERIC:
-        return operand
-    if (digits := rounded_digits(operand, definitions)) is not None:
-        return Cast(decimal(DECIMAL_DIGITS_MAX - FREE_SCALE + digits, digits), operand)
-    if isinstance(operand, Cast) and operand.argument.type.kind in (Kind.INT, Kind.DECIMAL):
-        inner = operand.argument
-        return (
-            Cast(decimal(BIGINT_DIGITS), inner)
-            if inner.type.kind is Kind.INT
-            else with_precision(inner, definitions, parameters)
-        )
-    value = parameters[operand.index] if isinstance(operand, Parameter) else getattr(operand, "value", None)
-    return Cast(decimal(*digits_of(value)), operand) if isinstance(value, Decimal) else operand
-
-
 def native_product(call: Call, definitions: Mapping[int, Expression], parameters: Sequence[object]) -> int | None:
     """The scale of a product that DuckDB may compute; None: it may not."""
     if call.operation is not Operation.MULTIPLY or call.type != NUMERIC:
@@ -145,6 +124,27 @@ def rescaled(sql: str, scale: int, own_scale: int | None, type_: Type = NUMERIC)
     refusal = raise_sql(NumericTooWide.code, f"a numeric has more than {scale} digits after the point")
     template = f"(CASE WHEN {{0}} <> round({{0}}, {scale}) THEN {refusal} ELSE CAST({{0}} AS {type_name}) END)"
     return once([sql], lambda names: template.format(*names))
+
+
+def written_with(value: str, scale: str) -> str:
+    """SQL for the text of a numeric with so many digits after the point, or as many more as its value needs."""
+
+    def body(names: Sequence[str]) -> str:
+        text, digits = names
+        fraction = f"rtrim(split_part({text}, '.', 2), '0')"
+        padded = f"{fraction} || repeat('0', {digits} - strlen({fraction}))"
+        whole = f"split_part({text}, '.', 1)"  # DuckDB writes no zero before the point of a DECIMAL(2,2)
+        return f"({whole} || if({whole} IN ('', '-'), '0', '') || rtrim('.' || {padded}, '.'))"
+
+    return once([f"CAST({value} AS VARCHAR)", scale], body)
+
+
+def of_constant(value: object) -> int | None:
+    """The scale of a constant, for planning/digits.py; None if the elements of an array differ."""
+    if isinstance(value, list):
+        scales = set(map(of_constant, value)) - {OF_NULL}
+        return None if len(scales) > 1 else next(iter(scales), OF_NULL)
+    return OF_NULL if value is None else _digits(value) or 0
 
 
 def _digits(value: object) -> int | None:

@@ -239,7 +239,7 @@ def test_large_values_and_many_rows_come_in_full_batches(store: phantomdb.Databa
 
 def test_a_batch_ends_when_its_texts_are_long(store: phantomdb.Database) -> None:
     codec = RecordCodec([Kind.BYTES])
-    fill(store, codec, [(bytes(20 << 20),)] * 9)
+    fill(store, codec, [(bytes(1 << 20),)] * 9)
     reader = ArrowReader(store.kv.scan(), len(PREFIX), None, codec, columns_of([Kind.BYTES]))
     assert [len(batch) for batch in reader] == [4, 4, 1]
 

@@ -34,6 +34,16 @@ def tend(db: phantomdb.Database) -> None:
 
 
 @pytest.mark.usefixtures("patient")
+def test_the_first_report_over_many_rows_makes_a_copy(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(manager, "LARGE_ROWS", ROWS // 2)
+    with phantomdb.open(":memory:") as db:
+        fill(db)
+        db.sql("CREATE TABLE u AS TABLE t")
+        assert ways(db, "SELECT a FROM u") == ["rows of u"]
+        assert ways(db) == ["column copy of t"]
+
+
+@pytest.mark.usefixtures("patient")
 def test_the_second_scan_makes_a_copy_and_nothing_else_does(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path / "db", durability="none") as db:
         fill(db, 10_000)

@@ -30,6 +30,21 @@ def test_joins_and_subqueries_by_the_tenant_and_beside_it(shop: Twins, seed: int
     assert in_groups > 40
 
 
+def test_numerics_keep_their_digits_between_vector_executors(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(executor, "MOST_COST", 0.0)
+    table = """CREATE TABLE t (id int PRIMARY KEY, n numeric) PARTITION BY HASH (id);
+        INSERT INTO t SELECT i, round(i, i % 3) FROM generate_series(1, 90) i"""
+    with twins_of(table) as twins:
+        twins.clear()
+        found = twins.sharded.sql("SELECT sum(n), max(n), avg(n) FROM t GROUP BY id % 3 ORDER BY 1").fetchall()
+        assert Read.FRAGMENT in twins.kinds and not twins.declined
+    assert [" ".join(map(str, row)) for row in found] == [
+        "1335.0 88.0 44.5000000000000000",
+        "1365.00 89.00 45.5000000000000000",
+        "1395 90 46.5000000000000000",
+    ]
+
+
 @pytest.mark.heavy
 @pytest.mark.parametrize("is_for_vector", [False, True])
 @pytest.mark.seeds(1)

@@ -61,9 +61,9 @@ def test_a_quotient_equals_the_one_that_was_stored(large: phantomdb.Database, te
         "SELECT max(string_agg) FROM (SELECT string_agg(n::text, '') FROM t GROUP BY id) AS s",
     ],
 )
-def test_a_query_that_shows_digits_takes_the_row_executor(large: phantomdb.Database, text: str) -> None:
+def test_a_query_that_shows_digits_gets_those_of_each_row(large: phantomdb.Database, text: str) -> None:
     assert repr(large.sql(text).fetchall()) == repr(exact(large, text))
-    assert executor_of(large, text) == executor_of(large, f"ANALYZE {text}") == "rows"
+    assert executor_of(large, text) == executor_of(large, f"ANALYZE {text}") == "vector"
 
 
 @pytest.mark.parametrize(
@@ -121,8 +121,9 @@ def test_numerics_stored_from_a_query_keep_their_scale(large: phantomdb.Database
         sql.execute("ROLLBACK")
 
 
-def test_changes_that_store_declared_digits_keep_the_vector_executor(large: phantomdb.Database) -> None:
-    insert = "INSERT INTO t (id, {}) SELECT -id % 2, {} FROM t GROUP BY 1"
-    assert executor_of(large, insert.format("n", "avg(m)")) == "rows"
-    for column, value in (("m", "avg(m)"), ("n", "sum(m)"), ("n", "round(avg(m), 2)"), ("n", "sum(id::bigint)")):
-        assert executor_of(large, insert.format(column, value)) == "vector", (column, value)
+def test_the_vector_executor_gets_the_report_below_what_it_cannot_answer(large: phantomdb.Database) -> None:
+    groups = "SELECT sum(n * k) AS s FROM t, generate_series(1, 4) k GROUP BY id % 3"
+    text = f"SELECT array_agg(s ORDER BY s) FROM ({groups}) g"
+    assert repr(large.sql(text).fetchall()) == repr(exact(large, text))
+    assert executor_of(large, text) == executor_of(large, f"ANALYZE {text}") == "rows"
+    assert sum("Separate Query" in line for (line,) in large.sql(f"EXPLAIN {text}")) == 1

@@ -166,7 +166,7 @@ def test_values_of_special_types_pass_through_a_scan_unchanged(executor: VectorE
 
 def test_a_field_of_a_flexible_table_is_read(executor: VectorExecutor) -> None:
     class Documents(MemorySource):
-        def scan(self, scan: Any, conditions: Any) -> pa.Table:
+        def scan(self, scan: Any, conditions: Any, scaled: Any) -> pa.Table:
             return pa.table({"any name": pa.array([encode({"b": 1}), encode([1, 2]), None], pa.binary())})
 
     scan = p.Scan(1, (p.ScanColumn(column(ANY), 5),))
@@ -433,7 +433,7 @@ def test_errors_of_the_source_come_out_as_they_are(executor: VectorExecutor) -> 
         def __init__(self, at_once: bool) -> None:
             self.at_once = at_once
 
-        def scan(self, scan: Any, conditions: Any) -> Any:
+        def scan(self, scan: Any, conditions: Any, scaled: Any) -> Any:
             if self.at_once:
                 raise UndefinedTable("gone")
 

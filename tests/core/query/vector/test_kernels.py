@@ -299,7 +299,13 @@ def test_tests_of_arrays_treat_nulls_alike(db, type_):
     arrays = ["{}", "{NULL}", f"{{{one}}}", f"{{{other},NULL}}", f"{{{one},{other},{one}}}"]
     db.sql(f"CREATE EXTENSION citext; CREATE TABLE t (id int PRIMARY KEY, a {type_}[])")
     db.executemany(f"INSERT INTO t VALUES (?, ?::text::{type_}[])", list(enumerate([*arrays, None])))
-    values = ["x.a @> y.a", "x.a <@ y.a", "x.a && y.a", "array_remove(x.a, y.a[1])", "array_to_string(x.a, ', ')"]
+    values = [
+        "x.a @> y.a",
+        "x.a <@ y.a",
+        "x.a && y.a",
+    ]
+    shown = "numeric(2,1)[]" if type_ == "numeric" else f"{type_}[]"  # the row executor has each element's own digits
+    values += [f"array_remove(x.a, y.a[1])::{shown}", f"array_to_string(x.a::{shown}, ', ')"]
     operators = ["< ANY", "= ALL", "<> ANY", *(["LIKE ANY", "!~ ALL"] if "text" in type_ or "char" in type_ else [])]
     values += [f"x.a[1] {operator} ('{array}')" for operator in operators for array in arrays]
     values += ["(SELECT min(cardinality(array_remove(a, x.a[1]))) FROM t WHERE a && y.a)"]

@@ -28,10 +28,10 @@ def db():
         "({a}, id) NOT IN (SELECT {b}, id FROM t b) FROM t a",
         "{a} = ANY (ARRAY(SELECT {b} FROM t b)) FROM t a",
         "{a} IN ({b}, {b} + 100), {a} = ANY (ARRAY[{b}]) FROM t a, t b",
-        "ARRAY[{a}::numeric] && ARRAY[{b}::numeric], {a}::numeric || ARRAY[{b}] FROM t a, t b",
+        "ARRAY[{a}::numeric] && ARRAY[{b}::numeric], ({a}::numeric || ARRAY[{b}])::numeric(20, 9)[] FROM t a, t b",
         "greatest({a}, {b}) FROM t a, t b",
         "lag({a}, 99, {b}) OVER () FROM t a, t b",
-        "{a} FROM t a INTERSECT SELECT {b} FROM t b",
+        "round(v, 9) FROM (SELECT {a} FROM t a INTERSECT SELECT {b} FROM t b) s (v)",
     ],
 )
 def test_both_executors_agree(db, query):

@@ -45,8 +45,8 @@ class Scans:
         self.given: list[Any] = []
         original = TransactionSource.scan
 
-        def scan(source: TransactionSource, node: Any, conditions: Any) -> Any:
-            found = original(source, node, conditions)
+        def scan(source: TransactionSource, node: Any, conditions: Any, scaled: Any) -> Any:
+            found = original(source, node, conditions, scaled)
             self.given.append(found)
             return found
 
