@@ -1,20 +1,23 @@
-"""An OR between values of one column becomes a list, which indexes serve.
+"""What all branches of an OR say becomes a condition of its own, which indexes and joins can use.
 
-x = 1 OR x = 2               x IN (1, 2)
-(x = 1 AND y) OR x = 2       x IN (1, 2) AND ((x = 1 AND y) OR x = 2)
+x = 1 OR x = 2                      x IN (1, 2)
+(x = 1 AND y) OR x = 2              x IN (1, 2) AND ((x = 1 AND y) OR x = 2)
+(a = b AND y) OR (a = b AND z)      a = b AND ((a = b AND y) OR (a = b AND z))
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from operator import is_
+from typing import TypeGuard
 
 from msgspec.structs import replace
 
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import Conditions, branches, conjunction, conjuncts
-from phantomdb.core.plans.facts import OR
+from phantomdb.core.plans.facts import OR, facts
+from phantomdb.core.query.planning.barriers import is_safe_operand
 from phantomdb.core.query.planning.optimizer.walks import transform_where, with_plan
 from phantomdb.core.values import BOOL
 from phantomdb.core.values.coercion import unlimited
@@ -40,6 +43,7 @@ def _with_lists(parts: Conditions) -> Conditions:
         if part.__class__ is not plan.Call or part.name != "or":
             rewritten.append(part)
             continue
+        rewritten += [link for link in _common_links(part) if link not in parts and link not in rewritten]
         equalities = [list(_equalities(branch)) for branch in branches(part)]
         common = (
             {side for side, _, _ in equalities[0]}.intersection(
@@ -60,6 +64,22 @@ def _with_lists(parts: Conditions) -> Conditions:
         if not is_replaced:
             rewritten.append(part)
     return rewritten
+
+
+def _common_links(either: plan.Call) -> Conditions:
+    """The equalities of two columns that each branch has. Without them a join would seem to compare all pairs."""
+    first, *others = branches(either)
+    links = [part for part in conjuncts(first) if _is_link(part)]
+    for branch in others if links else ():
+        terms = conjuncts(branch)
+        links = [link for link in links if link in terms or replace(link, arguments=link.arguments[::-1]) in terms]
+    return list(links)
+
+
+def _is_link(part: plan.Expression) -> TypeGuard[plan.Call]:
+    if not isinstance(part, plan.Call) or part.operation is not Operation.EQUAL:
+        return False
+    return all(is_safe_operand(side) and facts(side).columns for side in part.arguments)
 
 
 def _equalities(condition: plan.Expression) -> Iterator[tuple[plan.Expression, tuple[plan.Expression, ...], bool]]:

@@ -87,6 +87,14 @@ def test_make_lists_replaces_an_or_of_equalities() -> None:
     assert make_lists(query(join)).plan == replace(join, condition=A_IN_LIST)
 
 
+def test_make_lists_adds_the_equality_of_columns_that_all_branches_have() -> None:
+    first, swapped = condition("and", A_IS_X, A_IS_1), condition("and", X_IS_1, condition("=", X, A))
+    join = Join(JoinKind.INNER, LEFT, RIGHT, either := condition("or", first, swapped))
+    assert make_lists(query(join)).plan == replace(join, condition=condition("and", A_IS_X, either))
+    lacking = query(replace(join, condition=condition("or", first, swapped, condition("=", B, Y))))
+    assert make_lists(lacking) is lacking
+
+
 def test_make_lists_keeps_an_or_that_says_more() -> None:
     either = condition("or", condition("and", A_IS_1, condition("<", B, C)), A_IS_2)
     assert make_lists(query(Filter(LEFT, either))).plan == Filter(LEFT, condition("and", A_IN_LIST, either))
