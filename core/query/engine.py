@@ -220,6 +220,8 @@ class QueryEngine:
 
     def shrink_caches(self) -> None:
         self.plan_bytes = 0
+        if (vector := self._vector) is not None:
+            vector.forget_queries()
         for shared in list(self._shared.values()):
             if isinstance(shared, SharedCache):
                 shared.shrink()

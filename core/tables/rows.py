@@ -17,6 +17,7 @@ from msgspec import Struct
 
 from phantomdb.core import context
 from phantomdb.core._ext.rows.rows_fields import RowsFields
+from phantomdb.core._ext.rows.spilling.spool import Spool
 from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
@@ -64,8 +65,7 @@ class DeferredTrigger(Struct, frozen=True, eq=False):
     """A call of a constraint trigger that waits for the commit. `mark`: in the transaction's writes, behind the row."""
 
     trigger: BlockTrigger
-    new: Row | None
-    old: Row | None
+    place: int  # of its new and old row, which wait in a spool
     mark: int
 
 
@@ -415,12 +415,13 @@ class PendingChecks:
     state before it has to be checked again.
     """
 
-    __slots__ = ("_checks", "_rows", "_triggers", "ranges")
+    __slots__ = ("_checks", "_rows", "_trigger_rows", "_triggers", "ranges")
 
     def __init__(self, rows: RowTransaction) -> None:
         self._rows = rows
         self._checks: dict[DeferrableCheck, None] = {}
         self._triggers: list[DeferredTrigger] = []
+        self._trigger_rows: Spool[tuple[Row | None, Row | None]] = Spool("triggers")
         self.ranges: set[tuple[bytes, bytes]] = set()  # of RowTransaction.cover_children()
 
     def set_mode(self, names: Collection[tuple[int, str]] | None, is_deferred: bool) -> None:
@@ -453,7 +454,8 @@ class PendingChecks:
         """Defers the call of a deferrable trigger for a row if the trigger is deferred, under the current modes."""
         if not self._is_deferred(trigger.table, trigger.trigger):
             return False
-        self._triggers.append(DeferredTrigger(trigger, new, old, self._rows.transaction.core.mark()))
+        self._triggers.append(DeferredTrigger(trigger, len(self._trigger_rows), self._rows.transaction.core.mark()))
+        self._trigger_rows.append((new, old))
         return True
 
     def forget_triggers_since(self, mark: int) -> None:
@@ -481,7 +483,7 @@ class PendingChecks:
             for item in due:
                 present = rows.catalog.table(item.trigger.table.id).triggers
                 if rows.routines is not None and any(other.name == item.trigger.trigger.name for other in present):
-                    item.trigger.call(rows.routines, item.new, item.old)
+                    item.trigger.call(rows.routines, *self._trigger_rows[item.place])
         raise StatementTooComplex(f"deferred triggers have deferred further ones {MAX_ROUNDS} times over")
 
     def check_now(self, names: Collection[tuple[int, str]] | None = None) -> None:

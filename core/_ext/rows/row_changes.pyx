@@ -31,9 +31,9 @@ from .row_expressions cimport RowExpression
 from .row_format cimport RowFormat, RowValues, position_array
 from .sorted_entries cimport delete_sorted
 from .row_writer cimport ANY_ARBITER, NO_ARBITER, RowWriter, Unfinished, Work
+from .spilling.holding cimport Holding, size_of
 from .spilling.keyed cimport KeyCounts
 from .spilling.spool cimport Spool, new_spool
-from .spilling.spool import batches
 from .statement_end cimport finish
 from .write_rules cimport IndexRule, Operation
 from .writes cimport add
@@ -47,6 +47,17 @@ cdef enum:
 cdef inline tuple values_of(tuple expressions, list row):
     cdef RowExpression expression
     return tuple([expression.value(row) for expression in expressions])
+
+
+cdef list next_batch(object rows, Holding holding):
+    """As many of the iterator's rows as the budget allows, in place of the batch before."""
+    cdef list batch = []
+    holding.used = 0
+    for row in rows:
+        batch.append(row)
+        if not holding.take(8 + size_of(row)):
+            break
+    return batch
 
 
 cdef inline object listed(object changed):
@@ -132,20 +143,24 @@ cdef class RowChange:
         cdef Spool results = None if self.returning is None else new_spool("result")
         cdef bint is_whole_statement = writer.unfinished is None
         cdef size_t count = 0
+        cdef object rest = None
+        cdef Holding holding = None
         cdef Work work
+        if type(self) is RowDelete and type(source) is not list and type(source) is not Interleaved:
+            rest, holding = iter(source), Holding.__new__(Holding)      # it sorts the index entries of a list
+            holding.purpose = "delete"
+            source = next_batch(rest, holding)
         try:
             writer.begin(&work, type(source) is not list or len(<list> source) > 1)
             if self.operations:      # after begin(), so that what their triggers write is noticed
                 writer.announce_all(self.operations)
-            if type(self) is RowDelete and type(source) is not list and type(source) is not Interleaved:
-                parts = batches(source, "delete")           # it sorts the index entries of a list
-            else:
-                parts = (source,)
-            for part in parts:
-                if writer.core.engine.has_router and type(part) is not Interleaved:
-                    part = with_keys_ahead(writer, self.operation, part, self.upserts)
-                count += self.write(writer, part, tail, is_raw, results, &work)
-                part = None
+            while True:
+                if writer.core.engine.has_router and type(source) is not Interleaved:
+                    source = with_keys_ahead(writer, self.operation, source, self.upserts)
+                count += self.write(writer, source, tail, is_raw, results, &work)
+                source = None
+                if rest is None or not (source := next_batch(rest, holding)):
+                    break
         finally:
             writer.end(&work)
             if writer.numbers is not self.numbers:

@@ -478,7 +478,7 @@ class _Ingest:
         self.outgoing: list[tuple[Reference, set[bytes]]] = [(key, set()) for key in self.writer.rules.parents]
         self.snapshot = rows.transaction.snapshot_timestamp
         store = session.engine.store
-        limit = SORT_BYTES // (1 + len(self.layout.indexes))
+        limit = min(SORT_BYTES, store.options.row_bytes) // (1 + len(self.layout.indexes))
         folder = store.options.temporary_folder
         self.runs = {self.table.id: SortedRuns(limit, folder)}
         self.runs |= {index.index.id: SortedRuns(limit, folder) for index in self.layout.indexes}

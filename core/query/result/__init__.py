@@ -19,7 +19,6 @@ Row = tuple[Any, ...]
 T = TypeVar("T")
 
 PART_ROWS = 1000  # rows converted from Arrow at a time
-TO_STORE = "STORE"  # the tag of a query whose rows a change writes to a table
 
 
 class ArrowSource(Protocol):

@@ -86,6 +86,10 @@ class VectorExecutor:
         self._is_closed = False
         _close_at_exit(self)
 
+    def forget_queries(self) -> None:
+        self._printed.clear()
+        self._wide.clear()
+
     def used_bytes(self) -> tuple[int, int]:
         """What DuckDB holds now, in memory and in temporary files."""
         with self._lock:

@@ -138,6 +138,7 @@ CREATE FUNCTION note_all() RETURNS trigger LANGUAGE plpgsql
 CREATE TRIGGER "A" AFTER DELETE ON part FOR EACH ROW EXECUTE FUNCTION note();
 CREATE TRIGGER one AFTER UPDATE OR DELETE ON part FOR EACH ROW WHEN (OLD.few = 1) EXECUTE FUNCTION note();
 CREATE TRIGGER whole AFTER UPDATE ON part REFERENCING OLD TABLE AS was EXECUTE FUNCTION note_all();
+CREATE CONSTRAINT TRIGGER late AFTER INSERT ON part INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note();
 INSERT INTO child SELECT id, id, id FROM part"""
 CHANGES = [
     ("result", "", "DELETE FROM part WHERE few > 1 RETURNING *"),
@@ -154,6 +155,7 @@ CHANGES = [
     ("constraints", "", "UPDATE part SET id = id + 1"),
     ("subquery", "", "WITH gone AS (DELETE FROM part RETURNING *) INSERT INTO part SELECT -id, few FROM gone"),
     ("triggers", TRIGGERS, "DELETE FROM part WHERE id <= 100"),
+    ("triggers", TRIGGERS, "INSERT INTO part SELECT -id, few FROM part WHERE id <= 100"),
     ("transition table", TRIGGERS, "UPDATE part SET f = 0 WHERE id <= 100"),
     ("constraints", TRIGGERS, "INSERT INTO child SELECT -id, id, -(id % 600 + 1) FROM part"),
 ]

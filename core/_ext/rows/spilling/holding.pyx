@@ -5,12 +5,14 @@ The first megabyte of each collection is free, so a small statement only adds up
 cimport cython
 from cpython.bytearray cimport PyByteArray_AS_STRING
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
+from cpython.object cimport PyObject, Py_TYPE
 from libc.errno cimport EINTR, EIO, errno
 from libc.stdint cimport int64_t
 from posix.mman cimport MAP_FAILED, MAP_SHARED, PROT_READ, PROT_WRITE, mmap, munmap
 from posix.unistd cimport close, pread, pwrite
 
 from datetime import date, datetime
+from decimal import Decimal
 from importlib import import_module
 
 cdef extern from "Python.h":
@@ -25,7 +27,7 @@ cdef enum:
     MEASURED_DEPTH = 100
 
 cdef Py_ssize_t free_bytes = 1 << 20
-cdef object _date = date, _datetime = datetime
+cdef object _date = date, _datetime = datetime, _Decimal = Decimal
 
 
 def set_free_bytes(Py_ssize_t size):
@@ -42,19 +44,26 @@ cpdef Py_ssize_t size_of(object value) except -1:
     return measured(value, 0)
 
 
-cdef Py_ssize_t measured(object value, int depth) except -1:
+cdef inline Py_ssize_t measured(object value, int depth) except -1:
+    cdef PyObject *kind = <PyObject *> Py_TYPE(value)
+    if kind == <PyObject *> int or kind == <PyObject *> float:
+        return 32
+    if kind == <PyObject *> str:
+        return 64 + PyUnicode_GET_LENGTH(value) * PyUnicode_KIND(value)
+    if value is None or kind == <PyObject *> bool:
+        return 0
+    if kind == <PyObject *> _Decimal:
+        return 112
+    if kind == <PyObject *> bytes:
+        return 48 + PyBytes_GET_SIZE(value)
+    if kind == <PyObject *> _datetime or kind == <PyObject *> _date or depth > MEASURED_DEPTH:
+        return 48
+    return measured_parts(value, depth)
+
+
+cdef Py_ssize_t measured_parts(object value, int depth) except -1:
     cdef Py_ssize_t size = 0, count, step, i
     kind = type(value)
-    if value is None or kind is bool:
-        return 0
-    if kind is int or kind is float:
-        return 32
-    if kind is str:
-        return 64 + PyUnicode_GET_LENGTH(value) * PyUnicode_KIND(value)
-    if kind is bytes:
-        return 48 + PyBytes_GET_SIZE(value)
-    if kind is _datetime or kind is _date or depth > MEASURED_DEPTH:
-        return 48
     if kind is tuple:
         for item in <tuple> value:
             size += 8 + measured(item, depth + 1)

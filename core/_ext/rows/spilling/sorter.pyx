@@ -87,7 +87,7 @@ cdef class Sorter(Holding):
         cdef list rows = self.rows
         if self.spool is None:
             rows = rows if len(rows) < 2 else items_at(rows, self.order())
-            self.rows, self.columns = [], [[] for _ in self.directions]
+            self.rows, self.columns = [], []
             return rows
         rows = None
         self.write_run()

@@ -10,9 +10,6 @@ _T = TypeVar("_T")
 def spooled(rows: Iterable[_T], purpose: str) -> Sequence[_T]:
     """The contents() of a spool with these rows."""
 
-def batches(rows: Iterable[_T], purpose: str) -> Iterator[list[_T]]:
-    """The rows in lists that are as long as the budget allows."""
-
 @final
 class Spool(Holding, Generic[_T]):
     """Rows in the order in which they were appended."""

@@ -29,18 +29,6 @@ def spooled(rows, str purpose not None):
     return spool.contents()
 
 
-def batches(rows, str purpose not None):
-    cdef Holding holding = Holding(purpose)
-    cdef list batch = []
-    for row in rows:
-        batch.append(row)
-        if not holding.take(8 + size_of(row)):
-            yield batch
-            batch, holding.used = [], 0
-    if batch:
-        yield batch
-
-
 @cython.final
 cdef class Spool(Holding):
     """Rows in the order in which they were appended."""
