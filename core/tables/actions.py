@@ -3,20 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.objects import Action
 from phantomdb.core.tables.rows import DEFAULT
 from phantomdb.core.values.casts import caster
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.rows.spilling.keyed import KeyedSpool
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.tables.constraints import Departure, Reference
     from phantomdb.core.tables.rows import RowTransaction
 
-# table -> row key -> new values by position; None: delete. Under the key None is a list of such values, for the actions
-# that have found no row, but fire triggers FOR EACH STATEMENT.
-Changes = dict[int, dict[bytes | None, Any]]
+    # By table and row key, what each action does: new values by position, or None to delete. Under the key None are
+    # the actions that have found no row, but fire triggers FOR EACH STATEMENT. A missing table is added when asked for.
+    Changes = dict[int, KeyedSpool[bytes | None, dict[int, object] | None]]
 
 
 def plan_actions(
@@ -38,17 +39,15 @@ def plan_actions(
         elif action is Action.RESTRICT:
             reference.refuse_children(core, rows, departures)
         elif children := reference.children(core, rows, departures):
-            of_table = changes.setdefault(reference.child_table, {})
+            deletes = action is Action.CASCADE and is_delete
             for departure, row_key in children:
-                if action is Action.CASCADE and is_delete:
-                    of_table[row_key] = None
-                elif (values := of_table.setdefault(row_key, {})) is not None:
-                    values.update(_new_values(reference, action, departure))
+                values = None if deletes else _new_values(reference, action, departure)
+                changes[reference.child_table].append(row_key, values)
             if action is Action.SET_DEFAULT:  # the default may be the value that was just removed
                 gone.setdefault(reference, []).extend(departures)
         elif reference.always_fires:
             values = None if action is Action.CASCADE and is_delete else dict.fromkeys(reference.child_positions)
-            changes.setdefault(reference.child_table, {}).setdefault(None, []).append(values)
+            changes[reference.child_table].append(None, values)
 
 
 def _new_values(reference: Reference, action: Action, departure: Departure) -> dict[int, object]:

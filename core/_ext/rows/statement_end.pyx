@@ -11,10 +11,14 @@ session_replication_role = replica, foreign keys neither act nor are checked.
 
 The children in another table that a role owns are changed with the rights of that role, and so their triggers run.
 """
+from collections import defaultdict
 from contextlib import nullcontext
+from functools import partial
+from itertools import islice
 
 from .ahead.keys cimport is_sharded
 from .row_writer cimport RowWriter, Unfinished, Work
+from .spilling.keyed cimport KeyedSpool
 from .spilling.spool cimport Spool, new_spool
 from .write_rules cimport Operation, ReferenceRule, RowRules
 
@@ -32,7 +36,7 @@ cdef inline Spool emptied(Spool items):
 cpdef int finish(RowWriter writer) except -1:
     cdef Unfinished unfinished = writer.unfinished
     cdef dict gone                   # reference -> the departures that only need verifying
-    cdef dict changes                # table -> row key -> new values by position, or None to delete the row
+    cdef object changes              # see actions.Changes
     cdef list defaulted
     cdef tuple item
     cdef Spool items
@@ -59,7 +63,7 @@ cpdef int finish(RowWriter writer) except -1:
             beside(writer, item[0]).write_waiting(*item[1:])
         if unfinished.cascades or unfinished.departures or unfinished.orphans:
             seen = fire_before_foreign_keys(writer.routines, unfinished.changes, seen, owned)
-        changes = {}
+        changes = defaultdict(partial(KeyedSpool, "cascade"))
         items, unfinished.cascades = unfinished.cascades, emptied(unfinished.cascades)
         for item in items.contents():
             if plan_cascade(writer, item[0], item[1], item[2], changes) and item[3] is not None:
@@ -157,41 +161,52 @@ cdef RowWriter beside(RowWriter first, RowRules rules):
     return writer
 
 
-cdef bint plan_cascade(RowWriter writer, ReferenceRule reference, bytes start, bytes stop, dict changes) except -1:
+cdef bint plan_cascade(RowWriter writer, ReferenceRule reference, bytes start, bytes stop, changes) except -1:
     """Adds the children of a deleted parent to `changes`; returns whether it has any."""
-    cdef list children = reference.children_between(writer.core, start, stop, None)
-    cdef dict rows, values
+    children = reference.children_between(writer.core, start, stop, None)
+    cdef KeyedSpool rows
     if children:
-        rows = changes.setdefault(reference.child_table, {})
+        rows, value = changes[reference.child_table], writer.rules.default_mark if reference.sets_default else None
+        values = None if reference.cascades else dict.fromkeys(reference.child_positions, value)
         for row_key in children:
-            if reference.cascades:
-                rows[row_key] = None
-            elif (values := rows.setdefault(row_key, {})) is not None:
-                for position in reference.child_positions:
-                    values[position] = writer.rules.default_mark if reference.sets_default else None
+            rows.add(row_key, values)
     return bool(children)
 
 
-cdef int change_children(RowWriter writer, dict rows) except -1:
+cdef dict combined(actions):
+    """The new values that several actions give to a row. None: one of them deletes it."""
+    cdef dict values = {}
+    for action in actions:
+        if action is None:
+            return None
+        values.update(action)
+    return values
+
+
+def _fetched(RowWriter writer, items):
+    """Yields the (row key, actions), after the groups have been asked for the rows of many."""
+    while batch := list(islice(items, FETCHED_ROWS)):
+        keys = [writer.format.prefix + key for key, _ in batch if key is not None]
+        writer.core.engine.routing.prefetch(keys, writer.core.snapshot_ts)
+        yield from batch
+
+
+cdef int change_children(RowWriter writer, KeyedSpool rows) except -1:
     cdef Operation deleting = None, updating = None
     cdef bytes row_key
     cdef dict values
     cdef bint is_asked = writer.core.engine.has_router and is_sharded(writer)
-    cdef list announced = rows.pop(None, [])                # see actions.Changes
-    cdef list keys = list(rows) if is_asked else None
-    cdef Py_ssize_t done = 0
     cdef Work work
     if writer.routines is not None:  # in PostgreSQL an action is a trigger, and pg_trigger_depth() counts it
         writer.routines.trigger_depth += 1
     try:
         writer.begin(&work, False)
-        for values in announced:
+        for values in rows.rows_of(None):
             writer.announce(writer.rules.deleting() if values is None else writer.rules.updating(tuple(values)))
-        for row_key, values in rows.items():
-            if is_asked and done % FETCHED_ROWS == 0:
-                writer.core.engine.routing.prefetch([writer.format.prefix + key for key in keys[
-                    done:done + FETCHED_ROWS]], writer.core.snapshot_ts)
-            done += 1
+        for row_key, actions in _fetched(writer, rows.items()) if is_asked else rows.items():
+            if row_key is None:
+                continue
+            values = combined(actions)
             if values is None:
                 if deleting is None:
                     deleting = writer.rules.deleting()

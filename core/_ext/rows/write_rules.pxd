@@ -64,7 +64,7 @@ cdef class ReferenceRule:            # a foreign key
     # (start, stop) of the keys or entries of a parent's children, by `of_parent`.
     cdef tuple range_of(self, const RowValues *parent)
     # Their row keys, at most `limit`. Unless it stops there, the commit validates that there are no others.
-    cdef list children_between(self, TransactionCore core, bytes start, bytes stop, object limit)
+    cdef object children_between(self, TransactionCore core, bytes start, bytes stop, object limit)
 
 cdef class Operation:                # an insert or update of some columns, or a delete
     cdef readonly RowRules rules

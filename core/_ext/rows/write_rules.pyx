@@ -22,6 +22,7 @@ from ..values.scalars cimport Buffer, VALUE_INT, buffer_append, buffer_byte, buf
 from .documents.index cimport DocumentIndex, Entries, gather_entries
 from .row_format cimport ColumnIndex, RowFormat, RowValues, position_array, row_values_free, row_values_init
 from .row_reader cimport ROWS_PREFIX, _RowKeys, _Rows
+from .spilling.spool cimport Spool, new_spool
 
 cdef enum:
     KEY_STACK_BYTES = 256
@@ -156,10 +157,10 @@ cdef class ReferenceRule:
         finally:
             buffer_free(&key)
 
-    cdef list children_between(self, TransactionCore core, bytes start, bytes stop, object limit):
+    cdef object children_between(self, TransactionCore core, bytes start, bytes stop, object limit):
         cdef size_t skipped = self.child_format.start_size
         cdef _Rows rows = _Rows.__new__(_Rows)
-        cdef list children = []
+        cdef Spool children = new_spool("cascade")
         cdef _RowKeys keys
         cdef Row *row
         cdef uint32_t i
@@ -180,7 +181,7 @@ cdef class ReferenceRule:
         rows.end()
         if not core.tracks_reads and len(children) != limit:
             TransactionKeySpace(core, ROWS_PREFIX).cover(start, stop, True)
-        return children
+        return children.contents()
 
     def scan_children(self, TransactionCore core not None, bytes start not None, bytes stop not None, parent_keys):
         cdef char storage[KEY_STACK_BYTES]

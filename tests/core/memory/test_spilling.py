@@ -140,6 +140,12 @@ CREATE TRIGGER one AFTER UPDATE OR DELETE ON part FOR EACH ROW WHEN (OLD.few = 1
 CREATE TRIGGER whole AFTER UPDATE ON part REFERENCING OLD TABLE AS was EXECUTE FUNCTION note_all();
 CREATE CONSTRAINT TRIGGER late AFTER INSERT ON part INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note();
 INSERT INTO child SELECT id, id, id FROM part"""
+CASCADES = f"""{TRIGGERS}; ALTER TABLE child DROP next, DROP CONSTRAINT child_part_fkey,
+    ADD FOREIGN KEY (part) REFERENCES part ON DELETE CASCADE ON UPDATE CASCADE,
+    ADD spare int REFERENCES part ON DELETE SET NULL ON UPDATE SET NULL;
+UPDATE child SET part = id % 3 + 1, spare = id % 4 + 1 WHERE id <= 120;
+CREATE INDEX ON child (part); CREATE INDEX ON child (spare);
+CREATE TRIGGER one AFTER UPDATE OR DELETE ON child FOR EACH ROW EXECUTE FUNCTION note()"""
 CHANGES = [
     ("result", "", "DELETE FROM part WHERE few > 1 RETURNING *"),
     ("", "CREATE INDEX ON part (many)", "DELETE FROM part WHERE few > 1"),
@@ -156,6 +162,8 @@ CHANGES = [
     ("subquery", "", "WITH gone AS (DELETE FROM part RETURNING *) INSERT INTO part SELECT -id, few FROM gone"),
     ("triggers", TRIGGERS, "DELETE FROM part WHERE id <= 100"),
     ("triggers", TRIGGERS, "INSERT INTO part SELECT -id, few FROM part WHERE id <= 100"),
+    ("cascade", CASCADES, "DELETE FROM part WHERE id <= 2"),
+    ("cascade", CASCADES, "UPDATE part SET id = -id WHERE id <= 2"),
     ("transition table", TRIGGERS, "UPDATE part SET f = 0 WHERE id <= 100"),
     ("constraints", TRIGGERS, "INSERT INTO child SELECT -id, id, -(id % 600 + 1) FROM part"),
 ]
@@ -171,7 +179,7 @@ def test_a_change_that_spills_does_the_same(purpose: str, setup: str, text: str)
                 result = sql.execute(text)
                 returned = result.row_count, result.fetchall()
             queries = ["SELECT * FROM part ORDER BY id", "SELECT count(*) FROM part WHERE many = 7"]
-            queries += ["SELECT * FROM log ORDER BY n", "SELECT * FROM child ORDER BY id"] if setup == TRIGGERS else []
+            queries += ["SELECT * FROM log ORDER BY n", "SELECT * FROM child ORDER BY id"] if TRIGGERS in setup else []
             return repr([returned, *[sql.execute(query).fetchall() for query in queries]]), spilled
 
     (expected, none), (found, spilled) = outcome(1 << 30), outcome(2000)

@@ -6,6 +6,7 @@ from typing import Generic, TypeVar, final
 from phantomdb.core._ext.rows.spilling.holding import Holding
 
 _K = TypeVar("_K", bound=Hashable)
+_T = TypeVar("_T")
 
 @final
 class DiskTable:
@@ -14,8 +15,12 @@ class DiskTable:
     def items(self) -> Iterator[tuple[object, Iterator[object]]]: ...
 
 @final
-class KeyedSpool(Holding):
+class KeyedSpool(Holding, Generic[_K, _T]):
     """The rows of each key, as a hash join needs them."""
+
+    def append(self, key: _K, row: _T) -> None: ...
+    def items(self) -> Iterator[tuple[_K, Iterator[_T]]]:
+        """Each key with its rows, both in the order in which they first came."""
 
 @final
 class KeyCounts(Holding, Generic[_K]):

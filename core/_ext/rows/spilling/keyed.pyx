@@ -138,6 +138,17 @@ cdef class KeyedSpool(Holding):
             return NO_ROWS if self.later is None else self.later.rows_of(key)
         return iter(rows) if self.later is None else chain(rows, self.later.rows_of(key))
 
+    def append(self, key, row):
+        self.add(key, row)
+
+    def items(self):
+        for key in self.table:
+            yield key, self.rows_of(key)
+        if self.later is not None:
+            for key, rows in self.later.items():
+                if key not in self.table:
+                    yield key, rows
+
 
 @cython.final
 cdef class KeyCounts(Holding):
