@@ -11,7 +11,6 @@ a forked child could inherit: threads that ask at the same moment may each get t
 from __future__ import annotations
 
 import os
-import tempfile
 import time
 import weakref
 from typing import TYPE_CHECKING, NamedTuple
@@ -131,6 +130,8 @@ class Claim:
 
     def open_file(self) -> int:
         """Returns the descriptor of a new file without a name."""
+        import tempfile  # slow to load, and most programs never spill
+
         try:
             with tempfile.TemporaryFile(prefix="phantomdb-", dir=self._limits.folder) as file:
                 return os.dup(file.fileno())

@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import threading
 from collections.abc import Iterator
+from itertools import count
 from pathlib import Path
 
 import pytest
@@ -97,6 +98,34 @@ def test_what_fits_nowhere_is_refused_and_leaves_nothing(db: phantomdb.Database,
     assert db.sql("SELECT bytes, temporary_bytes FROM pg_stat_memory WHERE holder = 'rows'").fetchall() == [(0, 0)]
     assert db.sql("SELECT count(*) FROM t").scalar() == 0
     assert db.sql(text, [1000]).row_count > 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("earlier_count", [10, 600], ids=["in memory", "in a file"])
+def test_deferred_triggers_outlast_a_statement_that_found_no_room(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, earlier_count: int
+) -> None:
+    db.sql("""CREATE TABLE t (n int, body text); CREATE TABLE log (n int);
+        CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql
+            AS $$ BEGIN INSERT INTO log VALUES (NEW.n); RETURN NULL; END $$;
+        CREATE CONSTRAINT TRIGGER note AFTER INSERT ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note()""")
+    add_file_bytes, calls = Claim.add_file_bytes, count()
+
+    def failing(claim: Claim, size: int) -> None:
+        if claim.purpose == "triggers" and next(calls) == 3:
+            raise OutOfQueryMemory
+        add_file_bytes(claim, size)
+
+    with db.session() as session:
+        session.sql("BEGIN")
+        session.sql(f"INSERT INTO t {ROWS}", [earlier_count])
+        with monkeypatch.context() as patch, pytest.raises(OutOfQueryMemory):
+            patch.setattr(Claim, "add_file_bytes", failing)
+            session.sql("SAVEPOINT s")
+            for _ in range(20):
+                session.sql(f"INSERT INTO t {ROWS}", [50])
+        session.sql("ROLLBACK TO s; INSERT INTO t VALUES (-1, ''); COMMIT")
+    assert [n for (n,) in db.sql("SELECT n FROM log ORDER BY n")] == [-1, *range(1, earlier_count + 1)]
 
 
 def test_a_missing_folder_for_temporary_files_is_named(tmp_path: Path) -> None:

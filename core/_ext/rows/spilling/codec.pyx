@@ -54,7 +54,7 @@ def _stored_value(bytes data):
 
 @cython.final
 cdef class SpillCodec:
-    def __cinit__(self):
+    def __init__(self):
         self.kept, self.kept_numbers = [], {}
 
     cdef bytes encode(self, object value):
@@ -161,12 +161,10 @@ cdef class SpillCodec:
         return 0 if arguments is None else self.put(arguments)
 
     cdef object decode(self, bytes data):
-        self.at, self.texts = PyBytes_AS_STRING(data), []
-        self.end = self.at + PyBytes_GET_SIZE(data)
-        try:
-            return self.get()
-        finally:
-            self.texts = None
+        cdef SpillCodec reader = SpillCodec.__new__(SpillCodec)      # threads may share a result
+        reader.kept, reader.texts, reader.at = self.kept, [], PyBytes_AS_STRING(data)
+        reader.end = reader.at + PyBytes_GET_SIZE(data)
+        return reader.get()
 
     cdef const char *taken(self, long long size) except NULL:
         if not 0 <= size <= self.end - self.at:

@@ -112,7 +112,6 @@ cdef class Holding:
 
 
 @cython.final
-@cython.no_gc_clear                  # __dealloc__ needs the claim
 cdef class SpillFile:
     """A file without a name, which disappears when this object is freed or its process dies."""
 
@@ -121,19 +120,26 @@ cdef class SpillFile:
         self.claim, self.pending = claim, bytearray()
         self.descriptor = claim.open_file()
 
+    def __del__(self):
+        if self.counted:
+            self.claim.file_bytes -= self.counted
+
     def __dealloc__(self):
         if self.mapping != NULL:
             munmap(self.mapping, self.mapped_size)
         if self.descriptor >= 0:
             with nogil:              # the file system frees its blocks now
                 close(self.descriptor)
-            self.claim.file_bytes -= self.counted
 
     cpdef int64_t append(self, bytes data) except -1:
         self.count(self.written + len(self.pending) + len(data))
         self.pending += data
         if len(self.pending) >= WRITTEN_BYTES:
-            self.flush()
+            try:
+                self.flush()
+            except BaseException:    # the transaction may go on with what the file had
+                del self.pending[len(self.pending) - len(data):]
+                raise
         return self.written + len(self.pending)
 
     cdef int count(self, int64_t size) except -1:

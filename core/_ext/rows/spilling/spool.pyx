@@ -59,12 +59,16 @@ cdef class Spool(Holding):
         cdef Py_ssize_t size = 0
         self.file, self.starts, self.offsets = SpillFile(self.claimed()), array("q", [0]), array("q", [0])
         self.codec, self.cached = SpillCodec(), {}
-        for row in self.rows:
-            batch.append(row)
-            size += 8 + size_of(row)
-            if size >= batch_bytes():
-                self.write(batch)
-                batch, size = [], 0
+        try:
+            for row in self.rows:
+                batch.append(row)
+                size += 8 + size_of(row)
+                if size >= batch_bytes():
+                    self.write(batch)
+                    batch, size = [], 0
+        except BaseException:        # the transaction may go on with the rows in memory
+            self.file, self.stored = None, 0
+            raise
         self.release()
         self.rows, self.used = batch, size
         return 0
