@@ -42,13 +42,14 @@ OPENING = {
 }
 STATEMENT = {
     "": "frontends",
-    "core": "activity context frontends functions plans query tables types values version",
+    "core": "activity context frontends functions memory plans query tables types values version",
     "core._ext": "plans rows sessions text values",
     "core._ext.plans": "gathering walks",
     "core._ext.rows": """
         call_checks common_rows counters result_fields row_collectors row_expressions row_operators row_reader
-        rows_fields runs undecoded work_limit writes""",
+        rows_fields runs spilling undecoded work_limit writes""",
     "core._ext.rows.runs": "change_counts plans statements",
+    "core._ext.rows.spilling": "codec holding keyed sorter spool",
     "core._ext.sessions": "backend_runs session_fields statement_statistics",
     "core._ext.text": "deep_calls parse_trees sql_text",
     "core._ext.values": "document field_path giving_up json_order key_tuple key_values objects record scalars",
@@ -59,6 +60,7 @@ STATEMENT = {
     "core.errors": "statements",
     "core.functions": "index json properties registry",
     "core.functions.json": "twins",
+    "core.memory": "account",
     "core.plans": "builder collations conditions evaluate facts fields locks members plan recursion rewrite set_calls",
     "core.query": "engine execution fast functions live planning query_executor repetition result rows sessions",
     "core.query.fast": "control dependencies needs parameters plans prepared statements",

@@ -19,6 +19,7 @@ from uuid import UUID
 
 from msgspec import Struct
 
+from phantomdb.core._ext.rows.spilling.holding import size_of
 from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, QueryError
 from phantomdb.core.query.vector.values import arrow_type, to_python
 from phantomdb.core.types.index import NARROW, STORED_NAMES
@@ -76,6 +77,10 @@ class Batch(Struct):
     is_converted: bool = False  # its columns are lists of values of the stored types
     gaps: Sequence[bytes] = ()  # for each column of a load of dicts: a byte for each row, set if it lacks the key
     is_strict: bool = False  # as in PostgreSQL's COPY, jsonb refuses \u0000
+
+    @property
+    def memory_bytes(self) -> int:
+        return sum(size_of(column) if isinstance(column, list) else column.nbytes for column in self.columns)
 
     def values(self, types: Sequence[Type]) -> list[list[Any]]:
         """Returns the columns as values of these types. Raises as values_of()."""

@@ -14,6 +14,7 @@ upgrade is finalized.
 from __future__ import annotations
 
 import contextlib
+import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import chain, compress
@@ -64,6 +65,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
 
 FEW_ROWS = 20_000  # up to this many, a transaction is the better way
+FEW_BYTES = 16 << 20  # of rows that are read ahead to find that out
 SORT_BYTES = 128 << 20  # of rows and index entries in memory, all together
 BATCH_ROWS = 65_536
 CACHED_PARENTS = 1_000_000  # parent keys cached for each foreign key
@@ -178,11 +180,13 @@ def _load_alone(
     session: Session, number: int, columns: Sequence[Column], batches: Iterable[Batch], *, is_free: bool
 ) -> int:
     """Loads outside of a transaction, in the way that suits the number of rows and the store."""
-    pending, few, count = _stoppable(batches), [], 0
-    while count <= FEW_ROWS and (batch := next(pending, None)) is not None:
+    pending, few, count, size = _stoppable(batches), [], 0, 0
+    # In a cluster, only the number of rows decides whether a load is one transaction.
+    most_bytes = FEW_BYTES if session.engine.store.replica is None else math.inf
+    while count <= FEW_ROWS and size <= most_bytes and (batch := next(pending, None)) is not None:
         few.append(batch)
-        count += batch.row_count
-    if count <= FEW_ROWS:
+        count, size = count + batch.row_count, size + batch.memory_bytes
+    if count <= FEW_ROWS and size <= most_bytes:
         return _commit_insert(session, number, columns, few)
     whole, store = Rereading(chain(few, pending), lambda: _stoppable(batches)), session.engine.store
     if is_free and store.engine.routing is None and not store.is_attached:

@@ -10,7 +10,6 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.files.values import Batch
 
 KEPT_BYTES = 64 << 20  # of a stream
-VALUE_BYTES = 64  # assumed for a value in a list
 
 
 class CannotRepeat(Exception):
@@ -43,7 +42,7 @@ class _Recording:
         kept, self._kept = self._kept, None  # a generator that has raised seems to be at its end
         if (batch := next(self._stream, None)) is not None and kept is not None:
             kept.append(batch)
-            self._bytes += sum(VALUE_BYTES * len(one) if isinstance(one, list) else one.nbytes for one in batch.columns)
+            self._bytes += batch.memory_bytes
         self._kept = kept if self._bytes <= KEPT_BYTES else None
         return batch
 

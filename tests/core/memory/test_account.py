@@ -12,6 +12,8 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors.statements import OutOfQueryMemory
+from phantomdb.core.files.loading import load
+from phantomdb.core.files.values import Batch
 from phantomdb.core.memory import account
 from phantomdb.core.memory.account import Claim, Limits
 from phantomdb.core.options import Options
@@ -181,3 +183,22 @@ def test_a_sample_of_wide_rows_has_fewer(db: phantomdb.Database) -> None:
     statistics = db.queries.statistics.of(table)
     assert not statistics._sample
     assert statistics.column(table.columns[1].id).distinct_count == 2
+
+
+@pytest.mark.slow
+def test_a_load_of_few_wide_rows_does_not_read_all_ahead(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def batches() -> Iterator[Batch]:
+        for number in range(40):
+            read.append(number)
+            yield Batch(["n", "body"], [[number], ["x" * MIB]], 1, str, is_converted=True)
+
+    read, read_at_start, commit_insert = list[int](), list[int](), load._commit_insert
+    monkeypatch.setattr(load, "_commit_insert", lambda *given: read_at_start.append(len(read)) or commit_insert(*given))
+    db.sql("CREATE TABLE t (n int PRIMARY KEY, body text); INSERT INTO t VALUES (-1, '')")
+    with db.session() as session:
+        table = db.queries.tables.catalogs.as_of(0).find_table("main", "public", "t")
+        load.load_batches(session, table, ["n", "body"], batches())
+    assert read_at_start == [load.FEW_BYTES // MIB]
+    assert db.sql("SELECT count(*) FROM t").scalar() == 41
