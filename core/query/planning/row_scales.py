@@ -32,7 +32,6 @@ from phantomdb.core.query.planning.digits import (
     chosen_arguments,
     is_constant,
     is_free,
-    rounded_digits,
     shows_digits,
 )
 from phantomdb.core.values import BOOL, INT, Type, array, decimal
@@ -43,7 +42,7 @@ _NULL = plan.Literal(INT, None)
 
 
 class WithScale(plan.Expression, frozen=True):
-    """A numeric with its own digits, as the argument of a Python definition or of a cast to text."""
+    """A numeric with its own digits, for a Python definition, a cast to text, or a nested row."""
 
     value: plan.Expression
     scale: plan.Expression
@@ -286,8 +285,8 @@ class _Rewriter:
         if isinstance(value, plan.Column) or is_constant(value):
             return value
         match value:
-            case plan.Subquery(kind=plan.SubqueryKind.ROWS) if any(map(self._is_unrounded, value.outputs)):
-                raise ScaleUnknown
+            case plan.Subquery(kind=plan.SubqueryKind.ROWS):
+                value = replace(value, outputs=tuple(map(self._written, value.outputs)))
             case plan.Call(arguments=(number,)) if value.operation is Operation.SCALE and is_free(number.type):
                 return self._expression(self._or_null(number))
             case plan.Cast() if is_free(value.argument.type) and shows_digits(value):
@@ -295,10 +294,6 @@ class _Rewriter:
             case plan.Call() | plan.AggregateCall() if any(is_free(argument.type) for argument in value.arguments):
                 value = self._with_shown_arguments(value)
         return self._inside(value)
-
-    def _is_unrounded(self, column: plan.Column) -> bool:
-        definitions = {number: origins[0] for number, origins in self._fixed.origins.items() if len(origins) == 1}
-        return is_free(column.type) and rounded_digits(column, definitions) is None
 
     def _with_shown_arguments(self, call: plan.Call | plan.AggregateCall) -> plan.Expression:
         if plan.calls_python(call) and facts(call).traits & BATCHES:  # Arrow has one scale for a column

@@ -103,10 +103,7 @@ def _lists_of_rows(column: pa.ListArray, type_: Type) -> list[Any]:
     parts = column.flatten().flatten()
     rows = list(
         zip(
-            *[
-                to_python(_as_declared(part, part_type), part_type)
-                for part, part_type in zip(parts, type_.parts, strict=True)
-            ],
+            *[_part_to_python(part, part_type) for part, part_type in zip(parts, type_.parts, strict=True)],
             strict=True,
         )
     )
@@ -117,8 +114,11 @@ def _lists_of_rows(column: pa.ListArray, type_: Type) -> list[Any]:
     return lists
 
 
-def _as_declared(column: pa.Array, type_: Type) -> pa.Array:
-    return column if is_open(type_) or column.type == (declared := arrow_type(type_)) else column.cast(declared)
+def _part_to_python(column: pa.Array, type_: Type) -> list[object]:
+    if type_.kind is Kind.DECIMAL and not hasattr(column.type, "scale"):  # texts, each with its scale
+        return arrow_values.decoder(type_, numerics_are_texts=True)(column)
+    is_right = is_open(type_) or column.type == arrow_type(type_)
+    return to_python(column if is_right else column.cast(arrow_type(type_)), type_)
 
 
 def has_any_length(type_: Type) -> bool:

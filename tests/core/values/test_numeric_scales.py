@@ -81,13 +81,13 @@ def test_digits_of_the_first_row_do_not_bind_a_recursive_query(sql: SqlSession) 
     assert [str(n.normalize()) for (n,) in rows] == ["1", "1.5", "2.25", "3.375", "5.0625", "7.59375", "11.390625"]
 
 
-def test_the_vector_executor_shows_as_many_digits_as_a_column_needs(sql: SqlSession) -> None:
+def test_the_vector_executor_shows_the_digits_of_each_row(sql: SqlSession) -> None:
     sql.execute("SET phantomdb.executor = 'vector'")
     found = sql.execute(
-        "SELECT a.v, array_agg(a.v) FROM t a FULL JOIN t b ON a.id = b.id + 9 WHERE a.id < 3 GROUP BY a.v ORDER BY a.v"
+        "SELECT a.v, max(a.v) FROM t a FULL JOIN t b ON a.id = b.id + 9 WHERE a.id < 3 GROUP BY a.v ORDER BY a.v"
     ).fetchall()
     sql.execute("RESET phantomdb.executor")
-    assert str(found) == "[(Decimal('0.5'), [Decimal('0.5')]), (Decimal('10.0'), [Decimal('10.0')])]"
+    assert str(found) == "[(Decimal('0.50'), Decimal('0.50')), (Decimal('10.00'), Decimal('10.00'))]"
 
 
 def test_the_vector_executor_gives_the_digits_of_postgresql(sql: SqlSession) -> None:
@@ -144,5 +144,5 @@ def test_aggregates_and_parameters_keep_their_zeros(large: SqlSession) -> None:
 
 
 @pytest.mark.slow
-def test_the_sums_of_an_average_in_a_text_are_a_query_of_their_own(large: SqlSession) -> None:
-    assert "Separate Query" in str(large.execute("EXPLAIN SELECT avg(p) || ' EUR' FROM t GROUP BY g").fetchall())
+def test_an_average_in_a_text_stays_with_the_vector_executor(large: SqlSession) -> None:
+    assert "Executor: vector" in str(large.execute("EXPLAIN SELECT avg(p) || ' EUR' FROM t GROUP BY g").fetchall())

@@ -144,7 +144,7 @@ def _asks_context(part: object) -> bool:
 
 Texts = list[str]  # ExpressionPrinter has a method `list`
 SelectPrinter = Callable[[Node, Sequence[tuple[int, str]]], str]  # (plan, (column id, alias) ...) -> SELECT ...
-RowPrinter = Callable[[Node, Sequence[int]], str]  # (plan, column ids) -> SELECT one struct of them
+RowPrinter = Callable[[Node, Sequence[Expression]], str]  # (plan, values) -> SELECT one struct of them
 ItemPrinter = Callable[[Type, Sequence[Value]], str]  # (type, values) -> SELECT them as a column
 
 
@@ -496,6 +496,8 @@ class ExpressionPrinter(Struct):
     # ---- subqueries
 
     def subquery(self, subquery: Subquery) -> str:
+        if subquery.kind is SubqueryKind.ROWS:
+            return f"ARRAY({self.select_row(subquery.plan, subquery.outputs)})"
         ids = [column.id for column in subquery.outputs]
         match subquery.kind:
             case SubqueryKind.SCALAR:
@@ -504,8 +506,6 @@ class ExpressionPrinter(Struct):
                 return f"EXISTS ({self.select(subquery.plan, [])})"
             case SubqueryKind.ARRAY:
                 return f"ARRAY({self.select(subquery.plan, [(ids[0], f'c{ids[0]}')])})"
-            case SubqueryKind.ROWS:
-                return f"ARRAY({self.select_row(subquery.plan, ids)})"
         return self.quantified(subquery)
 
     def quantified(self, subquery: Subquery, *, is_condition: bool = False) -> str:

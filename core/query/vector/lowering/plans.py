@@ -171,9 +171,9 @@ class _Printer(Struct, dict=True):
         items = [f"c{id_} AS {alias}" for id_, alias in outputs]
         return f"SELECT {self.items(items)}{self.source(node)}"
 
-    def select_row(self, node: Node, columns: Sequence[int]) -> str:
-        """SELECT with these columns as one struct, in the order of the node's rows."""
-        members = ", ".join(f"f{position}: c{id_}" for position, id_ in enumerate(columns))
+    def select_row(self, node: Node, values: Sequence[Expression]) -> str:
+        """SELECT with these values as one struct, in the order of the node's rows."""
+        members = ", ".join(f"f{position}: {self.print(value)}" for position, value in enumerate(values))
         return f"SELECT {{{members}}} AS {self.new_name()}{self.source(node)}"
 
     def select_items(self, type_: Type, values: Sequence[Value]) -> str:

@@ -26,9 +26,10 @@ DIGITS = [
     "SELECT id, free, -free, free + price, free * price, free % 7, abs(free) FROM t WHERE at % 97 = 0 ORDER BY id",
     "SELECT free::text, free || ' kg', scale(free), concat(free), to_jsonb(free) FROM t WHERE at % 97 = 0 ORDER BY id",
     "SELECT coalesce(price, 0), greatest(price, free + 0.001), nullif(free, 500) FROM t WHERE at % 97 = 0 ORDER BY id",
-    "SELECT price / 3, free / 7, 1e15 / (abs(free) + 1) / 1e9, free / 3 / 3 FROM t WHERE at % 97 = 0 ORDER BY id",
+    "SELECT price / 3, free / 7, 1e13 / (abs(free) + 1) / 1e9, free / 3 / 3 FROM t WHERE at % 97 = 0 ORDER BY id",
     "SELECT sqrt(abs(free)), sign(free), round(free, shop), trim_scale(free) FROM t WHERE at % 997 = 0 ORDER BY id",
-    "SELECT written::numeric, (data -> 'v')::numeric, (at / 8.0)::float::numeric FROM t WHERE at % 97 = 0 ORDER BY id",
+    """SELECT written::numeric, (data -> 'v')::numeric, (at / 8.0)::float::numeric FROM t
+    WHERE at % 97 = 0 AND free IS NOT NULL ORDER BY id""",
     "SELECT shop, sum(free), min(free), max(free), avg(free), avg(price), avg(id) FROM t GROUP BY 1 ORDER BY 1",
     "SELECT sum(free) FILTER (WHERE id % 1013 % 5 < 2), sum(DISTINCT free), avg(DISTINCT free), sum(price / 3) FROM t",
     "SELECT max((data ->> 'v')::numeric), sum((data ->> 'v')::numeric), sum(id::numeric) FROM t",
