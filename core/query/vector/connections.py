@@ -190,7 +190,7 @@ class DuckConnection:
         self._common: list[str] = []  # the WITH queries that define tables
         self._is_in_transaction = False
         self._most_slots = 0
-        self._row_bytes = 0.0  # of a row of each table together
+        self.row_bytes = 0.0  # of a row of each table together
 
     def bind(
         self, lowered: Lowered, provider: TableProvider, check: Callable[[], None], *, may_be_stored: bool = True
@@ -198,14 +198,14 @@ class DuckConnection:
         """Puts the tables of a statement into the slots. Raises what `provider` and `check` raise."""
         tables = lowered.tables
         self._most_slots = 3 * len(tables)  # a stored table may have hidden and added rows
-        self._row_bytes = 0.0
+        self.row_bytes = 0.0
         provider.begin(self if may_be_stored else None, tables)
         for position, table in enumerate(tables):
             check()
             names = [f"c{column.id}" for column in table.columns] or ["x"]
             node = table.node
             data = _computed_rows(table) if node is None else provider.scan(node, table.conditions, table.scaled)
-            self._row_bytes += _row_bytes(data)
+            self.row_bytes += _row_bytes(data)
             if isinstance(data, StoredTable):
                 select = self._select(data, len(tables) + 2 * len(self.stored), lowered.takes_top_rows)
                 self._common.append(f"{table.name}({', '.join(names)}) AS NOT MATERIALIZED ({select})")
@@ -276,7 +276,7 @@ class DuckConnection:
         documents are taken to be as long as the rows that they come from."""
         sql = self.whole_text(sql)
         relation = self.cursor.sql(sql, params=list(parameters)) if parameters else self._relation(sql)
-        row_bytes = VALUE_BYTES * (len(types) + 1) + self._row_bytes * any(map(vector_values.has_any_length, types))
+        row_bytes = VALUE_BYTES * (len(types) + 1) + self.row_bytes * any(map(vector_values.has_any_length, types))
         return relation.to_arrow_reader(min(int(BATCH_BYTES / row_bytes) + 1, BATCH_ROWS))
 
     def _relation(self, sql: str) -> duckdb.DuckDBPyRelation:

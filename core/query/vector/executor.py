@@ -25,9 +25,10 @@ from typing import TYPE_CHECKING
 from phantomdb.core import context
 from phantomdb.core.errors import database_closed, note_exit
 from phantomdb.core.errors.statements import InvalidTextRepresentation, NumericTooWide, NumericValueOutOfRange
-from phantomdb.core.plans.plan import Query
+from phantomdb.core.plans.plan import Query, Sort
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.vector.bounds import BoundedTables, Bounds
-from phantomdb.core.query.vector.connections import DuckConnection, TableProvider
+from phantomdb.core.query.vector.connections import BATCH_ROWS, DuckConnection, TableProvider
 from phantomdb.core.query.vector.functions import StatementFunctions, VectorFunctions
 from phantomdb.core.query.vector.lowering.expressions import Environment
 from phantomdb.core.query.vector.lowering.plans import Lowered, lower
@@ -133,7 +134,8 @@ class VectorExecutor:
             try:
                 if bounds is not None:
                     self._watchdog.limit_growth(result.watch, bounds.total_bytes)
-                workspace = None if is_streamed else self._workspace
+                is_lazy = is_streamed and not self._may_fail_late(query, result)
+                workspace = None if is_lazy else self._workspace
                 result.is_short = lowered.is_linear and result.first_rows <= SHORT_ROWS
                 if result.is_short:
                     result.start(sql, lowered.parameters, workspace)
@@ -147,7 +149,15 @@ class VectorExecutor:
                     self._wide.put(id(query), query)
                     raise _NeedsWidth from None
                 raise
+            if is_streamed:
+                result.read_once()
             return result
+
+    def _may_fail_late(self, query: Query, result: VectorResult) -> bool:
+        """Whether DuckDB might run out of memory after its first rows, when no other executor can take over. It merges
+        sorted rows a whole row group at a time, however long they are."""
+        is_long = result.row_bytes * BATCH_ROWS > self._workspace.memory_bytes
+        return is_long and any(isinstance(part, Sort) for part in walk(query.plan))
 
     def profile(
         self, query: Query, parameters: Sequence[Value], provider: TableProvider, *, cancel: Cancellation | None = None

@@ -94,6 +94,10 @@ class VectorResult(ArrowRows):
             self._pending.append(first)
             self.watch.growth_bytes_max = None  # it is too late for another executor
 
+    def read_once(self) -> None:
+        """Makes it a stream, even if all its rows are kept."""
+        self._all = None
+
     def buffer(self, bytes_max: int) -> bool:
         """Computes up to about `bytes_max` of a stream ahead. Returns whether that is all of it."""
         size = sum(batch.nbytes for batch in self._pending)
@@ -113,6 +117,10 @@ class VectorResult(ArrowRows):
         """The row count of the first table; infinite if it is unknown."""
         count = self._connection.first_rows()
         return math.inf if count is None else count
+
+    @property
+    def row_bytes(self) -> float:
+        return self._connection.row_bytes
 
     @property
     def is_worth_attempts(self) -> bool:

@@ -65,6 +65,7 @@ from phantomdb.core.plans.plan import (
     Window,
     With,
 )
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.planning.averages import with_late_divisions
 from phantomdb.core.query.planning.digits import column_definitions
 from phantomdb.core.query.planning.row_scales import with_scales
@@ -112,7 +113,7 @@ def lower(query: Query, environment: Environment) -> Lowered:
         scaled = with_scales(query, environment.scale_of_constant, ids)
         fixed = {position: scale for position, scale in scaled.of_result.items() if isinstance(scale, int)}
         varying = {position: scale for position, scale in scaled.of_result.items() if isinstance(scale, Column)}
-        printer = _Printer(environment, scaled.of_columns)
+        printer = _Printer(environment, scaled.of_columns, _new_parts(query.plan, scaled.tree))
         printer.expressions.definitions = column_definitions(scaled.tree)
         outputs = [(column.id, f"r{position}") for position, column in enumerate((*query.columns, *varying.values()))]
         sql, values = _numbered(printer.select(scaled.tree, outputs), printer.expressions.values)
@@ -120,6 +121,10 @@ def lower(query: Query, environment: Environment) -> Lowered:
         return Lowered(sql, tuple(printer.tables), values, fixed, tuple(varying), is_linear, printer.takes_top_rows)
     except RecursionError:
         raise StatementTooComplex from None
+
+
+def _new_parts(before: Node, after: Node) -> set[int]:
+    return set() if after is before else set(map(id, walk(after))).difference(map(id, walk(before)))
 
 
 _NUMBER_OF_PARAMETER = re.compile(r"""'(?:[^']|'')*'|"(?:[^"]|"")*"|\$(\d+)""")
@@ -141,6 +146,7 @@ def _numbered(sql: str, values: Sequence[object]) -> tuple[str, tuple[object, ..
 class _Printer(Struct, dict=True):
     environment: Environment
     scales: Mapping[int, Column]  # of numerics, by their ids
+    for_scales: set[int]  # the ids of the parts that with_scales() has made, which the row executor must not get
     tables: list[InputTable] = field(default_factory=list)
     names: int = 0  # how many of x1, x2, ... are in use
     depth: int = 0
@@ -229,7 +235,11 @@ class _Printer(Struct, dict=True):
 
     def scan(self, node: Scan | VirtualTable, columns: Sequence[Column], conditions: Sequence[Expression] = ()) -> str:
         own = {column.id for column in columns}
-        pushed = [condition for condition in conditions if self.is_about(condition, own)]
+        pushed = [
+            condition
+            for condition in conditions
+            if self.is_about(condition, own) and id(condition) not in self.for_scales
+        ]
         if isinstance(node, Scan) and node.as_of is not None and not isinstance(node.as_of, Literal):
             node = replace(node, as_of=Literal(node.as_of.type, self.constant(node.as_of)))
         scaled = [position for position, column in enumerate(columns) if column.id in self.scales]

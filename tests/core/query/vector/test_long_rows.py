@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Any
 
 import pytest
 
@@ -31,6 +32,15 @@ def test_a_result_may_be_larger_than_the_memory_of_queries(db: phantomdb.Databas
     table = result.arrow()
     assert table.num_rows == ROWS
     assert max(batch.nbytes for batch in table.to_batches()) < 2 * connections.BATCH_BYTES
+
+
+def test_a_stream_that_sorts_long_rows_is_complete_before_its_first_row(db: phantomdb.Database) -> None:
+    def first_and_rest(rows: Any) -> list[int]:
+        assert rows.watch.reader is None  # DuckDB has ended
+        return [rows.fetchmany(1)[0][0], *[row[0] for row in rows.fetchmany(ROWS)]]
+
+    text = "SELECT id, left(body, 9) FROM t ORDER BY 2, 1"
+    assert session_of(db).stream(text, first_and_rest) == sorted(range(1, ROWS + 1), key=str)
 
 
 def test_the_row_executor_takes_over_when_duckdb_runs_out_of_memory(db: phantomdb.Database) -> None:

@@ -128,6 +128,15 @@ def test_parameters_keep_their_digits(db: phantomdb.Database) -> None:
             assert repr(db.sql(query, [number]).fetchall()) == repr(by_rows.sql(query, [number]).fetchall())
 
 
+def test_rows_by_key_are_tested_with_the_digits_of_each_run(db: phantomdb.Database) -> None:
+    with db.session() as session:
+        session.sql("SET phantomdb.executor = vector")
+        query = "SELECT count(*) FROM t WHERE id < 3 AND (price * $1)::text = $2"
+        for factor, text in (("1.0", "0.100"), ("1.00", "0.1000")):
+            assert session.sql(query, [Decimal(factor), text]).scalar() == 1
+        assert session.sql("SELECT count(*) FROM t WHERE id < 3 AND written::numeric / 3 < 0").scalar() == 2
+
+
 def test_cursors_and_other_processes_get_the_digits(db: phantomdb.Database) -> None:
     query = "SELECT id, free, price * 1.0 FROM t ORDER BY at"
     by_rows = text_of(db, "row", query)
