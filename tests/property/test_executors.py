@@ -27,7 +27,7 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.copies import making, manager
-from phantomdb.core.query.planning.row_scales import ScaleUnknown
+from phantomdb.core.query.planning.row_scales import UNKNOWN
 from phantomdb.core.values import Interval
 from phantomdb.core.values.json import write_json
 from phantomdb.frontends.sql.frontend import SqlSession
@@ -113,8 +113,8 @@ class Ways:
             answers["DuckDB"] = self.oracle(query.sql.duck)
         self.counts["queries"] += 1
         self.counts.update(query.features)
-        if isinstance(answers["vector"], ScaleUnknown):  # "auto" then takes the row executor
-            del answers["vector"], answers["copy"]
+        if isinstance(answers["vector"], FeatureNotSupported) and UNKNOWN in str(answers["vector"]):
+            del answers["vector"], answers["copy"]  # "auto" takes the row executor
             self.counts["scale unknown"] += 1
         if answers["row"] is None:
             del answers["row"]

@@ -14,7 +14,7 @@ from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.catalog.keys import ID_BYTES
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.plans import plan
-from phantomdb.core.query.planning.digits import is_free
+from phantomdb.core.query.planning.digits import Scales, Source, is_free
 from phantomdb.core.values import BYTES, Kind, Type
 
 if TYPE_CHECKING:
@@ -30,15 +30,6 @@ ROW_GROUP = 122_880  # the most rows that DuckDB compresses together
 NARROW_BYTES = 24  # a column whose values are larger on average is copied only when a query reads it
 UNASKED_COLUMNS = 64  # at most so many are copied before a query reads them
 _OF_ANY_SIZE = frozenset({Kind.TEXT, Kind.BYTES, Kind.JSON, Kind.ANY, Kind.ARRAY})
-
-
-class Scales(NamedTuple):
-    """The scale of each row's numeric in a column that has no declared one."""
-
-    of: plan.Source
-
-
-Source = plan.Source | Scales
 
 
 class ColumnKey(NamedTuple):

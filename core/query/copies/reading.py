@@ -18,11 +18,11 @@ from phantomdb.core.query.copies.columns import (
     ColumnKey,
     ColumnReader,
     Columns,
-    Source,
     Unfit,
     identities,
     key_of,
 )
+from phantomdb.core.query.planning.digits import Source
 from phantomdb.core.query.vector.connections import DuckConnection, StoredTable
 from phantomdb.core.query.vector.table_reading import expired_keys
 

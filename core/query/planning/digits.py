@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from decimal import Decimal
+from typing import NamedTuple
 
 from phantomdb.core.functions.duckdb_casts import FREE_SCALE
 from phantomdb.core.functions.properties import Digits, Operation
@@ -28,6 +29,15 @@ _CHOOSING = (
     Operation.ANY_VALUE,
     Operation.ARRAY_AGGREGATE,
 )
+
+
+class Scales(NamedTuple):
+    """The scale of each row's numeric in a column that has no declared one."""
+
+    of: plan.Source
+
+
+Source = plan.Source | Scales  # what a scan of the vector executor may read
 
 
 def column_definitions(tree: plan.Node) -> dict[int, plan.Expression]:

@@ -28,9 +28,9 @@ from phantomdb.core.plans.conditions import conjunction
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import AGGREGATE, facts
 from phantomdb.core.query.copies import manager
-from phantomdb.core.query.copies.columns import Source
 from phantomdb.core.query.copies.reading import CopyReading
 from phantomdb.core.query.planning.access import choose
+from phantomdb.core.query.planning.digits import Source
 from phantomdb.core.query.result import Row
 from phantomdb.core.query.vector.arrow.rows import scanned_table
 from phantomdb.core.query.vector.connections import DuckConnection, StoredTable, Stream

@@ -21,7 +21,7 @@ from phantomdb.core.errors.statements import NumericTooWide
 from phantomdb.core.functions.duckdb_casts import FREE_SCALE
 from phantomdb.core.indexes.keys import ByteRange
 from phantomdb.core.plans import plan
-from phantomdb.core.query.copies.columns import Scales, Source
+from phantomdb.core.query.planning.digits import Scales, Source
 from phantomdb.core.query.vector.connections import Stream
 from phantomdb.core.support import traffic
 from phantomdb.core.tables.indexes import scan_index

@@ -94,7 +94,7 @@ class _Numbering:
                 items = (*node.items, plan.Item(position, position))
                 return plan.Project(self._numbered(node.input, position), items)
             case plan.Sort():
-                node, keys = node.input, node.keys
+                keys, node = node.keys, node.input
             case plan.Limit(input=plan.Sort() as sort):
                 keys = sort.keys
             case plan.Limit() if not node.is_barrier:
