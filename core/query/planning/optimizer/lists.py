@@ -17,7 +17,6 @@ from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import Conditions, branches, conjunction, conjuncts
 from phantomdb.core.plans.facts import OR, facts
-from phantomdb.core.query.planning.barriers import is_safe_operand
 from phantomdb.core.query.planning.optimizer.walks import transform_where, with_plan
 from phantomdb.core.values import BOOL
 from phantomdb.core.values.coercion import unlimited
@@ -79,7 +78,9 @@ def _common_links(either: plan.Call) -> Conditions:
 def _is_link(part: plan.Expression) -> TypeGuard[plan.Call]:
     if not isinstance(part, plan.Call) or part.operation is not Operation.EQUAL:
         return False
-    return all(is_safe_operand(side) and facts(side).columns for side in part.arguments)
+    from phantomdb.core.query.planning.barriers import is_safe_operand  # a first statement is spared it
+
+    return all(facts(side).columns and is_safe_operand(side) for side in part.arguments)
 
 
 def _equalities(condition: plan.Expression) -> Iterator[tuple[plan.Expression, tuple[plan.Expression, ...], bool]]:
