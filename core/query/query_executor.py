@@ -3,9 +3,9 @@
     the row executor       when it can, and few rows are expected
     the vector executor    all others, and those of which the row executor has read far more than was expected
 
-The row executor also takes queries of any size that depend on the digits of numerics (planning/digits.py) or on the
-order of a subquery's rows (planning/orders.py), those that the vector executor hands back because it cannot hold a
-value, and those for which DuckDB might need more than a request's budget of memory (vector/bounds.py).
+The row executor also takes queries of any size that DuckDB would answer differently, apart from the reports in them
+(rows/delegated.py); those that the vector executor hands back because it cannot hold a value or runs out of memory; and
+those for which DuckDB might need more than a request's budget of memory (vector/bounds.py).
 
 Of a large query of sharded tables, the fragments run first, in the groups (fragments/). The rest is then a query like
 any other.
@@ -16,13 +16,14 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Iterable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
+from itertools import chain
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from phantomdb.core import context
-from phantomdb.core._ext.rows.row_operators import TooManyRows
+from phantomdb.core._ext.rows.row_operators import TooManyRows, as_they_are
 from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import (
@@ -31,6 +32,7 @@ from phantomdb.core.errors.statements import (
     MemoryBudgetExceeded,
     NumericTooWide,
     NumericValueOutOfRange,
+    OutOfQueryMemory,
     ProgramLimitExceeded,
     QueryError,
 )
@@ -49,7 +51,7 @@ from phantomdb.core.plans.facts import (
     has_guarded_subquery,
 )
 from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.query.result import TO_STORE, Result, Row, RowStream, result_of
+from phantomdb.core.query.result import PART_ROWS, Result, Row, RowStream, result_of
 from phantomdb.core.query.sessions.earlier_view import as_statement
 from phantomdb.core.support.budgets import charged_to, current_budget
 
@@ -67,7 +69,7 @@ if TYPE_CHECKING:
     from phantomdb.core.values import Value
 
 T = TypeVar("T")
-_OWN_LIMITS = (NumericValueOutOfRange, DatetimeOutOfRange, FeatureNotSupported, ProgramLimitExceeded)
+_OWN_LIMITS = (NumericValueOutOfRange, DatetimeOutOfRange, FeatureNotSupported, ProgramLimitExceeded, OutOfQueryMemory)
 
 
 def _may_be_needless(error: PhantomError, query: plan.Query) -> bool:
@@ -105,7 +107,7 @@ class Profile(Struct, frozen=True):
 
 def is_handed_back(error: PhantomError) -> bool:
     """Whether an error may come from the limits of the vector executor, so that the row executor must decide. DuckDB's
-    numbers and timestamps have other ranges than ours, in intermediate results too."""
+    numbers and timestamps have other ranges than ours, in intermediate results too, and it spills only short rows."""
     is_internal = type(error) is PhantomError
     return is_internal or isinstance(error, _OWN_LIMITS)
 
@@ -120,20 +122,22 @@ class QueryExecutor:
     def query(
         self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], tag: str = "SELECT"
     ) -> Result:
-        """Runs a query. Pass the same `query` object each time: plans are cached by identity. The source of a
-        change has the `tag` TO_STORE."""
+        """Runs a query. Pass the same `query` object each time: plans are cached by identity."""
         prepared = self.prepared.of(query, rows.catalog)
         result = self._run(prepared, rows, parameters, tag)
-        return (
-            Result(prepared.names, prepared.types, result, None, tag, len(result))
-            if isinstance(result, list)
-            else result
-        )
+        return result if isinstance(result, Result) else result_of(prepared.names, prepared.types, result, tag)
 
     def rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> list[Row]:
         """All rows of a query, read before the first change is made."""
-        result = self._run(self.prepared.of(query, rows.catalog), rows, parameters, TO_STORE)
-        return result if isinstance(result, list) else result.fetchall()
+        result = self._run(self.prepared.of(query, rows.catalog), rows, parameters, "SELECT")
+        if isinstance(result, Result):
+            return result.fetchall()
+        return result if isinstance(result, list) else list(result)
+
+    def source_rows(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> Iterable[Row]:
+        """rows_of() within the budget of memory."""
+        result = self._run(self.prepared.of(query, rows.catalog), rows, parameters, "SELECT")
+        return chain.from_iterable(result.parts(PART_ROWS)) if isinstance(result, Result) else result
 
     def consumed(
         self,
@@ -142,7 +146,7 @@ class QueryExecutor:
         parameters: Sequence[object],
         consume: Callable[[Iterable[Row]], T],
     ) -> T:
-        """Returns consume(rows_of()), if possible without a list of the rows. The query must be one of stored records,
+        """Returns consume(source_rows()), without holding them if possible. The query must be one of stored records,
         on which the row executor never gives up. `consume` may change rows, and must not return None."""
         if self.session.settings.only_executor is None and self.profiles is None:
             check = None if self.session.cancellation is None else self.session.cancellation.check
@@ -151,12 +155,12 @@ class QueryExecutor:
             )
             if result is not None:
                 return result
-        return consume(self.rows_of(query, rows, parameters))
+        return consume(self.source_rows(query, rows, parameters))
 
     def _run(
         self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], tag: str
-    ) -> list[Row] | Result:
-        prepared, parameters, result = self._begin(prepared, rows, parameters, is_stored=tag == TO_STORE)
+    ) -> Sequence[Row] | Result:
+        prepared, parameters, result = self._begin(prepared, rows, parameters)
         if result is not None:
             return result
         if self.profiles is None and (dividing := prepared.needed_division(parameters)) and self._may_delegate(rows):
@@ -167,37 +171,37 @@ class QueryExecutor:
             return self._taken_back(prepared, rows, parameters, reason)
 
     def _begin(
-        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], *, is_stored: bool = False
-    ) -> tuple[PreparedQuery, Sequence[object], list[Row] | None]:
+        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object]
+    ) -> tuple[PreparedQuery, Sequence[object], Sequence[Row] | None]:
         """Runs the query's fragments if they pay, and the row executor if it suits. Returns the query that was left
         for this node, its parameters, and its rows; or None in their place, if the vector executor has to run it."""
         if prepared.may_have_fragments:
             prepared = prepared.for_run(rows.transaction.core, parameters)
             variant = prepared.variant(parameters, rows.transaction.core)
             has_tried = not variant.is_for_vector
-            if has_tried and (result := self._by_rows(prepared, rows, parameters, is_stored=is_stored)) is not None:
+            if has_tried and (result := self._by_rows(prepared, rows, parameters)) is not None:
                 return prepared, parameters, result
             if variant.has_fragments:
-                prepared, parameters = self._after_fragments(variant, rows, parameters, is_stored=is_stored)
+                prepared, parameters = self._after_fragments(variant, rows, parameters)
             elif has_tried:
                 return prepared, parameters, None
-        return prepared, parameters, self._by_rows(prepared, rows, parameters, is_stored=is_stored)
+        return prepared, parameters, self._by_rows(prepared, rows, parameters)
 
     def _after_fragments(
-        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], *, is_stored: bool
+        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object]
     ) -> tuple[PreparedQuery, Sequence[object]]:
         """Returns what is left to run at this node, with its parameters. That is the whole query if the groups decline,
         if the session has chosen an executor, or if a STABLE function hides some of the transaction's writes."""
         distributed, rest = prepared.distributed(rows.transaction.core), None
         if distributed and not (self.session.settings.only_executor or self.session.call_stack.earlier_view):
             is_for_rows = bool(facts(prepared.query.plan).traits & (RECORD | EFFECTS))
-            is_exact = is_for_rows or prepared.is_exact(is_stored=is_stored)
+            is_exact = is_for_rows or prepared.is_exact
             rest = distributed.gather(rows, parameters, self.rows_of, is_exact=is_exact)
         return rest or (prepared.without_fragments(), parameters)
 
     def _taken_back(
         self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], reason: PhantomError
-    ) -> list[Row]:
+    ) -> Sequence[Row]:
         """Runs a query in the row executor after the vector executor has failed. Raises `reason` if that is the answer,
         or if the row executor cannot run the query."""
         if isinstance(reason, MemoryBudgetExceeded):
@@ -225,7 +229,7 @@ class QueryExecutor:
 
     def _within_budget(
         self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], reason: MemoryBudgetExceeded
-    ) -> list[Row]:
+    ) -> Sequence[Row]:
         """Runs the query in the row executor, if the `reason` is that DuckDB might need too much memory."""
         from phantomdb.core.query.vector.bounds import Outgrown, OutOfBounds
 
@@ -243,40 +247,40 @@ class QueryExecutor:
 
     def _to_the_end(
         self, row_plan: RowPlan, rows: RowTransaction, parameters: Sequence[object], *, is_profiled: bool = False
-    ) -> list[Row]:
+    ) -> Sequence[Row]:
         """Runs a plan of the row executor, however many rows it reads."""
         require_thread()
         check = None if self.session.cancellation is None else self.session.cancellation.check
-        result: list[Row] = row_plan.run(
-            rows.transaction.core, parameters, rows=rows, check=check, is_profiled=is_profiled, may_give_up=False
+        result: Sequence[Row] = row_plan.run(
+            rows.transaction.core, parameters, rows, None, check, is_profiled, False, as_they_are
         )
         return result
 
     def _by_rows(
-        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object], *, is_stored: bool = False
-    ) -> list[Row] | None:
+        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[object]
+    ) -> Sequence[Row] | None:
         """Runs the query in the row executor; None: use the vector executor. Raises FeatureNotSupported if the session
         allows only the row executor, which cannot run it."""
         if prepared.writes_beside_calls and self.session.call_stack.statement_start is None:
-            run = partial(self._by_rows, prepared, rows, parameters, is_stored=is_stored)
+            run = partial(self._by_rows, prepared, rows, parameters)
             return as_statement(self.session.call_stack, rows, run)
         cancellation, only = self.session.cancellation, self.session.settings.only_executor
         check = None if cancellation is None else cancellation.check
         core, is_own = rows.transaction.core, self.profiles is not None
-        result: list[Row] | None = None
+        result: Sequence[Row] | None = None
         if only is not None or is_own:
             require_thread()
         if only is None and not is_own:
-            result = prepared.rows(core, parameters, rows, None, check)
+            result = prepared.rows(core, parameters, rows, None, check, as_they_are)
         elif only == "vector" and not _needs_session(prepared.query):
             return None
         elif row_plan := prepared.variant(parameters, core).row_plan(core, is_forced=only == "row", is_own=is_own):
             result = self._by_plan(prepared, row_plan, rows, parameters, may_give_up=only is None)
         elif only == "row":
             raise FeatureNotSupported("this query is not for the row executor (phantomdb.executor)")
-        if result is not None or only is not None or not prepared.is_exact(is_stored=is_stored):
+        if result is not None or only is not None or not prepared.is_exact:
             return result
-        row_plan = prepared.exact_plan(is_stored=is_stored, is_own=is_own, may_delegate=self._may_delegate(rows))
+        row_plan = prepared.exact_plan(is_own=is_own, may_delegate=self._may_delegate(rows))
         return None if row_plan is None else self._by_plan(prepared, row_plan, rows, parameters, may_give_up=False)
 
     def _by_plan(
@@ -287,12 +291,19 @@ class QueryExecutor:
         parameters: Sequence[object],
         *,
         may_give_up: bool,
-    ) -> list[Row] | None:
+    ) -> Sequence[Row] | None:
         """Runs a plan of the row executor. Returns None if it has read too many rows."""
         check = None if self.session.cancellation is None else self.session.cancellation.check
         try:
-            found: list[Row] = row_plan.run(
-                rows.transaction.core, parameters, rows, None, check, self.profiles is not None, may_give_up
+            found: Sequence[Row] = row_plan.run(
+                rows.transaction.core,
+                parameters,
+                rows,
+                None,
+                check,
+                self.profiles is not None,
+                may_give_up,
+                as_they_are,
             )
         except TooManyRows:
             return None
@@ -305,7 +316,7 @@ class QueryExecutor:
         prepared, parameters, result = self._begin(self.prepared.of(query, rows.catalog), rows, parameters)
         if result is not None:
             return len(result)
-        source = self._tables(rows, parameters)
+        source = self._tables(prepared.query, rows, parameters)
         try:
             with self._for_threads(prepared.query, rows):
                 profile = self.session.engine.vector.profile(
@@ -323,7 +334,7 @@ class QueryExecutor:
         row_plan = self.prepared.of(query, rows.catalog).row_plan(is_forced=True)
         if row_plan is None:
             raise FeatureNotSupported("this query is not for the row executor")
-        return self._to_the_end(row_plan, rows, parameters)
+        return list(self._to_the_end(row_plan, rows, parameters))
 
     def vector(
         self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], tag: str = "SELECT"
@@ -347,7 +358,7 @@ class QueryExecutor:
             return self.session.engine.vector.run(
                 query,
                 parameters,
-                self._tables(rows, parameters),
+                self._tables(query, rows, parameters),
                 cancel=self.session.cancellation,
                 is_streamed=is_streamed,
                 bounds=bounds,
@@ -363,11 +374,11 @@ class QueryExecutor:
             raise FeatureNotSupported("this query cannot call a user's function in a transaction that has written")
         return context.use(replace(context.current(), routines=self.session.engine.detached_routines(self.session)))
 
-    def _tables(self, rows: RowTransaction, parameters: Sequence[object]) -> TransactionSource:
+    def _tables(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> TransactionSource:
         """The tables that the vector executor may scan."""
         from phantomdb.core.query.vector.sources import TransactionSource
 
-        return TransactionSource(self.prepared, rows, self.session.name, parameters)
+        return TransactionSource(self.prepared, rows, self.session.name, parameters, query)
 
     def stream(
         self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], use: Callable[[RowStream], T]
@@ -425,7 +436,7 @@ class QueryExecutor:
         from phantomdb.core.query.fragments.parts import results_of
 
         prepared, engine = self.prepared.of(query, rows.catalog), self.session.engine
-        is_exact = prepared.is_exact(is_stored=False)
+        is_exact = prepared.is_exact
         return results_of(prepared.query, engine, rows, parameters, self.rows_of, part, is_exact=is_exact)
 
     def _rehearsed(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object]) -> VectorResult:

@@ -75,9 +75,16 @@ class RangeRead(Operator):
         """Whether it looks up no rows by their keys, and so sees no writes that follow its start."""
 
 def sample_rows(
-    reader: RowReader, core: TransactionCore | None, start: bytes, stop: bytes, most: int, sample_size: int
+    reader: RowReader,
+    core: TransactionCore | None,
+    start: bytes,
+    stop: bytes,
+    most: int,
+    sample_size: int,
+    sample_bytes: int = ...,
 ) -> tuple[int, int, bytes, list[tuple[Any, ...]]]:
     """Scans at most `most` rows with start <= key < stop, as the transaction sees them (None: as of now). Returns
-    (their number, their bytes, the last key, a deterministic reservoir sample of `sample_size` rows)."""
+    (their number, their bytes, the last key, a deterministic reservoir sample of `sample_size` rows). The sample has
+    fewer rows if they would take more than `sample_bytes`."""
 
 def spaced_keys(reader: RowReader, start: bytes, stop: bytes, most: int) -> tuple[int, list[bytes], int]: ...

@@ -11,10 +11,15 @@ session_replication_role = replica, foreign keys neither act nor are checked.
 
 The children in another table that a role owns are changed with the rights of that role, and so their triggers run.
 """
+from collections import defaultdict
 from contextlib import nullcontext
+from functools import partial
+from itertools import islice
 
 from .ahead.keys cimport is_sharded
 from .row_writer cimport RowWriter, Unfinished, Work
+from .spilling.keyed cimport KeyedSpool
+from .spilling.spool cimport Spool, new_spool
 from .write_rules cimport Operation, ReferenceRule, RowRules
 
 cdef object NO_SESSION = nullcontext()
@@ -23,19 +28,18 @@ cdef enum:
     FETCHED_ROWS = 2048              # children in groups that are asked for at once
 
 
-cdef inline list taken(list items):
-    """Empties the list, and returns what it had."""
-    cdef list copied = items[:]
-    del items[:]
-    return copied
+cdef inline Spool emptied(Spool items):
+    """An empty spool for the same kind of items."""
+    return new_spool(items.purpose) if items.count() else items
 
 
 cpdef int finish(RowWriter writer) except -1:
     cdef Unfinished unfinished = writer.unfinished
     cdef dict gone                   # reference -> the departures that only need verifying
-    cdef dict changes                # table -> row key -> new values by position, or None to delete the row
+    cdef object changes              # see actions.Changes
     cdef list defaulted
     cdef tuple item
+    cdef Spool items
     if unfinished is None:
         return 0
     cdef set owned = None            # the ids of the tables that were changed as their owners
@@ -48,17 +52,20 @@ cpdef int finish(RowWriter writer) except -1:
             reference.note_unchecked(writer.core, departure.parent_key)
         for reference, row_key in unfinished.orphans:
             reference.note_unchecked(writer.core, row_key)
-        del unfinished.cascades[:], unfinished.departures[:], unfinished.orphans[:]
+        unfinished.cascades, unfinished.orphans = emptied(unfinished.cascades), emptied(unfinished.orphans)
+        unfinished.departures = []
     cdef Py_ssize_t seen = 0         # changes whose triggers before foreign keys have run
     if unfinished.orphans and not unfinished.waiting:
         seen = fire_before_foreign_keys(writer.routines, unfinished.changes, seen, owned)
     while unfinished.waiting or unfinished.cascades or unfinished.departures:
-        for item in taken(unfinished.waiting):
+        items, unfinished.waiting = unfinished.waiting, emptied(unfinished.waiting)
+        for item in items.contents():
             beside(writer, item[0]).write_waiting(*item[1:])
         if unfinished.cascades or unfinished.departures or unfinished.orphans:
             seen = fire_before_foreign_keys(writer.routines, unfinished.changes, seen, owned)
-        changes = {}
-        for item in taken(unfinished.cascades):
+        changes = defaultdict(partial(KeyedSpool, "cascade"))
+        items, unfinished.cascades = unfinished.cascades, emptied(unfinished.cascades)
+        for item in items.contents():
             if plan_cascade(writer, item[0], item[1], item[2], changes) and item[3] is not None:
                 defaulted.append(item)
         if unfinished.departures:
@@ -66,7 +73,8 @@ cpdef int finish(RowWriter writer) except -1:
                 if (<ReferenceRule> reference).asks_python:
                     acted = acted or {}
                     acted.setdefault(reference, []).append(departure)
-            writer.rules.plan_actions(writer.core, writer.rows, taken(unfinished.departures), changes, gone)
+            departures, unfinished.departures = unfinished.departures, []
+            writer.rules.plan_actions(writer.core, writer.rows, departures, changes, gone)
         for table, rows in changes.items():
             child = beside(writer, writer.rules.of_table(table))
             if child.rules.number == writer.rules.number or not (<object> child.rules).runs_code_of_role:
@@ -84,42 +92,54 @@ cpdef int finish(RowWriter writer) except -1:
             reference.note_actions(writer.core, writer.rows, departures)
     for reference, departures in gone.items():
         reference.check_departures(writer.core, writer.rows, departures)
-    for exclusion, row_key in taken(unfinished.excluded):
+    items, unfinished.excluded = unfinished.excluded, emptied(unfinished.excluded)
+    for exclusion, row_key in items.contents():
         exclusion.check(writer.core, writer.rows, row_key)
-    for reference, row_key in taken(unfinished.orphans):
+    items, unfinished.orphans = unfinished.orphans, emptied(unfinished.orphans)
+    for reference, row_key in items.contents():
         reference.check_orphan(writer.core, writer.rows, row_key)
     if unfinished.changes or unfinished.announced:
-        fire_triggers(writer.routines, unfinished, owned)
+        fire_triggers(writer.routines, unfinished, seen, owned)
     return 0
 
 
-cdef Py_ssize_t fire_before_foreign_keys(object routines, list changes, Py_ssize_t first, set owned) except -1:
-    """Runs the triggers that precede foreign keys for the changes from `first` on, and takes them out of these. Returns
-    the number of changes."""
+cdef Py_ssize_t fire_before_foreign_keys(object routines, Spool changes, Py_ssize_t first, set owned) except -1:
+    """Runs the triggers that precede foreign keys for the changes from `first` on. Returns the number of changes."""
     cdef Py_ssize_t at
-    for at in range(first, len(changes)):
-        triggers, new, old = changes[at]
-        while triggers and triggers[0].precedes_foreign_keys:
-            (acting(triggers[0], owned) if owned else triggers[0]).fire_after(routines, new, old, {})
-            triggers = triggers[1:]
-            changes[at] = triggers, new, old
-    return len(changes)
+    for at in range(first, changes.count()):
+        triggers, new, old = changes.at(at)
+        for trigger in triggers:
+            if not trigger.precedes_foreign_keys:
+                break
+            (acting(trigger, owned) if owned else trigger).fire_after(routines, new, old, {})
+    return changes.count()
 
 
-cdef int fire_triggers(object routines, Unfinished unfinished, set owned) except -1:
-    """Runs the triggers AFTER each row, and then those AFTER the statement."""
-    cdef list changes = taken(unfinished.changes), announced = list(unfinished.announced)
+cdef object remaining(object triggers, bint has_begun, set owned):
+    """The triggers of a change that have yet to run. `has_begun`: those that precede foreign keys have run."""
+    while has_begun and triggers and triggers[0].precedes_foreign_keys:
+        triggers = triggers[1:]
+    return [acting(trigger, owned) for trigger in triggers] if owned else triggers
+
+
+cdef int fire_triggers(object routines, Unfinished unfinished, Py_ssize_t seen, set owned) except -1:
+    """Runs the triggers AFTER each row, and then those AFTER the statement. `seen`: see fire_before_foreign_keys()."""
+    cdef Spool changes = unfinished.changes
+    cdef list announced = list(unfinished.announced)
     cdef dict transitions = {}       # trigger -> (new, old) of all rows, if it has transition tables
+    cdef Py_ssize_t at
+    unfinished.changes = emptied(changes)
     unfinished.announced.clear()
     if owned:
-        changes = [([acting(trigger, owned) for trigger in triggers], new, old) for triggers, new, old in changes]
         announced = [(acting(trigger, owned), event) for trigger, event in announced]
-    for triggers, new, old in changes:
-        for trigger in triggers:
+    for at, (triggers, new, old) in enumerate(changes.contents()):
+        for trigger in remaining(triggers, at < seen, owned):
             if trigger.keeps_rows:
-                transitions.setdefault(trigger.original, []).append((new, old))
-    for triggers, new, old in changes:
-        for trigger in triggers:
+                if trigger.original not in transitions:
+                    transitions[trigger.original] = new_spool("transition table")
+                (<Spool> transitions[trigger.original]).append((new, old))
+    for at, (triggers, new, old) in enumerate(changes.contents()):
+        for trigger in remaining(triggers, at < seen, owned):
             trigger.fire_after(routines, new, old, transitions)
     for trigger, event in announced:
         if not trigger.is_before:
@@ -141,41 +161,52 @@ cdef RowWriter beside(RowWriter first, RowRules rules):
     return writer
 
 
-cdef bint plan_cascade(RowWriter writer, ReferenceRule reference, bytes start, bytes stop, dict changes) except -1:
+cdef bint plan_cascade(RowWriter writer, ReferenceRule reference, bytes start, bytes stop, changes) except -1:
     """Adds the children of a deleted parent to `changes`; returns whether it has any."""
-    cdef list children = reference.children_between(writer.core, start, stop, None)
-    cdef dict rows, values
+    children = reference.children_between(writer.core, start, stop, None)
+    cdef KeyedSpool rows
     if children:
-        rows = changes.setdefault(reference.child_table, {})
+        rows, value = changes[reference.child_table], writer.rules.default_mark if reference.sets_default else None
+        values = None if reference.cascades else dict.fromkeys(reference.child_positions, value)
         for row_key in children:
-            if reference.cascades:
-                rows[row_key] = None
-            elif (values := rows.setdefault(row_key, {})) is not None:
-                for position in reference.child_positions:
-                    values[position] = writer.rules.default_mark if reference.sets_default else None
+            rows.add(row_key, values)
     return bool(children)
 
 
-cdef int change_children(RowWriter writer, dict rows) except -1:
+cdef dict combined(actions):
+    """The new values that several actions give to a row. None: one of them deletes it."""
+    cdef dict values = {}
+    for action in actions:
+        if action is None:
+            return None
+        values.update(action)
+    return values
+
+
+def _fetched(RowWriter writer, items):
+    """Yields the (row key, actions), after the groups have been asked for the rows of many."""
+    while batch := list(islice(items, FETCHED_ROWS)):
+        keys = [writer.format.prefix + key for key, _ in batch if key is not None]
+        writer.core.engine.routing.prefetch(keys, writer.core.snapshot_ts)
+        yield from batch
+
+
+cdef int change_children(RowWriter writer, KeyedSpool rows) except -1:
     cdef Operation deleting = None, updating = None
     cdef bytes row_key
     cdef dict values
     cdef bint is_asked = writer.core.engine.has_router and is_sharded(writer)
-    cdef list announced = rows.pop(None, [])                # see actions.Changes
-    cdef list keys = list(rows) if is_asked else None
-    cdef Py_ssize_t done = 0
     cdef Work work
     if writer.routines is not None:  # in PostgreSQL an action is a trigger, and pg_trigger_depth() counts it
         writer.routines.trigger_depth += 1
     try:
         writer.begin(&work, False)
-        for values in announced:
+        for values in rows.rows_of(None):
             writer.announce(writer.rules.deleting() if values is None else writer.rules.updating(tuple(values)))
-        for row_key, values in rows.items():
-            if is_asked and done % FETCHED_ROWS == 0:
-                writer.core.engine.routing.prefetch([writer.format.prefix + key for key in keys[
-                    done:done + FETCHED_ROWS]], writer.core.snapshot_ts)
-            done += 1
+        for row_key, actions in _fetched(writer, rows.items()) if is_asked else rows.items():
+            if row_key is None:
+                continue
+            values = combined(actions)
             if values is None:
                 if deleting is None:
                     deleting = writer.rules.deleting()

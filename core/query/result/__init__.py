@@ -19,7 +19,6 @@ Row = tuple[Any, ...]
 T = TypeVar("T")
 
 PART_ROWS = 1000  # rows converted from Arrow at a time
-TO_STORE = "STORE"  # the tag of a query whose rows a change writes to a table
 
 
 class ArrowSource(Protocol):
@@ -207,6 +206,10 @@ lead(Result, RESULT)
 hide(Result, "parts", "streams", "for_programs", "with_documents")
 
 
-def result_of(names: Sequence[str], types: Sequence[Type], rows: list[Row], tag: str = "") -> Result:
-    """A result whose rows are all in memory."""
-    return Result(tuple(names), tuple(types), rows, None, tag, len(rows))
+def result_of(names: Sequence[str], types: Sequence[Type], rows: Sequence[Row], tag: str = "") -> Result:
+    """A result whose rows have all been computed: a list, or a Spool."""
+    if isinstance(rows, list):
+        return Result(tuple(names), tuple(types), rows, None, tag, len(rows))
+    from phantomdb.core.query.result.spooled import SpooledRows
+
+    return Result(tuple(names), tuple(types), None, SpooledRows(tuple(names), tuple(types), rows), tag, len(rows))

@@ -25,15 +25,17 @@ from typing import TYPE_CHECKING
 from phantomdb.core import context
 from phantomdb.core.errors import database_closed, note_exit
 from phantomdb.core.errors.statements import InvalidTextRepresentation, NumericTooWide, NumericValueOutOfRange
-from phantomdb.core.plans.plan import Query
+from phantomdb.core.plans.plan import Query, Sort
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.vector.bounds import BoundedTables, Bounds
-from phantomdb.core.query.vector.connections import DuckConnection, TableProvider
+from phantomdb.core.query.vector.connections import BATCH_ROWS, DuckConnection, TableProvider
 from phantomdb.core.query.vector.functions import StatementFunctions, VectorFunctions
 from phantomdb.core.query.vector.lowering.expressions import Environment
 from phantomdb.core.query.vector.lowering.plans import Lowered, lower
 from phantomdb.core.query.vector.narrowing import narrowed
 from phantomdb.core.query.vector.results import StorageFailed, VectorResult, is_fatal
 from phantomdb.core.query.vector.watch import Calls, Watch, Watchdog
+from phantomdb.core.query.workspace import Workspace
 from phantomdb.core.support import interruptible
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.cancellation import Cancellation
@@ -46,6 +48,7 @@ if TYPE_CHECKING:
 
 IDLE_CONNECTIONS_MAX = 8
 PRINTED_QUERIES = 200  # queries whose SQL text is cached
+RESULT_SHARE = 8  # a result stays in memory up to the limit divided by this
 MIBIBYTE = 1 << 20
 STOP_TIMEOUT_S = 5.0
 SHORT_ROWS = 1_000_000  # DuckDB scans so many in about 10 ms, too briefly to need interrupting
@@ -71,6 +74,7 @@ class VectorExecutor:
         self._copy_folder = copy_folder
         self._memory_limit_bytes, self._thread_count = memory_limit_bytes, thread_count
         self._temporary_folder, self._temporary_bytes = temporary_folder, temporary_bytes
+        self._workspace = Workspace(memory_limit_bytes // RESULT_SHARE, temporary_bytes, temporary_folder)
         self._lock = threading.Lock()
         self._database: duckdb.DuckDBPyConnection | None = None
         self._functions: VectorFunctions | None = None
@@ -83,6 +87,20 @@ class VectorExecutor:
         self._is_closed = False
         _close_at_exit(self)
 
+    def forget_queries(self) -> None:
+        self._printed.clear()
+        self._wide.clear()
+
+    def used_bytes(self) -> tuple[int, int]:
+        """What DuckDB holds now, in memory and in temporary files."""
+        with self._lock:
+            if self._database is None or self._is_closed:
+                return 0, 0
+            with self._database.cursor() as cursor:
+                held = cursor.execute("SELECT memory_usage_bytes, temporary_storage_bytes FROM duckdb_memory()")
+                in_memory, in_files = zip(*held.fetchall(), strict=True)
+        return sum(in_memory), sum(in_files)
+
     def run(
         self,
         query: Query,
@@ -94,7 +112,7 @@ class VectorExecutor:
         bounds: Bounds | None = None,
     ) -> VectorResult:
         """Runs a statement to its end. If streamed, runs it up to its first rows; the others are computed on demand,
-        and `provider` must give the same rows until then. A result that is not streamed must fit the memory limit.
+        and `provider` must give the same rows until then. Of a large result that is not streamed, most is in a file.
 
         Errors: those of the functions in the statement; StatementTimeout, StatementCancelled; OutOfQueryMemory;
         StatementTooComplex; FeatureNotSupported; what `provider` raises; DatabaseClosed; with `bounds`, OutOfBounds."""
@@ -130,12 +148,13 @@ class VectorExecutor:
             try:
                 if bounds is not None:
                     self._watchdog.limit_growth(result.watch, bounds.total_bytes)
-                bytes_max = 0 if is_streamed else self._memory_limit_bytes
+                is_lazy = is_streamed and not self._may_fail_late(query, result)
+                workspace = None if is_lazy else self._workspace
                 result.is_short = lowered.is_linear and result.first_rows <= SHORT_ROWS
                 if result.is_short:
-                    result.start(sql, lowered.parameters, bytes_max)
+                    result.start(sql, lowered.parameters, workspace)
                 else:
-                    interruptible.call(lambda: result.start(sql, lowered.parameters, bytes_max), result.cancel)
+                    interruptible.call(lambda: result.start(sql, lowered.parameters, workspace), result.cancel)
             except BaseException as error:
                 result.close()
                 if narrow is not None and isinstance(
@@ -144,7 +163,15 @@ class VectorExecutor:
                     self._wide.put(id(query), query)
                     raise _NeedsWidth from None
                 raise
+            if is_streamed:
+                result.read_once()
             return result
+
+    def _may_fail_late(self, query: Query, result: VectorResult) -> bool:
+        """Whether DuckDB might run out of memory after its first rows, when no other executor can take over. It merges
+        sorted rows a whole row group at a time, however long they are."""
+        is_long = result.row_bytes * BATCH_ROWS > self._workspace.memory_bytes
+        return is_long and any(isinstance(part, Sort) for part in walk(query.plan))
 
     def profile(
         self, query: Query, parameters: Sequence[Value], provider: TableProvider, *, cancel: Cancellation | None = None
@@ -210,7 +237,7 @@ class VectorExecutor:
         try:
             watch.functions = functions = connection.functions.statement(context.current())
             lowered = self._lowered(query, parameters, functions)
-            result.open_scales = lowered.open_scales
+            result.fixed_scales, result.varying = lowered.fixed_scales, lowered.varying
             connection.bind(lowered, provider, watch.cancellation.check, may_be_stored=may_be_stored)
             self._watchdog.add(watch)
             watch.cancellation.check()
