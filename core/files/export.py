@@ -24,6 +24,7 @@ from phantomdb.core.files.files import FileFormat, opened
 from phantomdb.core.files.nul_characters import ESCAPE, require_no_nul
 from phantomdb.core.functions.json.conversion import exported
 from phantomdb.core.query.result import RowStream
+from phantomdb.core.query.result.portions import portions
 from phantomdb.core.values import BOOL, Kind, Type
 from phantomdb.core.values.casts import output_text, to_text, writer
 from phantomdb.core.values.json import write_in_order, write_json
@@ -110,7 +111,7 @@ def _ignore(_count: int) -> None:
 
 def _batches(result: RowStream, report: Report) -> Iterator[list[tuple[object, ...]]]:
     count = 0
-    while rows := result.fetchmany(BATCH_ROWS):
+    for rows in portions(result.fetchmany, BATCH_ROWS):
         yield rows
         count += len(rows)
         report(count)

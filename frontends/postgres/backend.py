@@ -29,6 +29,7 @@ from phantomdb.core.errors.statements import (
     UndefinedCursor,
     UndefinedStatement,
 )
+from phantomdb.core.query.result.portions import portion
 from phantomdb.core.query.sessions.moving import can_move
 from phantomdb.core.query.sessions.partial_commits import note_partial_commit
 from phantomdb.frontends.postgres import copying
@@ -498,10 +499,10 @@ class Backend(BackendFields):
         count, output = 0, self._output
         with self._converting(row_format.needs_context):
             while size := min(PORTION_ROWS, limit - count) if limit else PORTION_ROWS:
-                rows = fetch(size)
+                rows, has_more = portion(fetch, size)
                 row_format.writer.write(output.data, rows)
                 count += len(rows)
-                if len(rows) < size:
+                if not has_more:
                     break
                 output.send_if_large()
         return count

@@ -5,10 +5,12 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property
+from itertools import chain
 from typing import Any, Protocol, cast
 
 from phantomdb.core._ext.values import document
 from phantomdb.core.query.result import Row
+from phantomdb.core.query.result.portions import portion, portions
 from phantomdb.core.query.vector.arrow.results import ReceivedRows
 from phantomdb.core.query.vector.arrow.values import encoder, item_decoder
 from phantomdb.core.query.vector.results import VectorResult
@@ -42,13 +44,14 @@ class StoredRows:
         if isinstance(stream, VectorResult) and self._is_arrow:
             for data in stream.streams(PORTION_BYTES):
                 self._write([data], sum(map(len, ReceivedRows(self.names, self.types, [data]).raw_batches)))
-        elif len(rows := stream.fetchmany(PORTION_ROWS)) < PORTION_ROWS:
-            self._read, self._starts = (0, rows), [0, len(rows)]
-        else:
-            encode = _each([encoder(type_) if is_document(type_) else None for type_ in self.types])
-            while rows:
-                self._write((document.encode(encode(row)) for row in rows), len(rows))
-                rows = stream.fetchmany(PORTION_ROWS)
+            return
+        first, has_more = portion(stream.fetchmany, PORTION_ROWS)
+        if not has_more:
+            self._read, self._starts = (0, first), [0, len(first)]
+            return
+        encode = _each([encoder(type_) if is_document(type_) else None for type_ in self.types])
+        for rows in chain([first], portions(stream.fetchmany, PORTION_ROWS)):
+            self._write((document.encode(encode(row)) for row in rows), len(rows))
 
     @cached_property
     def _file(self) -> TemporaryRows:

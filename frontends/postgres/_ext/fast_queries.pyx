@@ -20,6 +20,7 @@ from functools import partial
 from phantomdb.core._ext.rows.result_fields cimport recycle
 from phantomdb.core._ext.rows.work_limit cimport limit_work
 from phantomdb.core._ext.rows.work_limit import limited
+from phantomdb.core.query.result.portions import portion
 
 from .fields cimport Span, bytes_of, digits_of, grown, load, parse_bind, store
 
@@ -28,7 +29,7 @@ cdef enum:
     AT_ONCE_BYTES_MAX = 4096         # of a request; large values are synced at once, and that takes time
     AT_ONCE_STATEMENTS_MAX = 16      # of a batch
     DIGITS_BYTES = 24
-    PORTION_ROWS = 500               # converted at a time
+    PORTION_ROWS = 500               # converted at a time, at most
 
 cdef bytes BOUND = b"2\0\0\0\4", PARSED_AND_BOUND = b"1\0\0\0\4" + BOUND, SUSPENDED = b"s\0\0\0\4"
 cdef bytes IDLE = b"Z\0\0\0\5I", IN_TRANSACTION = b"Z\0\0\0\5T"
@@ -472,13 +473,13 @@ cdef class FastQueries:
             if not size:
                 append(request.out, SUSPENDED)
                 return True
-            rows = result.fetchall() if is_whole else result.fetchmany(size)
+            rows, has_more = (result.fetchall(), False) if is_whole else portion(result.fetchmany, size)
             if known.needs_context:
                 self.convert((<object> known.writer).write, request.out, rows)
             else:
                 known.writer.write(request.out, rows)
             count += len(rows)
-            if is_whole or len(rows) < size:
+            if not has_more:
                 complete(request.out, known.tag, -1 if known.is_control else count)
                 return False
             if may_send:

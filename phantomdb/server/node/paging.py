@@ -5,17 +5,19 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import TypeVar
 
+from phantomdb.core.query.result.portions import portion
 from phantomdb.protocol.values import packed
 
 T = TypeVar("T")
 PAGE_BYTES = 8 << 20
+HELD_BYTES = 24 << 20  # of the items that are taken at a time, which are larger in memory than in a page
 SAMPLES = 8  # items of a page that are encoded to estimate its size
 
 
 def paged(take: Callable[[int], list[T]], count: int) -> tuple[list[T], Iterator[list[T]] | None]:
-    """The first page, and the others if there may be any. `take` gives at most so many of the next items."""
-    items = take(count)
-    if len(items) < count and _fitting(items) >= len(items):
+    """The first page, and the others if there may be any. `take` gives so many of the next items, or the rest."""
+    items, has_more = portion(take, count, HELD_BYTES)
+    if not has_more and _fitting(items) >= len(items):
         return items, None
     pages = _pages(items, take, count)
     return next(pages), pages
@@ -25,7 +27,7 @@ def _pages(items: list[T], take: Callable[[int], list[T]], count: int) -> Iterat
     while items:
         size = _fitting(items)
         yield from (items[start : start + size] for start in range(0, len(items), size))
-        items = take(count)
+        items, _ = portion(take, count, HELD_BYTES)
 
 
 def _fitting(items: list[T]) -> int:

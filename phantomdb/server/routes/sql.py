@@ -18,6 +18,7 @@ from starlette.responses import Response
 
 from phantomdb.core.errors.statements import InvalidTransactionState
 from phantomdb.core.files.export import write as transfer
+from phantomdb.core.query.result.portions import portions
 from phantomdb.server.routes.databases import TARGET
 from phantomdb.server.routes.json_values import converted, encode, lines
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
@@ -147,7 +148,7 @@ async def _stream(call: Call[Statement], media_type: str) -> Response:
         def use(rows: RowStream) -> None:
             if rows.names and file_format is not None:
                 transfer(rows, cast("IO[bytes]", file), file_format)
-            while file_format is None and (batch := rows.fetchmany(BATCH_ROWS)):
+            for batch in portions(rows.fetchmany, BATCH_ROWS) if file_format is None else ():
                 file.write(lines(rows.names, rows.types, batch))
 
         _run(session, call.body, is_alone, use)

@@ -1,0 +1,37 @@
+"""Takes rows from a reader that counts them, in portions that are limited in bytes too."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import TypeVar
+
+from phantomdb.core._ext.rows.spilling.holding import size_of
+
+T = TypeVar("T")
+PORTION_BYTES = 2 << 20
+FIRST_ROWS = 16  # of a portion, which tell how wide the next are
+GROWTH = 8
+
+
+def portion(fetch: Callable[[int], list[T]], most_rows: int, most_bytes: int = PORTION_BYTES) -> tuple[list[T], bool]:
+    """Returns the next rows, and whether more may follow. `fetch` gives as many as it is asked for, or the rest.
+
+    Only a few rows are measured, so the portion is larger if rows suddenly get wider."""
+    rows, size, count = list[T](), 0, FIRST_ROWS
+    while (count := min(count, most_rows - len(rows))) > 0:
+        rows += (more := fetch(count))
+        if len(more) < count:
+            return rows, False
+        row_bytes = 1 + max(size_of(more[0]), size_of(more[count // 2]), size_of(more[-1]))
+        size += count * row_bytes
+        count = min(GROWTH * count, (most_bytes - size) // row_bytes)
+    return rows, True
+
+
+def portions(fetch: Callable[[int], list[T]], most_rows: int, most_bytes: int = PORTION_BYTES) -> Iterator[list[T]]:
+    """All rows, by portion(); none is empty."""
+    has_more = True
+    while has_more:
+        rows, has_more = portion(fetch, most_rows, most_bytes)
+        if rows:
+            yield rows

@@ -1,0 +1,49 @@
+"""Wide rows pass the ways out of the database in portions that are limited in bytes."""
+
+from __future__ import annotations
+
+from itertools import islice
+from typing import Any
+
+import pytest
+
+import phantomdb
+from phantomdb.core.files.export import _batches
+from phantomdb.core.query.result import Result
+from phantomdb.core.query.result.portions import portions
+from phantomdb.core.query.result.stored import StoredRows
+from phantomdb.server.node.paging import paged
+
+WIDE = "x" * 100_000
+
+
+@pytest.mark.parametrize("count", [0, 1, 15, 16, 17, 144, 1000, 1001, 2500])
+@pytest.mark.parametrize("value", ["", WIDE], ids=["narrow", "wide"])
+def test_portions_have_all_rows_in_their_order(count: int, value: str) -> None:
+    rows = [(number, value) for number in range(count)]
+    rest = iter(rows)
+    parts = list(portions(lambda size: list(islice(rest, size)), 1000))
+    assert [row for part in parts for row in part] == rows and all(parts)
+    assert max(map(len, parts), default=0) == min(count, 20 if value else 1000)
+
+
+@pytest.mark.parametrize("way", ["cursor", "export", "node protocol"])
+def test_no_way_asks_for_many_wide_rows_at_once(way: str) -> None:
+    asked: list[int] = []
+
+    class Watched(Result):
+        def fetchmany(self, size: int = 1) -> list[Any]:
+            asked.append(size)
+            return super().fetchmany(size)
+
+    with phantomdb.open(":memory:") as db:
+        source = db.sql("SELECT 1, ''")
+        result = Watched(source.names, source.types, [(number, WIDE) for number in range(500)], None, "SELECT", 500)
+        if way == "cursor":
+            count = len(StoredRows(result, db.queries.workspace))
+        elif way == "export":
+            count = sum(map(len, _batches(result, lambda _count: None)))
+        else:
+            first, others = paged(result.fetchmany, 10_000)
+            count = len(first) + sum(map(len, others))
+    assert count == 500 and max(asked) < 250
