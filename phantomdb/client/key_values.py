@@ -20,13 +20,19 @@ from phantomdb.protocol.drivers import BLOCKING, Arguments, Keywords
 Pair = tuple[bytes, bytes]
 
 
-def _bytes(value: Any) -> bytes:
-    """Raises TypeError if the value is not bytes-like."""
-    return value if value.__class__ is bytes else memoryview(value).tobytes()
+def _bytes(value: Any, what: str = "a key") -> bytes:
+    """Raises TypeError if the value is not bytes-like, in the words of phantomdb.open()."""
+    try:
+        return value if value.__class__ is bytes else memoryview(value).tobytes()
+    except TypeError:
+        hint = "; use str.encode()" if isinstance(value, str) else ""
+        if value is None and what == "a value":
+            hint = " (delete() removes a key)"
+        raise TypeError(f"{what} must be bytes or a buffer, not {type(value).__name__}{hint}") from None
 
 
-def _bound(value: object) -> bytes | None:
-    return None if value is None else _bytes(value)
+def _bound(value: object, what: str = "a key") -> bytes | None:
+    return None if value is None else _bytes(value, what)
 
 
 async def get(connection: Connection, key: bytes) -> bytes | None:
@@ -63,7 +69,7 @@ async def range_scan(connection: Connection, start: bytes | None, count: int) ->
 
 
 async def put(connection: Connection, key: bytes, value: bytes) -> None:
-    await connection.call("kv", "put", _bytes(key), _bytes(value))
+    await connection.call("kv", "put", _bytes(key), _bytes(value, "a value"))
 
 
 async def delete(connection: Connection, key: bytes) -> None:
@@ -74,7 +80,8 @@ async def write(
     connection: Connection, pairs: Iterable[tuple[bytes, bytes | None]] | Mapping[bytes, bytes | None]
 ) -> None:
     items = pairs.items() if isinstance(pairs, Mapping) else pairs
-    await files.call_in_bulk(connection, "kv", "write", [(_bytes(key), _bound(value)) for key, value in items])
+    checked = [(_bytes(key), _bound(value, "a value")) for key, value in items]
+    await files.call_in_bulk(connection, "kv", "write", checked)
 
 
 async def delete_range(connection: Connection, start: bytes | None = None, stop: bytes | None = None) -> None:

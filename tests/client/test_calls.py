@@ -161,6 +161,15 @@ def test_large_results_have_the_same_values(db: Any) -> None:
     assert table.slice(0, 9).to_pylist() == db.sql(text, [9]).arrow().to_pylist()
 
 
+@pytest.mark.parametrize("pair", [("s", b""), (b"k", "s"), (b"k", None), (5, b"")])
+def test_what_is_not_bytes_is_refused_as_without_a_server(db: Any, pair: tuple[Any, Any]) -> None:
+    with phantomdb.open(":memory:") as local, pytest.raises(TypeError) as expected:
+        local.kv.put(*pair)
+    with pytest.raises(TypeError) as raised:
+        db.kv.put(*pair)
+    assert str(raised.value) == str(expected.value)
+
+
 def test_sql_and_document_errors_keep_their_class_and_fields(db: Any) -> None:
     db.sql("CREATE TABLE item (id integer PRIMARY KEY)")
     db.sql("INSERT INTO item VALUES (1)")
