@@ -42,6 +42,8 @@ CREATE TABLE issue (id serial PRIMARY KEY, project_id integer NOT NULL REFERENCE
     created_at timestamptz NOT NULL DEFAULT now(), extra jsonb, tags text[], hidden_from text);
 CREATE TABLE issue_label (issue_id integer REFERENCES issue, label_id integer REFERENCES label,
     PRIMARY KEY (issue_id, label_id));
+COMMENT ON CONSTRAINT issue_label_label_id_fkey ON issue_label IS '@manyName label';
+COMMENT ON CONSTRAINT issue_label_issue_id_fkey ON issue_label IS '@manyName issue';
 CREATE TABLE remark (id serial PRIMARY KEY, issue_id integer NOT NULL REFERENCES issue, body text NOT NULL,
     author_id integer NOT NULL REFERENCES person);
 INSERT INTO project SELECT i, 'project ' || i FROM generate_series(0, 49) i;

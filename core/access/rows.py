@@ -289,13 +289,13 @@ class GuardedWriter(TableWriter):
     def get(self, row_key: bytes) -> Row | None:
         return self._guarded.get(self.layout, row_key)
 
-    def insert(self, values: Sequence[object]) -> Row | None:
+    def insert(self, values: Sequence[object], arbiter: int | None = None) -> Row | None:
         table = self._table
         given = [column.id for column, value in zip(table.columns, values, strict=True) if value is not DEFAULT]
         self._rights.require("insert", table, given)
         self._rights.require_sequences(table, given)
         require_unrevoked_in_write(self._shared.catalog, self._rights, table, "INSERT", given)
-        return self._checked(super().insert, values)
+        return self._checked(super().insert, values, arbiter)
 
     def update(self, row_key: bytes, old: Row, values: Sequence[object]) -> Row | None:
         columns = self._table.columns
@@ -303,9 +303,10 @@ class GuardedWriter(TableWriter):
         given = [columns[position].id for position in changed if columns[position].generated is None]
         self._rights.require("update", self._table, given)
         require_unrevoked_in_write(self._shared.catalog, self._rights, self._table, "UPDATE", given)
-        if self._stored(row_key, "update") is None:
-            return None
-        return self._checked(super().update, row_key, old, values)
+        return self._checked(super().update, row_key, old, values) if self.may_update(row_key) else None
+
+    def may_update(self, row_key: bytes) -> bool:
+        return self._stored(row_key, "update") is not None
 
     def delete(self, row_key: bytes) -> bool:
         self._rights.require("delete", self._table)

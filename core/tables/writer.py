@@ -26,6 +26,7 @@ class TableWriter(RowWriter):
         super().__init__(rules, rows.transaction.core, rows, rows.sequences, unfinished)
         self.layout, self._transaction_rows, self._space = rules.layout, rows, rows.space
         self.last_key = b""  # the row key of the row that was last inserted or updated
+        self.conflict: bytes | None = None  # the row key of the row that kept the last one from being inserted
         self._all = tuple(range(len(rules.table.columns)))
         self._touched: set[bytes] = set()  # row keys that this statement has changed
         rows.fence_all(rules.fences, writes=True)
@@ -34,9 +35,12 @@ class TableWriter(RowWriter):
         """The row as it is now, for update()."""
         return self._transaction_rows.get(self.layout, row_key)
 
-    def insert(self, values: Sequence[object]) -> Row | None:
-        """Adds a row and returns it as stored; None if a trigger does not want it."""
-        return self._noted(self.insert_one(self.rules.inserting(self._all), tuple(values)))
+    def insert(self, values: Sequence[object], arbiter: int | None = None) -> Row | None:
+        """Adds a row and returns it as stored; None if a trigger does not want it. `arbiter`, an index as for holder():
+        None also if another row has the values that it has there after defaults and triggers; see `conflict`."""
+        written = self.insert_one(self.rules.inserting(self._all), tuple(values), None, arbiter)
+        self.conflict = written[0] if written is not None and written[1] is None else None
+        return self._noted(written)
 
     def expecting(self, rows: Iterable[Row]) -> Iterable[Row]:
         """Yields the rows, for insert() one by one. What insert() looks up in groups is fetched for many rows at
@@ -63,6 +67,10 @@ class TableWriter(RowWriter):
             )
         )
 
+    def may_update(self, row_key: bytes) -> bool:
+        """Whether the policies let the role update the row."""
+        return True
+
     def delete(self, row_key: bytes) -> bool:
         """Removes a row; False if this statement has changed it before, or a trigger keeps it."""
         if row_key in self._touched:
@@ -79,7 +87,7 @@ class TableWriter(RowWriter):
         entries = layout.keys
         return get_validated(self._space, entries.prefix + entries.encode(values))
 
-    def _noted(self, written: tuple[bytes, Row] | None) -> Row | None:
+    def _noted(self, written: tuple[bytes, Row | None] | None) -> Row | None:
         if written is None:
             return None
         self.last_key, row = written

@@ -77,8 +77,14 @@ else:
             parse_value=read,
             description=description,
             specified_by_url=url,
-            parse_literal=lambda node, variables=None: read_literal(node, variables),
+            parse_literal=lambda node, variables=None: _defined(read_literal(node, variables)),
         )
+
+    def _defined(value):
+        """A variable without a value is left out of an object, and is null in a list."""
+        if isinstance(value, dict):
+            return {name: _defined(item) for name, item in value.items() if item is not Undefined}
+        return [None if item is Undefined else _defined(item) for item in value] if isinstance(value, list) else value
 
     def argument(type_, default=None, description=None):
         return GraphQLArgument(type_, Undefined if default is None else coerce_input_value(default, type_), description)

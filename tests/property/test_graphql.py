@@ -27,6 +27,8 @@ CREATE TABLE b (id integer PRIMARY KEY, a_id integer REFERENCES a, n integer, s 
 CREATE TABLE c (id integer PRIMARY KEY, b_id integer NOT NULL REFERENCES b, n integer, s text);
 CREATE INDEX b_a ON b (a_id);
 CREATE TABLE a_c (a_id integer REFERENCES a, c_id integer REFERENCES c ON DELETE CASCADE, PRIMARY KEY (a_id, c_id));
+COMMENT ON CONSTRAINT a_c_a_id_fkey ON a_c IS '@manyName a';
+COMMENT ON CONSTRAINT a_c_c_id_fkey ON a_c IS '@manyName c';
 CREATE VIEW some_c AS SELECT * FROM c WHERE n < 3;
 CREATE FUNCTION a_size(r a) RETURNS integer STABLE LANGUAGE sql AS 'SELECT count(*)::integer FROM b WHERE a_id = r.id';
 CREATE FUNCTION b_size(r b) RETURNS integer IMMUTABLE LANGUAGE sql AS 'SELECT r.n + length(r.s)';
@@ -242,7 +244,7 @@ class Generator:
                 for own in ids
             }
             for relation, referred, _ in steps:
-                if referred is not None:
+                if referred is not None and ids:  # without a row to update, no parent is inserted
                     columns.append(f"{relation.own} = ?")
                     values.append(referred(txn))
             for own in ids:

@@ -27,6 +27,8 @@ CREATE TABLE issue (id integer PRIMARY KEY, title varchar(20) NOT NULL, state te
 CREATE TABLE labels (id serial PRIMARY KEY, name text NOT NULL UNIQUE, color text);
 CREATE TABLE issue_labels (issue_id integer REFERENCES issue ON DELETE CASCADE, label_id integer REFERENCES labels,
     PRIMARY KEY (issue_id, label_id));
+COMMENT ON CONSTRAINT issue_labels_label_id_fkey ON issue_labels IS '@manyName labels';
+COMMENT ON CONSTRAINT issue_labels_issue_id_fkey ON issue_labels IS '@manyName issue';
 CREATE TABLE follows (fan_id integer REFERENCES person, idol_id integer REFERENCES person, UNIQUE (fan_id, idol_id));
 CREATE FUNCTION issue_is_big(i issue, least_points integer DEFAULT 4) RETURNS boolean STABLE LANGUAGE sql
     AS 'SELECT i.points >= least_points';

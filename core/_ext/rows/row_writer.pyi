@@ -40,9 +40,10 @@ class RowWriter:
         """Says that the statement makes this kind of change, so that its triggers FOR EACH STATEMENT run even if no row
         changes."""
     def insert_one(
-        self, operation: Operation, values: tuple[object, ...], row_id: int | None = None
-    ) -> tuple[bytes, Row] | None:
-        """(row key, row); None: a trigger suppresses it. `row_id`: for a hidden key, in place of a new number."""
+        self, operation: Operation, values: tuple[object, ...], row_id: int | None = None, arbiter: int | None = None
+    ) -> tuple[bytes, Row | None] | None:
+        """(row key, row); None: a trigger suppresses it. `row_id`: for a hidden key, in place of a new number.
+        (row key, None): that row has the same values in the unique index `arbiter`, so nothing was written."""
     def update_one(
         self, operation: Operation, row_key: bytes, values: tuple[object, ...], returned: tuple[int, ...] | None
     ) -> tuple[bytes, Row] | None:

@@ -810,15 +810,16 @@ cdef class RowWriter:
 
     # ---------------------------------------------------------------- one row at a time, for Python
 
-    def insert_one(self, Operation operation not None, tuple values not None, row_id=None):
+    def insert_one(self, Operation operation not None, tuple values not None, row_id=None, arbiter=None):
         cdef Work work
         self.announce(operation)
         try:
             self.begin(&work, False)
             if (row := self.new_row(operation, values, False, &work)) is None:
                 return None
-            self.add_row(operation, self.new_row_id() if row_id is None else row_id, NO_ARBITER, &work)
-            return self.row_key(&work), tuple(row[:self.format.count])
+            other = self.add_row(operation, self.new_row_id() if row_id is None else row_id,
+                                 NO_ARBITER if arbiter is None else arbiter, &work)
+            return (self.row_key(&work), tuple(row[:self.format.count])) if other is None else (other, None)
         finally:
             self.end(&work)
 

@@ -13,7 +13,6 @@ is written, and `data` is null.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from string import digits
 from typing import Any
 
 from graphql import (
@@ -29,7 +28,6 @@ from graphql import (
     ListValueNode,
     ObjectValueNode,
     ValueNode,
-    VariableNode,
     get_named_type,
 )
 from msgspec import Struct
@@ -54,6 +52,9 @@ from phantomdb.frontends.graphql.planning.compiler import (
     Run,
     SchemaField,
     Selection,
+    is_omitted,
+    is_where,
+    leaves,
 )
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.inputs import COMBINATIONS
@@ -148,20 +149,19 @@ def _arguments(schema: SchemaBase, entity: Entity, verb: str, key: Key | None) -
     )
 
 
-def _require_variables(node: ValueNode, type_: Any, variables: VariableValues, is_where: bool = False) -> None:
-    """Raises GraphQLError if a where in the text has a variable without a value, whose condition would be left out."""
+def _require_variables(node: ValueNode, type_: Any, variables: VariableValues, is_key: bool = False) -> None:
+    """Raises GraphQLError if a where or a key in the text has a variable without a value, at any depth."""
     type_ = get_named_type(type_)
-    if isinstance(node, ListValueNode):
+    if is_key or is_where(type_):
+        for leaf in leaves(node):
+            if is_omitted(leaf, variables) and leaf is not node:  # without the whole where there is no action
+                raise GraphQLError(f"where: ${leaf.name.value} was not given, so more rows would be changed", leaf)
+    elif isinstance(node, ListValueNode):
         for item in node.values:
-            _require_variables(item, type_, variables, is_where)
+            _require_variables(item, type_, variables)
     elif isinstance(node, ObjectValueNode) and isinstance(type_, GraphQLInputObjectType):
-        is_where |= type_.name.rstrip(digits).endswith("Where")  # a name that was taken ends with a number
         for field in node.fields:
-            if is_where and isinstance(field.value, VariableNode) and field.value.name.value not in variables.coerced:
-                raise GraphQLError(
-                    f"where: ${field.value.name.value} was not given, so more rows would be changed", field.value
-                )
-            _require_variables(field.value, type_.fields[field.name.value].type, variables, is_where)
+            _require_variables(field.value, type_.fields[field.name.value].type, variables)
 
 
 class CompiledMutation(Struct, frozen=True):
@@ -199,19 +199,19 @@ class CompiledMutation(Struct, frozen=True):
         rows: list[Any] = []
         if self.target is not None:
             rows = session.executor.execute(self.target, run.rows, run.parameters, "").fetchall()
-        entity, keys = self.schema_field.entity, []
+        entity, counts, keys = self.schema_field.entity, self.schema_field.counts, []
         match self.schema_field.verb:
             case "insert":
-                keys = [key for key, _ in writer.insert(entity, arguments["rows"])]
+                keys = [key for key, _ in writer.insert(entity, arguments["rows"], may_skip=counts)]
             case "upsert":
-                keys = [key for key, _ in writer.upsert(entity, arguments["rows"], arguments["by"])]
+                keys = [key for key, _ in writer.upsert(entity, arguments["rows"], arguments["by"], may_skip=counts)]
             case "update":
                 keys = writer.update(entity, [row[0] for row in rows], changes_of(arguments))
             case _:
                 kept = writer.delete(entity, [row[0] for row in rows])
                 rows = [row for row in rows if row[0] not in kept]
         keys = writer.finish(entity, keys)
-        if self.schema_field.counts:
+        if counts:
             return (len(rows if self.schema_field.verb == "delete" else keys),)
         if self.returned is not None:
             rows = session.executor.by_keys(self.returned, run.rows, [*run.parameters, keys])
@@ -244,7 +244,8 @@ class MutationField(SchemaField, Struct, frozen=True):
         assert mutation_type is not None
         taken = mutation_type.fields[nodes[0].name.value].args
         for node in nodes[0].arguments or ():
-            _require_variables(node.value, taken[node.name.value].type, compiler.variables)
+            is_key = self.key is not None and node.name.value not in WRITTEN_ARGUMENTS
+            _require_variables(node.value, taken[node.name.value].type, compiler.variables, is_key)
         if "where" in arguments:
             require_conditions(self.entity, arguments["where"], schema)
         if self.entity.is_view:

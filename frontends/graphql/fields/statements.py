@@ -17,6 +17,7 @@ from msgspec import Struct
 
 from phantomdb.core._ext.wire.json_writer import JsonShape
 from phantomdb.core.catalog.objects import Table, View
+from phantomdb.core.errors.statements import NumericValueOutOfRange
 from phantomdb.core.frontends.services import service
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.plans import plan
@@ -26,7 +27,7 @@ from phantomdb.core.values import Composite, composed
 from phantomdb.core.values.casts import record_of
 from phantomdb.frontends.graphql.fields.basic import where
 from phantomdb.frontends.graphql.fields.combinations import changes_of, combinations_of
-from phantomdb.frontends.graphql.fields.writing import require_room, values_of
+from phantomdb.frontends.graphql.fields.writing import name_column, require_room, values_of
 from phantomdb.frontends.graphql.library import VariableValues, get_argument_values
 from phantomdb.frontends.graphql.limits import WRITE_FEWER, Meter
 from phantomdb.frontends.graphql.planning.calls import ReturnedSource
@@ -124,7 +125,8 @@ class Statements:
         given = values_of(self.entity, changes["set"])
         values = {column: value for (column, _), value in given.items()}
         forms = dict.fromkeys(values, "{1}")
-        for kind, item, operand in combinations_of(self.entity, changes, given):
+        steps = combinations_of(self.entity, changes, given)
+        for kind, item, operand in steps:
             values[item.column], forms[item.column] = stored_value(item.type, item.record, operand), _ASSIGNED[kind]
         if not values:  # the rows are written as they are
             column = self._column(next(iter(self.entity.updated.values())).column)
@@ -133,7 +135,13 @@ class Statements:
             f"{self._column(column)} = {forms[column].format(self._column(column), f'${number}')}"
             for number, column in enumerate(values, 1)
         ]
-        return self._execute(run, f"UPDATE {self._target} SET {', '.join(assignments)}", values, arguments["where"])
+        try:
+            return self._execute(run, f"UPDATE {self._target} SET {', '.join(assignments)}", values, arguments["where"])
+        except NumericValueOutOfRange as error:  # SQL does not say which sum it was, or whether it was a trigger's
+            sums = [item for kind, item, _ in steps if kind == "inc"]
+            if len(sums) == 1 and not self.entity.is_view and not self.entity.table.triggers:
+                name_column(error, self.entity, sums[0])
+            raise
 
     def _execute(self, run: Run, text: str, values: Mapping[int, object], conditions: Arguments | None) -> Result:
         """`values`: the parameters of the text, by their columns."""

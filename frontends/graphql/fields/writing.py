@@ -16,7 +16,7 @@ too, and so is each row of a junction table that connects two rows."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from graphql import GraphQLError
@@ -36,6 +36,7 @@ from phantomdb.frontends.graphql.planning.compiler import Arguments, Compiler, R
 from phantomdb.frontends.graphql.planning.conditions import Slot, has_key
 from phantomdb.frontends.graphql.planning.slots import type_of, with_slots
 from phantomdb.frontends.graphql.schema.base import SchemaBase
+from phantomdb.frontends.graphql.schema.comments import READ
 from phantomdb.frontends.graphql.schema.inputs import UPSERT_BY, takes_upsert_by
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity, Junction, Relation
 
@@ -77,8 +78,11 @@ class MutationWriter:
 
     # ---------------------------------------------------------------- new rows
 
-    def insert(self, entity: Entity, rows: Sequence[Arguments], links: Sequence[Values] | None = None) -> Written:
-        """Inserts rows, and the rows of their relations. `links`: for each, the values that refer to its outer row."""
+    def insert(
+        self, entity: Entity, rows: Sequence[Arguments], links: Sequence[Values] | None = None, may_skip: bool = False
+    ) -> Written:
+        """Inserts rows, and the rows of their relations. `links`: for each, the values that refer to its outer row.
+        `may_skip`: a row that a trigger does not want is left out, and is no error."""
         self._note(entity, len(rows))
         require_room(self._run, self._schema, len(rows))
         values = [values_of(entity, item) | (links[index] if links else {}) for index, item in enumerate(rows)]
@@ -86,48 +90,82 @@ class MutationWriter:
             if relation.refers:
                 self._insert_parents(relation, [item.get(name) for item in rows], values)
         written: Written = []
+        kept: list[Arguments] = []
         for item, own in zip(rows, values, strict=True):
             is_upsert = item.get(UPSERT_BY) is not None and takes_upsert_by(entity)
-            written.append(
-                (self._existing(entity, item[UPSERT_BY], own) if is_upsert else None) or self._new(entity, own)
-            )
+            new = self._found_or_new(entity, item[UPSERT_BY], own) if is_upsert else self._new(entity, own)
+            if new is not None:
+                written.append(new)
+                kept.append(item)
+            elif not may_skip or any(action is not None for action in _of_parents(entity, item)):
+                raise RowNotWanted(table=entity.table.name)  # which also takes back the parents
         if entity.table.triggers:
             self._end_statement()
         for name, relation in entity.relations.items():
             if relation.junction is not None:
-                for item, (_, row) in zip(rows, written, strict=True):
+                for item, (_, row) in zip(kept, written, strict=True):
                     self._write_links(entity, relation, relation.junction, item.get(name) or {}, row)
             elif not relation.refers:
-                self._insert_children(entity, relation, [item.get(name) for item in rows], written)
+                self._insert_children(entity, relation, [item.get(name) for item in kept], written)
         return written
 
-    def _new(self, entity: Entity, values: Values) -> tuple[bytes, Row]:
+    def _new(self, entity: Entity, values: Values, arbiter: int | None = None) -> tuple[bytes, Row] | None:
+        """Inserts one row as TableWriter.insert() does."""
+        _require_unomitted(entity, "insert", values)
         writer = self._statement.writer(entity.table.id)
-        if (row := writer.insert(_changed(entity, values)(None))) is None:
-            raise RowNotWanted(table=entity.table.name)
-        return writer.last_key, row
+        row = writer.insert(_changed(entity, values)(None), arbiter)
+        return None if row is None else (writer.last_key, row)
 
-    def _existing(self, entity: Entity, index: int, values: Values) -> tuple[bytes, Row] | None:
-        """Updates the row that has the same key as a new one, if there is such a row. If nothing but the key is given,
-        the row is only read, which needs no right to update it."""
-        [key] = [key for key in entity.keys if key.index == index]
-        places = [(item.column, item.path) for item in key.attributes]
+    def _replaced(self, entity: Entity, key: bytes, old: Row, values: Values) -> tuple[bytes, Row] | None:
+        """Updates one row that the request has named, so that a policy's refusal is an error. None: a trigger keeps it
+        as it is, or the statement has changed it before."""
+        _require_unomitted(entity, "update", values)
+        writer = self._statement.writer(entity.table.id)
+        if (row := writer.update(key, old, _changed(entity, values)(old))) is not None:
+            return writer.last_key, row
+        if writer.may_update(key):
+            return None
+        raise InsufficientPrivilege(
+            f'row-level security policy for table "{entity.table.name}" does not let the role update this row',
+            table=entity.table.name,
+        )
+
+    def _new_unless_held(
+        self, entity: Entity, index: int, values: Values, holder: bytes | None
+    ) -> tuple[bytes, Row, bool] | None:
+        """Inserts a row unless one has its key. Returns (row key, row, whether it is new); None: a trigger does not
+        want it. `holder`: the row with the key as given. Without one, the key counts that defaults and triggers make of
+        it, as for ON CONFLICT."""
+        if holder is None:
+            if (new := self._new(entity, values, None if _draws_key(entity, index, values) else index)) is not None:
+                return *new, True
+            if (holder := self._statement.writer(entity.table.id).conflict) is None:
+                return None
+        if (old := self._row(entity, holder)) is not None:
+            return holder, old, False
+        new = self._new(entity, values)  # raises UniqueViolation if policies hide the row
+        return None if new is None else (*new, True)
+
+    def _found_or_new(self, entity: Entity, index: int, values: Values) -> tuple[bytes, Row] | None:
+        """Inserts a row, or updates the one that has its key. If nothing but the key is given, that row is only read,
+        which needs no right to update it."""
+        [attributes] = [key.attributes for key in entity.keys if key.index == index]
+        places = [(item.column, item.path) for item in attributes]
         wanted = [values.get(place) for place in places]
         self._step()
-        keys = [] if None in wanted else self._search(entity, {}, key.attributes, wanted)
-        if not keys or (old := self._row(entity, keys[0])) is None:
+        keys = [] if None in wanted else self._search(entity, {}, attributes, wanted)
+        if (found := self._new_unless_held(entity, index, values, keys[0] if keys else None)) is None:
             return None
-        if not (others := _without(values, places)):
-            return keys[0], old
-        if not {(item.column, item.path) for item in entity.updated.values()}.issuperset(others):
+        key, row, is_new = found
+        if is_new or not (others := _without(values, places)):
+            return key, row
+        grants = entity.grants
+        if grants is not None and not {(item.column, item.path) for item in grants.updated.values()}.issuperset(others):
             raise InsufficientPrivilege(
                 f"{entity.name} has a row with this key, and not all given fields may be updated: give only the key",
                 table=entity.table.name,
             )
-        writer = self._statement.writer(entity.table.id)
-        if (row := writer.update(keys[0], old, _changed(entity, others)(old))) is None:
-            raise RowNotWanted(table=entity.table.name)
-        return writer.last_key, row
+        return self._replaced(entity, key, row, others)
 
     def _insert_parents(
         self, relation: Relation, parents: Sequence[Arguments | None], values: Sequence[Values]
@@ -152,32 +190,33 @@ class MutationWriter:
         if rows:
             self.insert(self._schema.entities[relation.target], rows, links)
 
-    def upsert(self, entity: Entity, rows: Sequence[Arguments], index: int) -> Written:
-        """Inserts rows, or updates the rows with the same key."""
+    def upsert(self, entity: Entity, rows: Sequence[Arguments], index: int, may_skip: bool = False) -> Written:
+        """Inserts rows, or updates the rows with the same key. `may_skip`: as for insert()."""
         written: Written = []
         self._note(entity, len(rows))
         require_room(self._run, self._schema, len(rows))
-        before: list[Row | None] = []
+        before: list[tuple[Arguments, Row | None]] = []
         places = [(item.column, item.path) for key in entity.keys if key.index == index for item in key.attributes]
         given = [self._with_references(entity, item) for item in rows]
         writer = self._statement.writer(entity.table.id)
-        for values in given:
+        for item, values in zip(rows, given, strict=True):
             wanted = tuple([values.get(place) for place in places])
-            key = None if None in wanted else writer.holder(index, wanted)
-            old = None if key is None else writer.get(key)
-            if key is None or old is None:
-                row = writer.insert(_changed(entity, values)(None))
-                if row is None:
-                    raise RowNotWanted(table=entity.table.name)
-                written.append((writer.last_key, row))
-            elif (row := writer.update(key, old, _changed(entity, _without(values, places))(old))) is not None:
-                written.append((writer.last_key, row))
-            elif all(key != earlier for earlier, _ in written):
+            holder = None if None in wanted else writer.holder(index, wanted)
+            if holder is not None and writer.get(holder) is None:
+                holder = None
+            new = old = None
+            if (found := self._new_unless_held(entity, index, values, holder)) is not None:
+                key, row, is_new = found
+                old = None if is_new else row
+                new = (key, row) if is_new else self._replaced(entity, key, row, _without(values, places))
+                if new is None and any(key == earlier for earlier, _ in written):
+                    raise GraphQLError("two of the rows have the same key")
+            if new is not None:
+                written.append(new)
+                before.append((item, old))
+            elif not may_skip or _inserts_parent(entity, item):
                 raise RowNotWanted(table=entity.table.name)
-            else:
-                raise GraphQLError("two of the rows have the same key")
-            before.append(old)
-        for item, old, (_, row) in zip(rows, before, written, strict=True):
+        for (item, old), (_, row) in zip(before, written, strict=True):
             self._write_related(entity, item, old, row)
         return written
 
@@ -197,7 +236,11 @@ class MutationWriter:
             )
         ):
             raise GraphQLError(f"{name}: a row cannot be connected to {len(keys)} rows")
+        has_parent = _inserts_parent(entity, changes)
+        if has_parent and not any(map(self._statement.writer(entity.table.id).may_update, keys)):
+            return []
         values = self._with_references(entity, changes)
+        _require_unomitted(entity, "update", values)
         writer = self._statement.writer(entity.table.id)
         change = _combined(entity, values, arguments)
         has_related = any(changes.get(name) for name in entity.relations)
@@ -210,6 +253,8 @@ class MutationWriter:
                 written.append(writer.last_key)
                 if has_related:
                     updated.append((old, row))
+        if has_parent and not written:
+            raise RowNotWanted(table=entity.table.name)  # which takes back the parent
         self._note(entity, len(written))
         for old, row in updated:
             self._write_related(entity, changes, old, row)
@@ -268,7 +313,10 @@ class MutationWriter:
         for wanted in actions.get("connect") or ():
             self._step()
             key, child = self._one(target, wanted)
-            self._statement.writer(target.table.id).update(key, child, _changed(target, link)(child))
+            if (new := _changed(target, link)(child)) == list(child):  # connected already, whether or not this is done
+                self._statement.writer(target.table.id).update(key, child, new)
+            elif self._replaced(target, key, child, link) is None:
+                raise RowNotWanted(table=target.table.name)
         if actions.get("insert"):
             self._step()
             self.insert(target, actions["insert"], [link] * len(actions["insert"]))
@@ -307,7 +355,8 @@ class MutationWriter:
             if not self._search(between, {}, places, values):
                 self._note(between, 1)
                 require_room(self._run, self._schema, 1)
-                self._new(between, link)
+                if self._new(between, link) is None:
+                    raise RowNotWanted(table=between.table.name)
 
     def _row(self, entity: Entity, key: bytes) -> Row | None:
         return self._run.rows.get(self._run.rows.layout(entity.table.id), key)
@@ -359,6 +408,41 @@ class MutationWriter:
         return [key for (key,) in result.fetchall()]
 
 
+def _draws_key(entity: Entity, index: int, values: Values) -> bool:
+    """Whether a sequence gives a new row a part of the key. A row that has this key is then an unrelated one."""
+    return any(
+        (item.column, item.path) not in values and entity.table.column_by_id(item.column).sequence is not None
+        for key in entity.keys
+        if key.index == index
+        for item in key.attributes
+    )
+
+
+def _of_parents(entity: Entity, inputs: Arguments) -> list[Arguments | None]:
+    """What a request has under each relation to a row that the entity refers to."""
+    return [inputs.get(name) for name, relation in entity.relations.items() if relation.refers]
+
+
+def _inserts_parent(entity: Entity, changes: Arguments) -> bool:
+    return any(action and "insert" in action for action in _of_parents(entity, changes))
+
+
+def _require_unomitted(entity: Entity, verb: str, values: Values) -> None:
+    """Refuses what a comment omits, which a relation or an upsert could still write. A column that is omitted as a
+    whole serves its relation."""
+    names = [entity.name] if verb in entity.tags.omitted else []
+    for item in _given(entity).values():
+        if verb in item.tags.omitted and READ not in item.tags.omitted and (item.column, item.path) in values:
+            names.append(item.name)
+    if names:
+        raise InsufficientPrivilege(f"{names[0]} takes no {verb}: its comment says @omit", table=entity.table.name)
+
+
+def _given(entity: Entity) -> Mapping[str, Attribute]:
+    """The attributes that the role may write."""
+    return entity.attributes if entity.grants is None else {**entity.grants.inserted, **entity.grants.updated}
+
+
 def _parameter_type(item: Attribute, value: object) -> Type:
     """The stored value of a column has the column's type, whatever its class."""
     return type_of(value) if item.path or item.type.is_primitive else item.type
@@ -377,10 +461,13 @@ def _combined(entity: Entity, values: Values, changes: Arguments) -> Callable[[R
     steps = combinations_of(entity, changes, values)
 
     def change(old: Row) -> list[object]:
-        results = {
-            (item.column, item.path): combined(kind, item, _value_of(entity, old, item), operand)
-            for kind, item, operand in steps
-        }
+        results: Values = {}
+        for kind, item, operand in steps:
+            try:
+                results[item.column, item.path] = combined(kind, item, _value_of(entity, old, item), operand)
+            except QueryError as error:
+                name_column(error, entity, item)
+                raise
         return _changed(entity, values | results)(old)
 
     return change if steps else _changed(entity, values)
@@ -428,8 +515,7 @@ def _value_of(entity: Entity, row: Row, attribute: Attribute) -> object:
 def values_of(entity: Entity, inputs: Arguments) -> Values:
     """The attributes' values in a request, as columns and documents store them."""
     values: Values = {}
-    grants = entity.grants
-    for name, item in (entity.attributes if grants is None else {**grants.inserted, **grants.updated}).items():
+    for name, item in _given(entity).items():
         if name in inputs:
             if (item.column, item.path) in values:
                 raise GraphQLError(f"{name} and the text of its column are both given: leave one of them out")
@@ -444,9 +530,14 @@ def stored_value(entity: Entity, item: Attribute, value: object) -> object:
     try:
         return records.stored_value(item.type, item.record, value)
     except QueryError as error:
-        if isinstance(table := entity.relation, Table):
-            error.table, error.column = table.name, table.column_by_id(item.column).name
+        name_column(error, entity, item)
         raise
+
+
+def name_column(error: QueryError, entity: Entity, item: Attribute) -> None:
+    """Says in an error that it is about the value of an attribute."""
+    if isinstance(table := entity.relation, Table) and not item.path:
+        error.table, error.column = table.name, table.column_by_id(item.column).name
 
 
 def _changed(entity: Entity, values: Values) -> Callable[[Row | None], list[object]]:

@@ -22,7 +22,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import count
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar, cast
+from string import digits
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeGuard, TypeVar, cast
 
 from graphql import (
     FieldNode,
@@ -39,6 +40,7 @@ from graphql import (
     ObjectValueNode,
     SelectionSetNode,
     ValueNode,
+    VariableNode,
     get_named_type,
 )
 from msgspec import Struct, field
@@ -350,21 +352,43 @@ class Selection(Struct):
         return plan.Subquery(type_, plan.SubqueryKind.ROWS, node, columns)
 
 
-def _mark_omitted(node: ValueNode, type_: Any, value: Any) -> None:
+def _mark_omitted(node: ValueNode, type_: Any, value: Any, variables: VariableValues) -> None:
     """Sets the members of a where to null whose variables have no value. graphql-core drops them, and {state: $s} would
-    then be {}, which all rows pass."""
+    then be {}, which all rows pass. An operand such as {tenant: $t} is dropped if it has nothing but such variables."""
     type_ = get_named_type(type_)
     if isinstance(node, ListValueNode) and isinstance(value, list):
         for inner, item in zip(node.values, value, strict=True):
-            _mark_omitted(inner, type_, item)
-    elif isinstance(node, ObjectValueNode) and isinstance(type_, GraphQLInputObjectType):
+            _mark_omitted(inner, type_, item, variables)
+    elif isinstance(node, ObjectValueNode) and is_where(type_):
         members = value[0] if isinstance(value, list) else value  # one object may stand for a list
         for member in node.fields:
             name = member.name.value
+            own = get_named_type(type_.fields[name].type)
+            if not is_where(own) and all(is_omitted(leaf, variables) for leaf in leaves(member.value)):
+                members.pop(name, None)
             if name in members:
-                _mark_omitted(member.value, type_.fields[name].type, members[name])
-            elif isinstance(get_named_type(type_.fields[name].type), GraphQLInputObjectType):
+                _mark_omitted(member.value, own, members[name], variables)
+            elif isinstance(own, GraphQLInputObjectType):
                 members[name] = None
+
+
+def is_where(type_: Any) -> bool:
+    """Whether a named type holds conditions. A name that was taken ends with a number."""
+    return isinstance(type_, GraphQLInputObjectType) and type_.name.rstrip(digits).endswith("Where")
+
+
+def leaves(node: ValueNode) -> list[ValueNode]:
+    """The variables, constants and empty lists and objects that a value in the text consists of."""
+    parts: Sequence[ValueNode] = ()
+    if isinstance(node, ObjectValueNode):
+        parts = [member.value for member in node.fields]
+    elif isinstance(node, ListValueNode):
+        parts = node.values
+    return [leaf for part in parts for leaf in leaves(part)] or [node]
+
+
+def is_omitted(node: ValueNode, variables: VariableValues) -> TypeGuard[VariableNode]:
+    return isinstance(node, VariableNode) and node.name.value not in variables.coerced
 
 
 def _is_a(type_: GraphQLObjectType, name: str) -> bool:
@@ -439,7 +463,7 @@ class Compiler:
         arguments = get_argument_values(definition, node, self.variables)
         for argument in node.arguments or ():
             if (name := argument.name.value) in ("where", "having") and name in arguments:
-                _mark_omitted(argument.value, definition.args[name].type, arguments[name])
+                _mark_omitted(argument.value, definition.args[name].type, arguments[name], self.variables)
         return arguments
 
     def root(self, name: str, nodes: Sequence[FieldNode], definition: GraphQLField) -> Any:

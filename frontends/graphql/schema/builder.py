@@ -61,6 +61,7 @@ from phantomdb.frontends.graphql.planning.compiler import SCHEMA_FIELD
 from phantomdb.frontends.graphql.schema.additions import add_fields
 from phantomdb.frontends.graphql.schema.base import Audience, SchemaBase
 from phantomdb.frontends.graphql.schema.comments import Tags
+from phantomdb.frontends.graphql.schema.compatibility import joined_by
 from phantomdb.frontends.graphql.schema.inputs import common_types, enum_name
 from phantomdb.frontends.graphql.schema.lazy import LazySchema
 from phantomdb.frontends.graphql.schema.model import (
@@ -360,6 +361,8 @@ class Schema(SchemaBase):
                         deprecation_reason=relation.tags.deprecation,
                         extensions={SCHEMA_FIELD: RowField(relation)},
                     )
+                lines = members[name].description, joined_by(relation, self.entities)
+                members[name].description = "\n".join(filter(None, lines))
             for routine in self._names.computed.get(entity.relation.id, ()):
                 members |= self._function_fields(routine)
             for own in self._resolvers:  # a resolver replaces a column of the same name

@@ -20,7 +20,7 @@ from __future__ import annotations
 import itertools
 import re
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from msgspec import Struct, field
@@ -37,7 +37,7 @@ from phantomdb.core.catalog.objects import (
     View,
 )
 from phantomdb.core.catalog.references import Relation as Reference
-from phantomdb.core.catalog.references import all_relations, is_unique
+from phantomdb.core.catalog.references import all_relations, is_unique, relations_from
 from phantomdb.core.catalog.views import is_updatable, shown_rows
 from phantomdb.core.indexes.searchable import Searchable, searchables
 from phantomdb.core.plans import plan
@@ -196,10 +196,13 @@ class TypeNames:
             name + ending for name in RESERVED_TYPES | {"JSONPath"} for ending in ("", "Where", "ListWhere")
         )
         self._names: dict[Hashable, str] = {}
+        self._namesakes: dict[str, list[int]] = {}  # ids of the entities with one base name, the oldest first
 
     def claim(self, entity: Entity, kinds: Iterable[str]) -> None:
         """Reserves the default names of an entity's types, unless another entity has them."""
         base = entity.base_type
+        if entity.relation.id not in (namesakes := self._namesakes.setdefault(base, [])):
+            namesakes.append(entity.relation.id)
         for kind in kinds:
             self._owners.setdefault(base + kind, (entity.relation.id, kind, ()))
 
@@ -212,11 +215,14 @@ class TypeNames:
         return self.named(entity.relation.id, entity.base_type, kind, path)
 
     def named(self, number: int, base: str, kind: str, path: tuple[str, ...] = ()) -> str:
-        """The name of a type that belongs to the catalog's object `number`."""
+        """The name of a type that belongs to the catalog's object `number`. Types are named as requests need them, so
+        an entity leaves alone the names that older ones with its name may yet want."""
         owner = number, kind, path
         if owner not in self._names:
             wanted = base + (type_name("_".join(path)) if path else "") + kind
-            names = itertools.chain([wanted], (f"{wanted}{number}" for number in itertools.count(2)))
+            names: Iterator[str] = itertools.chain([wanted], (f"{wanted}{number}" for number in itertools.count(2)))
+            if number in (namesakes := self._namesakes.get(base, [])) and self._owners.get(wanted) != owner:
+                names = itertools.islice(names, namesakes.index(number), None)
             self._names[owner] = next(name for name in names if self._owners.setdefault(name, owner) == owner)
         return self._names[owner]
 
@@ -568,6 +574,9 @@ def _add_relations(catalog: Catalog, by_id: dict[int, Entity]) -> None:
     declared = [one for one in all_relations(catalog) if READ not in reference_tags(one).omitted]
     references = [one for one in declared if one.table.id in by_id and one.target.id in by_id]
     names = {number: Names((*RESERVED_ATTRIBUTES, *entity.attributes)) for number, entity in by_id.items()}
+    for near, far in junctions(catalog, by_id):  # a name that was chosen goes before those that are derived
+        if chosen := reference_tags(far).many_name:
+            names[near.target.id].take(field_name(chosen), ROWS_FIELDS)
     for reference in references:
         entity, other = by_id[reference.table.id], by_id[reference.target.id]
         ends, others = _ends(entity, reference.places), _ends(other, reference.target_places)
@@ -602,6 +611,21 @@ def _add_relations(catalog: Catalog, by_id: dict[int, Entity]) -> None:
             name, reference.table.id, ends, others, is_list, True, False, tags=tags, sole_name=sole_name
         )
     _add_relations_of_views(catalog, declared, by_id, names)
+
+
+def junctions(catalog: Catalog, by_id: Mapping[int, Entity]) -> Iterator[tuple[Reference, Reference]]:
+    """Yields each two references of a table whose columns are unique together, in both orders; older tables first."""
+    for _, entity in sorted(by_id.items()):
+        table = entity.relation
+        if isinstance(table, Table) and len(table.foreign_keys) + len(table.references) > 1:
+            references = [
+                one
+                for one in relations_from(catalog, table)
+                if one.is_unique and one.target.id in by_id and not is_unique(table, one.places)
+            ]
+            for near, far in itertools.permutations(references, 2):
+                if is_unique(table, (*near.places, *far.places)):
+                    yield near, far
 
 
 def reference_tags(reference: Reference) -> Tags:

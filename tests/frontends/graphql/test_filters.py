@@ -157,10 +157,10 @@ def test_documents_have_distinct_rows_periods_and_junctions() -> None:
         db["post_tag"].create_index(["post", "tag"], unique=True)
         for name in ("post", "tag"):
             db.sql(f"ALTER TABLE post_tag ADD FOREIGN KEY ({name}) REFERENCES {name} (_id) NOT ENFORCED")
-        assert data_of(
-            db, "mutation { updateTag(where: {}, set: {post: {connect: {_id: {eq: 1}}}}) { post { _id } } }"
-        ) == {"updateTag": [{"post": [{"_id": "1"}, {"_id": "2"}]}]}
-        text = """{ post(distinctOn: KIND, orderBy: {at: DESC}) { _id tag { _id } }
+        text = """mutation { updateTag(where: {}, set: {postViaPostTag: {connect: {_id: {eq: 1}}}})
+                             { post: postViaPostTag { _id } } }"""
+        assert data_of(db, text) == {"updateTag": [{"post": [{"_id": "1"}, {"_id": "2"}]}]}
+        text = """{ post(distinctOn: KIND, orderBy: {at: DESC}) { _id tag: tagViaPostTag { _id } }
                     postGroups { key { at(by: MONTH) } count } }"""
         assert data_of(db, text) == {
             "post": [{"_id": "2", "tag": [{"_id": "t"}]}, {"_id": "1", "tag": [{"_id": "t"}]}],

@@ -190,9 +190,17 @@ type Flight implements Node {
   target: String
   miles: Int
   price: Decimal
+
+  \"\"\"Joined by airlineCode = code.\"\"\"
   airlineByAirlineCode: Airline!
+
+  \"\"\"Joined by origin = code.\"\"\"
   airportByOrigin: Airport!
+
+  \"\"\"Joined by target = code.\"\"\"
   airportByTarget: Airport
+
+  \"\"\"Joined by id = flightId.\"\"\"
   booking(where: BookingWhere, orderBy: [BookingOrder!], limit: Int, offset: Int, \
 distinctOn: [Booking_Field!]): [Booking!]!
   bookingConnection(first: Int, after: Cursor, last: Int, before: Cursor, where: BookingWhere, \

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import lzma
+import random
 import subprocess
 from collections.abc import Iterator
+from itertools import count, islice
 from pathlib import Path
 
 import pytest
@@ -46,6 +48,76 @@ def test_migrations_that_add_break_nothing() -> None:
         }
 
 
+def _additions(chance: random.Random) -> Iterator[str]:
+    """Migrations that only add, with the names that people give, among them those of other tables. Keys lead only to
+    older tables, and no new column or function has the very name of a field: see the limits in the manual."""
+    tables, unused = ["person", "issue"], ["label", "team", "project"]
+    yield """CREATE TYPE mood AS ENUM ('low'); CREATE TABLE person (id integer PRIMARY KEY, mood mood);
+        CREATE TABLE issue (id integer PRIMARY KEY)"""
+    made = set[str]()
+    for number in count():
+        old, new = (tables[index] for index in sorted(chance.sample(range(len(tables)), 2)))
+        type_ = chance.choice(["integer", "text", "jsonb", "date", "int4range", "text[]", "mood"])
+        junction = chance.choice([f"{old}_{new}", f"{new}_{old}", f"link{number}"])
+        column = chance.choice([f"{old}_id", f"main{number}_id", f"owner{number}"])
+        text = chance.choice(
+            [
+                f"CREATE TABLE {unused[0]} (id integer PRIMARY KEY)" if unused else "",
+                *[f"ALTER TABLE {new} ADD {column} integer REFERENCES {old}"] * 3,
+                *[f"CREATE TABLE {junction} (a integer REFERENCES {old}, b integer REFERENCES {new}, UNIQUE (a, b))"]
+                * 2,
+                f"ALTER TABLE {new} ADD c{number} {type_}",
+                f"ALTER TABLE {old} ADD code{number} text UNIQUE",
+                f"CREATE VIEW {new}_view{number} AS SELECT * FROM {new}",
+                f"CREATE FUNCTION {old}_f{number}({old}) RETURNS SETOF {new} STABLE LANGUAGE sql AS 'TABLE {new}'",
+                f"CREATE SCHEMA IF NOT EXISTS {old}; CREATE TABLE {old}.{new} (id integer PRIMARY KEY, a jsonb)",
+                f"ALTER TYPE mood ADD VALUE 'mood{number}'",
+            ]
+        )
+        if text and (name := text.partition(" (")[0]) not in made:
+            made.add(name)
+            if unused and name == f"CREATE TABLE {unused[0]}":
+                tables.append(unused.pop(0))
+            yield text
+
+
+@pytest.mark.parametrize(
+    "seed",
+    [
+        *(pytest.param(seed, marks=pytest.mark.heavy) for seed in range(2)),
+        *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 10)),
+    ],
+)
+def test_random_migrations_that_add_break_nothing(seed: int) -> None:
+    first, *migrations = islice(_additions(random.Random(seed)), 16)
+    with graphql_database(first) as db:
+        for done, migration in enumerate(migrations, 1):
+            old = db.frontend("graphql").schema.graphql.whole
+            db.sql(migration)
+            assert breaking_changes(old, db.frontend("graphql").schema.graphql.whole) == [], migrations[:done]
+
+
+@pytest.mark.heavy
+def test_a_many_to_many_field_keeps_its_name_and_its_rows() -> None:
+    with graphql_database(TRACKER) as db:
+        old = db.frontend("graphql").schema.graphql.whole
+        db.sql("""ALTER TABLE issue ADD labels_id integer REFERENCES labels;
+            CREATE FUNCTION issue_labels(issue) RETURNS integer STABLE LANGUAGE sql AS 'SELECT 2';
+            CREATE SCHEMA issue; CREATE TABLE issue.labels (id integer PRIMARY KEY)""")
+        assert breaking_changes(old, db.frontend("graphql").schema.graphql.whole) == []
+        assert data_of(db, "{ labelsById(id: 2) { issue { id } issueByLabelsId { id } } }") == {
+            "labelsById": {"issue": [{"id": 1}], "issueByLabelsId": []}
+        }
+
+
+def test_a_field_that_keeps_its_type_and_follows_another_key_is_a_breaking_change() -> None:
+    with graphql_database("""CREATE TABLE person (id integer PRIMARY KEY);
+        CREATE TABLE issue (id integer PRIMARY KEY, a integer REFERENCES person, b integer REFERENCES person)""") as db:
+        old = unchecked_schema(db)
+        db.sql("ALTER TABLE issue DROP CONSTRAINT issue_a_fkey, ADD FOREIGN KEY (a) REFERENCES person")
+        assert breaking_changes(old, unchecked_schema(db)) == ["Person.issue is no longer joined by id = a."]
+
+
 def _made_by_release(commit: str, folder: Path) -> str:
     command = [*built(commit).python, str(SAMPLES / "make_graphql.py")]
     return subprocess.run(command, cwd=folder, capture_output=True, text=True, check=True).stdout
@@ -71,7 +143,7 @@ def test_the_stored_schema_is_that_of_the_release(tmp_path: Path) -> None:
 
 
 COMMENTS = """
-COMMENT ON TABLE labels IS '@name tag';
+COMMENT ON TABLE labels IS '@name tag'; COMMENT ON CONSTRAINT issue_labels_label_id_fkey ON issue_labels IS NULL;
 COMMENT ON TABLE follows IS '@omit insert, update';
 COMMENT ON COLUMN issue.title IS 'One line.
 @name headline @deprecated Use notes.';
@@ -90,8 +162,8 @@ CREATE TABLE audit (id integer REFERENCES issue); COMMENT ON TABLE audit IS '@om
 """
 
 EXAMPLES = examples("""
-{ issueById(id: 2) { headline isBig writer { name workload authored { id } idols { id } } tag { name } }
-  titles(limit: 1) { text } }
+{ issueById(id: 2) { headline isBig writer { name workload authored { id } idols { id } }
+  tag: tagViaIssueLabels { name } } titles(limit: 1) { text } }
 -> {"issueById": {"headline": "1000 axb", "isBig": true, "writer": {"name": "Ada", "workload": 8,
    "authored": [{"id": 1}, {"id": 2}], "idols": [{"id": 2}]}, "tag": [{"name": "bug"}]},
    "titles": [{"text": "100% a_b"}]}

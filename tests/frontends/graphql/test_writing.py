@@ -21,6 +21,7 @@ CREATE FUNCTION rename() RETURNS trigger LANGUAGE plpgsql
     AS 'BEGIN UPDATE person SET name = NEW.name WHERE name = OLD.name; RETURN NEW; END';
 CREATE TRIGGER renames INSTEAD OF UPDATE ON byline FOR EACH ROW EXECUTE FUNCTION rename();
 CREATE TABLE pin (id integer PRIMARY KEY, issue_id integer REFERENCES issue INITIALLY DEFERRED);
+CREATE TABLE setting (scope jsonb PRIMARY KEY);
 """
 
 EXAMPLES = examples("""
@@ -124,6 +125,8 @@ def test_a_mutation_writes_its_rows(db: phantomdb.Database, example: Example) ->
         ("updateIssueById(id: 1, set: {points: 0})", "issue_points_check", "issue", "points", ["points"]),
         ("updateIssueById(id: 1, set: {title: null})", None, "issue", "title", ["title"]),
         (f'updateIssueById(id: 1, set: {{title: "{"x" * 21}"}})', None, "issue", "title", ["title"]),
+        ("updateIssueById(id: 1, inc: {points: 2147483647})", None, "issue", "points", ["points"]),
+        ("updateIssueMany(where: {}, inc: {points: 2147483647})", None, "issue", "points", ["points"]),
         ("insertPin(rows: {id: 1, issueId: 9})", "pin_issue_id_fkey", "pin", "issue_id", ["issueId"]),
     ],
 )
@@ -169,6 +172,7 @@ def test_a_tenants_rows_are_linked_only_to_its_own() -> None:
         CREATE TABLE task_tag (org integer, task_id integer, tag_id uuid, PRIMARY KEY (org, task_id, tag_id),
             FOREIGN KEY (org, task_id) REFERENCES task, FOREIGN KEY (org, tag_id) REFERENCES tag)
             PARTITION BY HASH (org);
+        COMMENT ON CONSTRAINT task_tag_org_tag_id_fkey ON task_tag IS '@manyName tag';
         INSERT INTO tag VALUES (1, gen_random_uuid()), (2, gen_random_uuid())""") as db:
         text = (
             "mutation ($o: Int) { insertTask(rows: {org: 1, id: 1, tag: {connect: {org: {eq: $o}}}}) { tag { org } } }"
@@ -222,3 +226,125 @@ def test_links_upserts_counts_and_views_obey_grants_and_policies() -> None:
             assert codes_of(reader, "mutation { deleteDraftMany(where: {}) { count } }") == ["insufficient_privilege"]
         db.sql("REVOKE ALL ON issue_labels FROM member")
         assert codes_of(user, "{ issue { labels { name } } }") == ["GRAPHQL_VALIDATION_FAILED"]
+
+
+@pytest.mark.parametrize(
+    "field",
+    [
+        "deleteIssue(where: {extra: {contains: {tenant: $j}}})",
+        "deleteIssueMany(where: {not: {extra: {containedIn: {a: 1, b: [{c: $j}]}}}})",
+        "updateDraft(where: {extra: {at: {path: [], eq: [$j]}}}, set: {})",
+        "updatePersonById(id: 1, set: {issue: {delete: {extra: {contains: {tenant: $j}}}}})",
+        "deleteSettingByScope(scope: {tenant: $j})",
+    ],
+)
+def test_a_variable_without_a_value_inside_of_an_operand_chooses_no_rows(db: phantomdb.Database, field: str) -> None:
+    [error] = db.graphql(f"mutation ($j: JSON) {{ {field} {{ __typename }} }}").errors or ()
+    assert "$j was not given" in error["message"]
+
+
+def test_a_query_leaves_out_an_operand_that_has_only_omitted_variables(db: phantomdb.Database) -> None:
+    def ids(condition: str, **variables: object) -> list[int]:
+        where = f"or: [{{id: {{eq: 4}}}}, {{{condition}}}]"
+        declared = ", ".join(one for one in ("$j: JSON", "$s: String") if one[:2] in condition)
+        data = data_of(db, f"query ({declared}) {{ issue(where: {{{where}}}) {{ id }} }}", variables)
+        return [row["id"] for row in data["issue"]]
+
+    assert ids("extra: {contains: {a: $j}}") == ids("not: {extra: {contains: [{a: $j}]}}") == [4]
+    assert ids("not: {tags: {hasAll: [$s]}}") == [4]
+    assert ids("extra: {contains: {a: $j}}", j=1) == ids("extra: {contains: {a: 1, b: $j}}") == [1, 4]
+
+
+GUARDED = """
+CREATE ROLE member; GRANT ALL ON person, issue TO member; ALTER TABLE issue ENABLE ROW LEVEL SECURITY;
+CREATE POLICY sees ON issue FOR SELECT USING (true); CREATE POLICY adds ON issue FOR INSERT WITH CHECK (true);
+CREATE POLICY changes ON issue FOR UPDATE USING (id <> 1);
+CREATE FUNCTION tidy() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN
+    NEW.title = lower(NEW.title); IF NEW.title = 'skip' THEN RETURN NULL; END IF; RETURN NEW; END$$;
+CREATE TRIGGER tidies BEFORE INSERT OR UPDATE ON issue FOR EACH ROW EXECUTE FUNCTION tidy();
+CREATE UNIQUE INDEX ON issue (title);
+"""
+PARENT = '{id: 1, name: "changed", _upsertBy: ID}'
+
+
+@pytest.fixture(scope="module")
+def guarded() -> Iterator[phantomdb.Database]:
+    with graphql_database(TRACKER + GUARDED) as database:
+        yield database
+
+
+@pytest.mark.parametrize(
+    ("field", "codes"),
+    [
+        (f"updateIssueById(id: 404, set: {{author: {{insert: {PARENT}}}}})", []),
+        (f"updateIssueMany(where: {{id: {{eq: 1}}}}, set: {{author: {{insert: {PARENT}}}}})", []),
+        (f'updateIssueById(id: 2, set: {{title: "skip", author: {{insert: {PARENT}}}}})', ["raise_exception"]),
+        (f'insertIssueMany(rows: {{id: 9, title: "skip", author: {PARENT}}})', ["raise_exception"]),
+        (f'upsertIssueMany(rows: {{id: 9, title: "skip", author: {{insert: {PARENT}}}}})', ["raise_exception"]),
+        ("updatePersonById(id: 2, set: {issue: {connect: {id: {eq: 1}}}})", ["insufficient_privilege"]),
+        ("updatePersonById(id: 1, set: {issue: {connect: {id: {eq: 1}}}})", []),
+        (
+            'insertPerson(rows: {id: 9, name: "Di", issue: {id: 1, title: "", _upsertBy: ID}})',
+            ["insufficient_privilege"],
+        ),
+        ('upsertIssue(rows: {id: 9, title: "100% A_B"}, by: TITLE)', ["insufficient_privilege"]),
+    ],
+)
+def test_a_row_that_is_not_written_leaves_all_as_it_was(
+    guarded: phantomdb.Database, field: str, codes: list[str]
+) -> None:
+    text = "SELECT * FROM person FULL JOIN issue ON author_id = person.id ORDER BY issue.id"
+    before = guarded.sql(text).fetchall()
+    with guarded.session(role="member") as user:
+        assert codes_of(user, f"mutation {{ {field} {{ __typename }} }}") == codes
+    assert guarded.sql(text).fetchall() == before
+
+
+@pytest.mark.parametrize(
+    "example",
+    examples("""
+mutation { a: upsertIssue(rows: [{id: 4, title: "NOBODY", points: 2}, {id: 8, title: "NEW"}], by: TITLE) { id points }
+  b: insertIssue(rows: {id: 8, title: "New", points: 3, _upsertBy: TITLE}) { title points } }
+-> {"a": [{"id": 4, "points": 2}, {"id": 8, "points": null}], "b": [{"title": "new", "points": 3}]}
+
+mutation { a: insertIssueMany(rows: [{id: 7, title: "skip", labels: {connect: {id: {eq: 1}}}},
+                                     {id: 8, title: "x", labels: {connect: {id: {eq: 3}}}}]) { count }
+  b: upsertIssueMany(rows: [{id: 7, title: "skip"}, {id: 2, title: "skip"}, {id: 3, title: "y"}]) { count }
+  c: updateIssueById(id: 8, set: {}) { labels { id } } }
+-> {"a": {"count": 1}, "b": {"count": 1}, "c": {"labels": [{"id": 3}]}}
+"""),
+    ids=str,
+)
+def test_triggers_change_the_keys_of_upserts_and_skip_counted_rows(
+    guarded: phantomdb.Database, example: Example
+) -> None:
+    example.check_without_effect(guarded)
+
+
+def test_an_upsert_finds_a_row_by_a_default_and_by_a_generated_column() -> None:
+    with graphql_database("""CREATE TABLE tag (org integer DEFAULT 1, name text, n integer,
+        slug text GENERATED ALWAYS AS (lower(name)) STORED, PRIMARY KEY (org, slug)) PARTITION BY HASH (org)""") as db:
+        for name in ("bug", "BUG"):
+            data_of(db, f'mutation {{ upsertTag(rows: {{name: "{name}"}}) {{ slug }} }}')
+        assert db.sql("SELECT org, name FROM tag").fetchall() == [(1, "BUG")]
+
+
+def test_an_upsert_does_not_overwrite_the_row_at_which_a_sequence_lags() -> None:
+    with graphql_database("CREATE TABLE t (id serial PRIMARY KEY, n integer); INSERT INTO t VALUES (1, 1)") as db:
+        assert codes_of(db, "mutation { upsertT(rows: {n: 2}) { id } }") == ["unique_violation"]
+
+
+@pytest.mark.parametrize(
+    "field",
+    [
+        "updateIssueById(id: 1, set: {author: {connect: {id: {eq: 2}}}})",
+        "updatePersonById(id: 2, set: {issue: {connect: {id: {eq: 1}}}})",
+        "upsertIssue(rows: {id: 1, authorId: 2})",
+        "updateIssueById(id: 1, set: {pin: {connect: {id: {eq: 1}}}})",
+    ],
+)
+def test_relations_and_upserts_do_not_update_what_a_comment_omits(field: str) -> None:
+    with graphql_database(f"""{TRACKER}; COMMENT ON COLUMN issue.author_id IS '@omit update';
+        CREATE TABLE pin (id integer PRIMARY KEY, issue_id integer REFERENCES issue); INSERT INTO pin VALUES (1, 2);
+        COMMENT ON TABLE pin IS '@omit update'""") as db:
+        assert codes_of(db, f"mutation {{ {field} {{ __typename }} }}") == ["insufficient_privilege"]
