@@ -5,17 +5,22 @@
 
 from __future__ import annotations
 
+import asyncio
 import gc
 import threading
-from sys import setswitchinterval
+from collections.abc import Callable
+from contextvars import Context
+from sys import getallocatedblocks, setswitchinterval
 from time import monotonic
 
 from phantomdb.core._ext.storage.budget import wraps_allocators
 from phantomdb.protocol._ext.arenas import manage_arenas
 
-# With a thousand clients a full garbage collection stops everything for 0.1 s and finds next to nothing. Python's own
-# thresholds cause 7 of them while the clients connect, these cause 1 (asv_bench/graphql/subscriptions.py).
+# Python's own thresholds cause several times as many full garbage collections while clients connect.
 GARBAGE_THRESHOLDS = 10_000, 5, 5
+NEVER = 2**31 - 1  # as a threshold
+SUBSCRIPTION_BLOCKS = 1000  # of Python's allocator; a subscription with its WebSocket and ten rows has about 600
+HEAP_LOOK_S = 1.0  # between two counts of the blocks
 
 # Switch intervals
 STEP_S = 0.0001  # for each statement that runs
@@ -69,6 +74,49 @@ class SwitchInterval:
 switch_interval = SwitchInterval()
 
 
+class FullCollections:
+    """Puts off full garbage collections while the open subscriptions account for the growth of the heap.
+
+    Python takes any growth by a quarter for garbage. If it came from a thousand new subscribers, the collection stops
+    them all for 0.2 s and finds nothing. Garbage, such as that of subscribers who have left, is collected once the heap
+    has grown by more than the open subscriptions can take. Young objects are collected as always.
+
+    The event loop decides, and no function in gc.callbacks: that would swallow the exception which stops a statement.
+    """
+
+    def __init__(self) -> None:
+        self.is_managed = False
+        self._watching: asyncio.Task[None] | None = None
+        self._collections = -1  # full ones, at the last look
+        self._least_blocks = 0  # in the heap, since the last full collection
+
+    def watch(self, subscriptions: Callable[[], int]) -> None:
+        """Looks at the heap until no subscription is open. The event loop calls it for each new one."""
+        if self.is_managed and (self._watching is None or self._watching.done()):
+            self._watching = asyncio.create_task(self._watch(subscriptions), context=Context())
+
+    async def _watch(self, subscriptions: Callable[[], int]) -> None:
+        try:
+            while count := subscriptions():
+                self.look(count)
+                await asyncio.sleep(HEAP_LOOK_S)
+        finally:
+            gc.set_threshold(*GARBAGE_THRESHOLDS)
+
+    def look(self, subscriptions: int) -> None:
+        """Decides whether there may be a full collection before the next look."""
+        blocks, collections = getallocatedblocks(), gc.get_stats()[-1]["collections"]
+        self._least_blocks = min(blocks, self._least_blocks) if collections == self._collections else blocks
+        self._collections = collections
+        # Another allocator than Python's counts no blocks.
+        is_accounted_for = 0 < blocks < self._least_blocks + subscriptions * SUBSCRIPTION_BLOCKS
+        young, middle, full = GARBAGE_THRESHOLDS
+        gc.set_threshold(young, middle, NEVER if is_accounted_for else full)
+
+
+full_collections = FullCollections()
+
+
 def tune_allocator() -> None:
     """Takes effect for new objects, so it gains most before the server's modules are loaded."""
     if not wraps_allocators():  # else budgets would not see the arenas
@@ -77,6 +125,7 @@ def tune_allocator() -> None:
 
 def tune_for_serving() -> None:
     gc.set_threshold(*GARBAGE_THRESHOLDS)
+    full_collections.is_managed = True
     tune_allocator()
     switch_interval.is_managed = True
     switch_interval.look()

@@ -1,17 +1,25 @@
-"""A process that serves hands the GIL on soon while a statement is slow, and the sooner, the fewer statements run."""
+"""A process that serves hands the GIL on soon while a statement is slow, and the sooner, the fewer statements run. It
+does not search its subscribers for garbage."""
 
 from __future__ import annotations
 
+import gc
+import json
 import subprocess
 import sys
 from collections.abc import Iterator
 
 import pytest
+from websockets.sync.client import connect
 
 from phantomdb.server import interpreter
 from phantomdb.server.admission import turns
 from phantomdb.server.admission.quotas import Capacity
 from phantomdb.server.interpreter import SwitchInterval
+from tests.support.server.served import served
+from tests.support.waiting import until
+
+counts_blocks = pytest.mark.skipif(not sys.getallocatedblocks(), reason="another allocator than Python's")
 
 
 @pytest.fixture
@@ -105,3 +113,48 @@ assert budget.used_bytes > 80 << 20
 del chain
 assert budget.used_bytes < 8 << 20 and (IS_PORTABLE or resident_bytes() - before < 32 << 20)"""
     subprocess.run([sys.executable, "-c", script], check=True)
+
+
+@pytest.mark.slow
+@counts_blocks
+@pytest.mark.skipif(sys.version_info >= (3, 14), reason="its collector may be incremental")
+def test_new_subscribers_cause_no_full_collection_but_those_who_left_are_collected() -> None:
+    script = """
+import gc, sys
+from collections import deque
+from phantomdb.server.interpreter import full_collections, tune_for_serving
+tune_for_serving()
+gc.collect()
+def full():
+    return gc.get_stats()[-1]["collections"]
+subscribers, before, blocks = deque(maxlen=1000), full(), sys.getallocatedblocks()
+def subscribe(count):
+    for number in range(count):
+        subscribers.append(state := [])
+        state += [{0: state} for _ in range(350)]
+        if number % 50 == 0:
+            full_collections.look(len(subscribers))
+subscribe(1000)
+assert full() == before
+taken = sys.getallocatedblocks() - blocks
+subscribe(3000)
+assert full() > before and sys.getallocatedblocks() - blocks < 3 * taken"""
+    subprocess.run([sys.executable, "-c", script], check=True)
+
+
+@pytest.mark.slow
+@counts_blocks
+def test_full_collections_wait_only_while_a_subscription_is_open(monkeypatch: pytest.MonkeyPatch) -> None:
+    thresholds: list[int] = []
+    monkeypatch.setattr(gc, "set_threshold", lambda _young, _middle, full: thresholds.append(full))
+    monkeypatch.setattr(interpreter.full_collections, "is_managed", True)
+    monkeypatch.setattr(interpreter, "HEAP_LOOK_S", 0.01)
+    monkeypatch.setattr(interpreter, "SUBSCRIPTION_BLOCKS", 1 << 40)
+    with served("CREATE TABLE item (id integer PRIMARY KEY)") as client:
+        address = str(client.base_url.copy_with(scheme="ws", path="/graphql"))
+        with connect(address, subprotocols=["graphql-transport-ws"]) as socket:
+            socket.send('{"type": "connection_init"}')
+            payload = {"query": "subscription { item { id } }"}
+            socket.send(json.dumps({"id": "1", "type": "subscribe", "payload": payload}))
+            until(lambda: thresholds[-1:] == [interpreter.NEVER])
+        until(lambda: thresholds[-1] == interpreter.GARBAGE_THRESHOLDS[-1])

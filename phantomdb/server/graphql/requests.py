@@ -27,6 +27,7 @@ from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.tables.subscription import Subscription
 from phantomdb.server.failures import RequestError, code_of, encodable
 from phantomdb.server.graphql.reruns import Reruns
+from phantomdb.server.interpreter import full_collections
 from phantomdb.server.service import RequestSession
 from phantomdb.server.users.tickets import open_ticket
 
@@ -157,6 +158,7 @@ class GraphqlRequests:
         """Counts a subscription until it is closed. Raises RateLimited or MemoryBudgetExceeded."""
         release = self._service.hold(caller, "subscriptions", self._options.user_subscriptions)
         self._service.subscription_count += 1
+        full_collections.watch(lambda: self._service.subscription_count)
         allowance = self._service.allowance(caller)
 
         def closed() -> None:
