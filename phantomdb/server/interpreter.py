@@ -18,7 +18,8 @@ from phantomdb.protocol._ext.arenas import manage_arenas
 
 # Python's own thresholds cause several times as many full garbage collections while clients connect.
 GARBAGE_THRESHOLDS = 10_000, 5, 5
-NEVER = 2**31 - 1  # as a threshold
+# While full collections are put off, frequent young ones cause none. Each then takes 4 ms, not 15.
+SUBSCRIBED_THRESHOLDS = 2_500, 5, 2**31 - 1
 SUBSCRIPTION_BLOCKS = 1000  # of Python's allocator; a subscription with its WebSocket and ten rows has about 600
 HEAP_LOOK_S = 1.0  # between two counts of the blocks
 
@@ -79,7 +80,7 @@ class FullCollections:
 
     Python takes any growth by a quarter for garbage. If it came from a thousand new subscribers, the collection stops
     them all for 0.2 s and finds nothing. Garbage, such as that of subscribers who have left, is collected once the heap
-    has grown by more than the open subscriptions can take. Young objects are collected as always.
+    has grown by more than the open subscriptions can take. Young objects are still collected.
 
     The event loop decides, and no function in gc.callbacks: that would swallow the exception which stops a statement.
     """
@@ -110,8 +111,7 @@ class FullCollections:
         self._collections = collections
         # Another allocator than Python's counts no blocks.
         is_accounted_for = 0 < blocks < self._least_blocks + subscriptions * SUBSCRIPTION_BLOCKS
-        young, middle, full = GARBAGE_THRESHOLDS
-        gc.set_threshold(young, middle, NEVER if is_accounted_for else full)
+        gc.set_threshold(*(SUBSCRIBED_THRESHOLDS if is_accounted_for else GARBAGE_THRESHOLDS))
 
 
 full_collections = FullCollections()

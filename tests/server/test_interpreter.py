@@ -145,8 +145,8 @@ assert full() > before and sys.getallocatedblocks() - blocks < 3 * taken"""
 @pytest.mark.slow
 @counts_blocks
 def test_full_collections_wait_only_while_a_subscription_is_open(monkeypatch: pytest.MonkeyPatch) -> None:
-    thresholds: list[int] = []
-    monkeypatch.setattr(gc, "set_threshold", lambda _young, _middle, full: thresholds.append(full))
+    thresholds: list[tuple[int, ...]] = []
+    monkeypatch.setattr(gc, "set_threshold", lambda *given: thresholds.append(given))
     monkeypatch.setattr(interpreter.full_collections, "is_managed", True)
     monkeypatch.setattr(interpreter, "HEAP_LOOK_S", 0.01)
     monkeypatch.setattr(interpreter, "SUBSCRIPTION_BLOCKS", 1 << 40)
@@ -156,5 +156,5 @@ def test_full_collections_wait_only_while_a_subscription_is_open(monkeypatch: py
             socket.send('{"type": "connection_init"}')
             payload = {"query": "subscription { item { id } }"}
             socket.send(json.dumps({"id": "1", "type": "subscribe", "payload": payload}))
-            until(lambda: thresholds[-1:] == [interpreter.NEVER])
-        until(lambda: thresholds[-1] == interpreter.GARBAGE_THRESHOLDS[-1])
+            until(lambda: thresholds[-1:] == [interpreter.SUBSCRIBED_THRESHOLDS])
+        until(lambda: thresholds[-1] == interpreter.GARBAGE_THRESHOLDS)
