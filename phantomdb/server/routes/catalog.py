@@ -10,7 +10,7 @@ from starlette.responses import Response
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Database, Policy, Schema, Table, View
 from phantomdb.core.catalog.references import path_of, relations_from
-from phantomdb.core.catalog.system.definitions import index_definition, trigger_definition
+from phantomdb.core.catalog.system.definitions import index_definition, predicate_of, trigger_definition
 from phantomdb.core.catalog.system.written import default_of, index_part
 from phantomdb.core.errors import GroupUnavailable
 from phantomdb.core.functions.text.quoting import quote_ident
@@ -37,13 +37,16 @@ class CatalogColumn(msgspec.Struct, omit_defaults=True):
 
 
 class CatalogIndex(msgspec.Struct, omit_defaults=True):
-    """`parts`: names of columns, paths or expressions."""
+    """`parts`: names of columns, paths or expressions. `constraint`: it is dropped as one. `where`: SQL text."""
 
     name: str
     parts: list[str]
     definition: str
     unique: bool = False
     state: str = "public"
+    constraint: bool = False
+    method: str = "btree"
+    where: str | None = None
 
 
 class CatalogSearch(msgspec.Struct):
@@ -73,6 +76,16 @@ class Rule(msgspec.Struct):
     definition: str
 
 
+class CatalogPolicy(Rule):
+    """`using` and `check` are SQL text."""
+
+    command: str
+    roles: list[str]
+    using: str | None
+    check: str | None
+    restrictive: bool
+
+
 class Relation(msgspec.Struct):
     """A table, a collection or a view. `row_estimate`: None for a view, and while a group with its rows is down."""
 
@@ -87,7 +100,7 @@ class Relation(msgspec.Struct):
     comment: str = ""
     checks: list[Rule] = []
     triggers: list[Rule] = []
-    policies: list[Rule] = []
+    policies: list[CatalogPolicy] = []
     row_security: bool = False
     searches: list[CatalogSearch] = []
 
@@ -161,6 +174,9 @@ def _table(session: Session, catalog: Catalog, schema: Schema, table: Table) -> 
             index_definition(catalog, table, index),
             index.is_unique,
             index.state.value,
+            index.is_constraint,
+            index.method,
+            None if (predicate := predicate_of(index)) is None else predicate.text,
         )
         for index in table.indexes
     ]
@@ -214,20 +230,25 @@ def _row_estimate(session: Session, catalog: Catalog, table: Table) -> int | Non
         return None
 
 
-def _policy(policy: Policy) -> Rule:
-    return Rule(
+def _policy(policy: Policy) -> CatalogPolicy:
+    return CatalogPolicy(
         policy.name,
         " ".join(
             filter(
                 None,
                 [
                     "AS RESTRICTIVE" if policy.is_restrictive else "",
-                    f"FOR {policy.command.upper()} TO {', '.join(policy.roles)}",
+                    f"FOR {policy.command.upper()} TO {', '.join(map(quote_ident, policy.roles))}",
                     "" if policy.using is None else f"USING ({policy.using.text})",
                     "" if policy.check is None else f"WITH CHECK ({policy.check.text})",
                 ],
             )
         ),
+        policy.command,
+        list(policy.roles),
+        None if policy.using is None else policy.using.text,
+        None if policy.check is None else policy.check.text,
+        policy.is_restrictive,
     )
 
 

@@ -66,7 +66,7 @@ def test_a_page_reads_saves_changes_and_follows_its_own_rows(
     browser.press('"edited"' if name == "offer" else "edited", browser.keys.ENTER)
     shows(browser, "edited")
     browser.driver.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": str(tmp_path)})
-    click(browser, "Save", ".foot")
+    click(browser, "Export", ".foot")
     click(browser, "JSON")
     file = tmp_path / f"{name}.json"
     browser.wait("file", lambda: file.exists() and "edited" in file.read_text())

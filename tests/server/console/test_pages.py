@@ -48,11 +48,12 @@ def test_pages_name_only_files_that_are_there(client: Client) -> None:
         assert not re.search(r"<script(?![^>]* src=)|<style| on\w+=|style=", text)
         named = [*re.findall(r'(?:src|href)="(console/[^"]+)"', text)]
         assert named and all(client.get(f"/{name}").status_code == 200 for name in named)
-    own = [path for path in console.STATIC.glob("*.*") if path.suffix in {".js", ".css", ".html"}]
+    own = [path for path in console.STATIC.rglob("*.*") if path.suffix in {".js", ".css", ".html"}]
+    own = [path for path in own if console.VENDOR not in path.parents]
     for path in own:
         text = path.read_text("utf-8")
         assert "://" not in text, f"{path.name} names another host"
-        for name in re.findall(r'(?:from |import\(|import )"(\./[^"]+)"', text):
+        for name in re.findall(r'(?:from |import\(|import )"(\.\.?/[^"]+)"', text):
             assert (path.parent / name).exists(), f"{path.name} imports {name}"
 
 
@@ -412,6 +413,11 @@ def test_the_console_is_accessible_and_loads_nothing_foreign(
         check("menu")
         browser.run("document.querySelector('[data-name=made]').click()")
         check("structure")
+        for label in ("Edit column delay", "New index", "New policy"):
+            browser.run("document.querySelector(`[aria-label='${arguments[0]}']`).click()", label)
+            browser.wait(label, lambda: browser.run("return document.querySelector('dialog[open]')"))
+            check(label)
+            browser.press(browser.keys.ESCAPE)
         ready(browser, "/#/new").run("document.querySelector('[data-name=hand]').click()")
         check("new table")
         hosts = browser.run("return performance.getEntriesByType('resource').map(entry => new URL(entry.name).origin)")

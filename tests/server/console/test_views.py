@@ -98,7 +98,7 @@ def test_a_statement_in_the_url_runs_by_itself_only_if_it_reads(browser: Browser
 
 def saved(browser: Browser, files: Path, name: str, *, is_exact: bool = True) -> str:
     path = files / name
-    click(browser, "Save")
+    click(browser, "Export")
     click(browser, {".csv": "Exact CSV" if is_exact else "CSV", ".json": "JSON"}[path.suffix], ".menu")
     browser.wait(name, path.exists)
     text = path.read_text("utf-8")

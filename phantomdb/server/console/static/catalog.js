@@ -7,6 +7,10 @@ const SYSTEM = new Set(["information_schema", "pg_catalog"])
 const KINDS = {table: "Tables", collection: "Collections", view: "Views"}
 const PLAIN = /^[a-z_][a-z0-9_]*$/
 
+/** The types that forms offer for a column. */
+export const TYPES = ["text", "integer", "bigint", "numeric", "double precision", "boolean", "date",
+    "timestamptz", "uuid", "jsonb"]
+
 export const quoted = name => PLAIN.test(name) && !RESERVED.has(name) ? name : `"${name.replaceAll('"', '""')}"`
 
 // Words that cannot be a name without quotes.

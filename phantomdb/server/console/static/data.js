@@ -7,11 +7,11 @@
 import {addressOf, fullName} from "./catalog.js"
 import {Documents} from "./collection.js"
 import {Tabs, announce, button, element, remembered} from "./dom.js"
+import {exportButton} from "./export.js"
 import {Grid} from "./grid.js"
 import {watch} from "./live.js"
 import {item, menu} from "./menu.js"
 import {Rows} from "./rows.js"
-import {saveButton} from "./saving.js"
 import {SearchForm} from "./search.js"
 import {structure} from "./structure.js"
 import {isVector, lineOf} from "./values.js"
@@ -24,7 +24,8 @@ const whole = new Intl.NumberFormat("en")
 const clock = new Intl.DateTimeFormat(undefined, {timeStyle: "short"})
 
 export class DataPage {
-    constructor(catalog, relation) {
+    /** `renew()` reads the catalog again, and replaces this page. */
+    constructor(catalog, relation, renew) {
         this.relation = relation
         this.database = relation.database
         this.view = new View()
@@ -44,7 +45,7 @@ export class DataPage {
         this.back = button("Previous", () => this.go({offset: Math.max(0, this.view.offset - PAGE)}))
         this.next = button("Next", () => this.go({offset: this.view.offset + PAGE}))
         this.add = this.source.add && button("New", () => this.source.add(() => this.load()))
-        this.saves = saveButton(async () => ({name: relation.name, ...await this.source.file(this.view)}))
+        this.export = exportButton(async () => ({name: relation.name, ...await this.source.file(this.view)}))
         this.hidden = button("", () => this.#showHidden(), {"aria-haspopup": "menu"})
         this.live = button("Live", () => this.follow(!this.following), {class: "live", hidden: true,
             "aria-pressed": "false"})
@@ -54,12 +55,15 @@ export class DataPage {
             this.go({filter: this.filter.value.trim(), offset: 0}, true)
         }}, element("label", {for: "where"}, "where"), this.filter)
         const where = element("div", {class: "where"}, relation.searches.length > 0 && this.search.element, condition)
-        const foot = element("div", {class: "bar foot"}, this.back, this.next, this.add, this.saves, this.hidden,
+        const foot = element("div", {class: "bar foot"}, this.back, this.next, this.add, this.export, this.hidden,
             this.live, this.facts)
         const rows = element("div", {class: "rows"}, this.problem, this.grid.element, foot)
         this.tabs = new Tabs("View", {
             rows: {label: "Rows", show: () => { where.classList.remove("unused"); return rows }},
-            made: {label: "Structure", show: () => { where.classList.add("unused"); return structure(relation) }}})
+            made: {label: "Structure", show: () => {
+                where.classList.add("unused")
+                return structure(relation, () => this.#restructured(renew))
+            }}})
         this.tabs.list.addEventListener("click", () => this.go({tab: this.tabs.chosen}))
         this.tabs.list.addEventListener("keyup", () => this.go({tab: this.tabs.chosen}))
         this.element = element("div", {class: "data"}, element("div", {class: "bar title"},
@@ -97,6 +101,12 @@ export class DataPage {
     #keep(parts) {
         this.view = this.view.with(parts)
         history.replaceState(null, "", addressOf(this.relation) + this.view)
+    }
+
+    /** Shows the changed table, without the parts of the view that may name a column or an index that is gone. */
+    #restructured(renew) {
+        if (this.element.isConnected) this.#keep({filter: "", search: null, sorted: null, offset: 0})
+        return renew()
     }
 
     /** Called when the user leaves the page. */

@@ -62,7 +62,7 @@ export class Tabs {
 /** A modal dialog. It is removed when closed, and the focus returns to where it was. */
 export function dialog(title, ...children) {
     const modal = element("dialog", {"aria-label": title, onclose: () => modal.remove()},
-        element("header", {}, element("h2", {}, title),
+        element("div", {class: "head"}, element("h2", {}, title),
             button("Close", () => modal.close(), {class: "quiet", title: "Esc"})), ...children)
     document.body.append(modal)
     modal.showModal()

@@ -21,9 +21,9 @@ let queries, shown, shownPath
 /** The page for the first part of the address. */
 const PAGES = {
     backups: () => new BackupsPage(),
-    data(names) {
+    data(names, path) {
         const relation = catalog.find(...names)
-        return relation ? new DataPage(catalog, relation) : missing(names.at(-1))
+        return relation ? new DataPage(catalog, relation, () => renew(path)) : missing(names.at(-1))
     },
     new: ([database]) => new NewPage(catalog, database || "main"),
     nodes: () => new NodesPage(),
@@ -38,7 +38,7 @@ function route() {
     document.querySelectorAll("[popover]").forEach(open => open.remove())
     if (path !== shownPath || !shown.show) {                   // otherwise the same page shows another view
         shown?.leave?.()
-        shown = (PAGES[section] ?? PAGES.query)(names)
+        shown = (PAGES[section] ?? PAGES.query)(names, path)
         shownPath = path
         page.replaceChildren(shown.element)
     }
@@ -50,6 +50,27 @@ function route() {
     const database = shown.database ?? "main"
     document.getElementById("to-graphiql").href = at(`${prefixOf(database)}/graphiql`)
     document.querySelector("#catalog .plus").href = newAddress(database)
+}
+
+async function readCatalog() {
+    await list.reload()
+    queries?.learn()
+}
+
+/** Shows a table anew whose structure has changed, at the same place and with the same button in focus. */
+async function renew(path) {
+    await readCatalog()
+    if (shownPath !== path) return
+    document.querySelectorAll("dialog").forEach(open => open.close())      // which gives the focus back
+    const buttons = () => [...page.querySelectorAll(".structure button")], focused = document.activeElement
+    const scrollTop = page.querySelector(".structure")?.scrollTop, place = buttons().indexOf(focused)
+    shownPath = null
+    route()
+    const made = page.querySelector(".structure")
+    if (!made) return
+    made.scrollTop = scrollTop
+    const next = buttons().find(one => one.ariaLabel === focused.ariaLabel) ?? buttons()[place] ?? made
+    next.focus()
 }
 
 const missing = name => ({element: element("p", {class: "empty"}, catalog.isRead ? `There is no ${name} any more.`
@@ -102,10 +123,7 @@ addEventListener("keydown", event => {
 })
 
 addEventListener("hashchange", route)
-addEventListener("catalogchange", async () => {
-    await list.reload()
-    queries?.learn()
-})
+addEventListener("catalogchange", readCatalog)
 await list.reload()
 nodes().then(cluster => { document.getElementById("to-nodes").hidden = !cluster.nodes.length }, () => {})
 route()

@@ -1,12 +1,10 @@
 // The page for creating a table, from a file or by hand.
 
 import {prefixOf, request, runSql} from "./api.js"
-import {addressOf, databaseChooser, newAddress, quoted} from "./catalog.js"
+import {TYPES, addressOf, databaseChooser, newAddress, quoted} from "./catalog.js"
 import {Tabs, button, element} from "./dom.js"
 import {Grid} from "./grid.js"
 
-const TYPES = ["text", "integer", "bigint", "numeric", "double precision", "boolean", "date",
-    "timestamptz", "uuid", "jsonb"]
 const MODES = {create: "a new table", append: "more rows of a table", replace: "a table's rows, replacing them"}
 
 export class NewPage {

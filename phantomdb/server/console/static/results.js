@@ -2,9 +2,9 @@
 
 import {chart, chartable} from "./chart.js"
 import {Tabs, announce, button, element} from "./dom.js"
+import {exportButton} from "./export.js"
 import {Grid} from "./grid.js"
 import {planPicture} from "./plan.js"
-import {saveButton} from "./saving.js"
 import {forSpreadsheet, textOf} from "./values.js"
 
 const whole = new Intl.NumberFormat("en")
@@ -45,7 +45,7 @@ export function showAnswer(answer, view, choose) {
                 announce(`${start}${whole.format(rows.length)} rows are copied, for a spreadsheet.${
                     answer.more ? " Scroll down for more of them first, or export the table." : ""}`)
             }, {class: "quiet", title: "Copy the table"}),
-            (columns.length > 0 || source !== undefined) && saveButton(() => ({name: "answer", ...answer.file
+            (columns.length > 0 || source !== undefined) && exportButton(() => ({name: "answer", ...answer.file
                 || {columns, rows, more: answer.more && more, document: columns.length ? undefined : source}}))),
         tabs.panel)
 }

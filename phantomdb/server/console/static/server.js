@@ -1,9 +1,11 @@
-// The operator's pages: what runs now, what costs most, roles and keys. All but the keys come from system tables.
+// The operator's pages: what runs now, what costs most, functions, roles and keys. All but the keys come from system
+// tables.
 //
-//     #/server/activity        #/server/statements        #/server/roles        #/server/access: access.js
+//     #/server/activity    #/server/statements    #/server/functions    #/server/roles    #/server/access: access.js
 
 import {access, accessAddress} from "./access.js"
-import {request, runSql} from "./api.js"
+import {pageRoute, request, runSql} from "./api.js"
+import {fullName} from "./catalog.js"
 import {announce, button, dialog, element} from "./dom.js"
 import {titledTable} from "./tables.js"
 
@@ -13,8 +15,18 @@ const SHOWN = 50                     // statements
 const OWN = "SELECT 'console' AS console"
 const count = new Intl.NumberFormat("en", {maximumFractionDigits: 0})
 
-const rowsOf = async (text, database) =>
-    (await runSql(`${OWN}, ${text}`, {database, limit: 1000})).rows.map(row => row.slice(1))
+async function rowsOf(text, database) {
+    const pages = [await runSql(`${OWN}, ${text}`, {database, limit: 1000})]
+    while (pages.at(-1).next) pages.push(await request("GET", pageRoute(pages.at(-1).next)))
+    return pages.flatMap(page => page.rows.map(row => row.slice(1)))
+}
+
+/** The rows in a database; none if the caller may not connect to it. */
+const rowsIn = (database, text) => rowsOf(text, database).catch(error => {
+    if (error.status !== 403) throw error
+    return []
+})
+
 const statement = text => element("code", {}, text)
 const aside = (...parts) => element("p", {class: "aside"}, ...parts)
 
@@ -24,15 +36,34 @@ function duration(ms) {
         : `${count.format(ms / 60_000)} min`
 }
 
-/** The grants on the tables of a database; none if the caller may not connect to it. */
+/** The grants on the tables of a database. */
 async function grantsIn(database) {
-    const rows = await rowsOf(`grantee, table_schema || '.' || table_name,
+    const rows = await rowsIn(database, `grantee, table_schema || '.' || table_name,
         string_agg(privilege_type, ', ' ORDER BY privilege_type) FROM information_schema.table_privileges
-        WHERE grantee <> grantor GROUP BY 2, 3 ORDER BY 2, 3`, database).catch(error => {
-        if (error.status !== 403) throw error
-        return []
-    })
+        WHERE grantee <> grantor GROUP BY 2, 3 ORDER BY 2, 3`)
     return rows.map(([role, table, rights]) => [role, database === "main" ? table : `${database}: ${table}`, rights])
+}
+
+const ROUTINES = {p: "procedure", a: "aggregate"}
+const VOLATILITIES = {i: "immutable", s: "stable", v: "volatile"}
+
+/** The lines for the functions of a database, without the built-in ones and those of extensions. */
+async function functionsIn(database) {
+    const rows = await rowsIn(database, `nspname, proname, prokind, pg_get_function_arguments(p.oid),
+        pg_get_function_result(p.oid), lanname, provolatile, prosecdef, obj_description(p.oid, 'pg_proc'),
+        CASE WHEN prokind <> 'a' THEN pg_get_functiondef(p.oid) END
+        FROM pg_proc p JOIN pg_namespace n ON n.oid = pronamespace JOIN pg_language l ON l.oid = prolang
+        WHERE nspname NOT IN ('pg_catalog', 'information_schema')
+            AND p.oid NOT IN (SELECT objid FROM pg_depend WHERE classid = 'pg_proc'::regclass AND deptype = 'e')
+        ORDER BY nspname <> 'public', 2, 3, 5`)
+    return rows.map(([schema, name, kind, takes, returns, language, volatility, isDefiner, comment, text]) => {
+        const title = fullName({database, schema, name})
+        const show = () => dialog(title, element("pre", {class: "sql"}, text.trim()), aside(element("a",
+            {href: `#/query?${new URLSearchParams({database, language: "sql", text})}`}, "Edit it as a query")))
+        return [text ? button(title, show) : title, takes, returns, kind === "a" ? "" : language,
+            [ROUTINES[kind] ?? VOLATILITIES[volatility], isDefiner && [", ", element("b", {class: "waits"},
+                "SECURITY DEFINER")]], comment]
+    })
 }
 
 const SECTIONS = {
@@ -66,6 +97,13 @@ const SECTIONS = {
         aside("Since the server's start, or the last reset. ", button("Reset",
             () => confirmed("Reset the figures?", "They begin at zero on every node.", "Reset them",
                 () => act("SELECT pg_stat_statements_reset()", "Reset"))))]
+    }},
+
+    functions: {label: "Functions", async read(_act, _subject, catalog) {
+        const lines = (await Promise.all(catalog.databases.map(({name}) => functionsIn(name)))).flat()
+        return [element("div", {class: "functions"}, titledTable("Functions and procedures",
+            ["Name", "Takes", "Returns", "Language", "Rules", "Comment"], lines,
+            "There is none yet. CREATE FUNCTION makes one."))]
     }},
 
     roles: {label: "Roles and keys", async read(_act, _subject, catalog) {

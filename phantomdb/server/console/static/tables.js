@@ -2,10 +2,14 @@
 
 import {element} from "./dom.js"
 
-/** Nothing if there are no `lines`, unless `empty` says what that means. */
-export function titledTable(title, heads, lines, empty) {
-    if (!lines.length) return empty ? [element("h2", {}, title), element("p", {class: "aside"}, empty)] : []
-    return [element("h2", {}, title), element("table", {},
+/** A head that only screen readers need. */
+export const unseen = text => element("span", {class: "unseen"}, text)
+
+/** Nothing if there are no `lines`, unless `empty` says what that means. `tools` stand beside the title. */
+export function titledTable(title, heads, lines, empty, ...tools) {
+    const heading = element("div", {class: "heading"}, element("h2", {}, title), tools)
+    if (!lines.length) return empty ? [heading, element("p", {class: "aside"}, empty)] : []
+    return [heading, element("table", {},
         element("thead", {}, element("tr", {}, heads.map(head => element("th", {scope: "col"}, head)))),
         element("tbody", {}, lines.map(line => element("tr", {}, line.map(cell => element("td", {}, cell ?? ""))))))]
 }

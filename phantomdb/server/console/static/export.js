@@ -1,4 +1,4 @@
-// Saves answers as files. The server is asked for the whole result, not only for the page that is shown.
+// Exports answers as files. The server is asked for the whole result, not only for the page that is shown.
 
 import {Failure, download} from "./api.js"
 import {announce, button, element} from "./dom.js"
@@ -13,8 +13,8 @@ const FORMS = [PEOPLE, {label: "Exact CSV", note: "for programs", ending: "csv",
 
 /** A button with a menu of formats. `ask()` returns {name, path, body}, a request that can be sent again, or, for an
  * answer that cannot be repeated, the data at hand: {name, columns, rows, more, document}. */
-export function saveButton(ask) {
-    const opener = button("Save", async () => {
+export function exportButton(ask) {
+    const opener = button("Export", async () => {
         let answer
         try {
             answer = await ask()
@@ -23,23 +23,23 @@ export function saveButton(ask) {
         }
         const forms = FORMS.filter(({ending}) =>
             answer.path ? true : ending === "json" || ending === "csv" && answer.columns?.length)
-        menu(opener, "Save as", forms.map(form => item(form.label, () => save(answer, form), {note: form.note})))
-    }, {"aria-haspopup": "menu", title: "Save all of it as a file"})
+        menu(opener, "Export as", forms.map(form => item(form.label, () => save(answer, form), {note: form.note})))
+    }, {"aria-haspopup": "menu", title: "Export all of it as a file"})
     return opener
 }
 
 async function save(answer, form) {
     const {ending} = form
-    announce("Saving…")
+    announce("Exporting…")
     try {
         const file = answer.path ? await fromServer(answer, form) : await fromBrowser(answer, form)
         const address = URL.createObjectURL(file)
         element("a", {href: address, download: `${answer.name}.${ending}`}).click()
         setTimeout(() => URL.revokeObjectURL(address), 60_000)
-        announce(`Saved as ${answer.name}.${ending}`)
+        announce(`Exported as ${answer.name}.${ending}`)
     } catch (error) {
         announce(error instanceof Failure ? error.message
-            : `The answer was cut, and nothing is saved. ${error.message}`, true)
+            : `The answer was cut, and nothing is exported. ${error.message}`, true)
     }
 }
 
