@@ -66,10 +66,10 @@ def fast_calls(db: Any) -> list[Callable[[], object]]:
 @pytest.mark.parametrize(
     ("text", "parameters", "shown"),
     [
-        (BY_KEY, [1], "read"),
+        (BY_KEY, [1], "query"),
         ("SELECT max(name) FROM ware WHERE id > ?", [0], "query"),
         ("UPDATE ware SET name = ? WHERE id = ?", ["mug", 1], "change"),
-        ("SELECT name FROM ware WHERE id = :id", {"id": 1}, "read"),
+        ("SELECT name FROM ware WHERE id = :id", {"id": 1}, "query"),
         ("SELECT max(name) FROM ware WHERE id > $2 AND id < $1", [9, 0], "query"),
         (BY_KEY + " FOR UPDATE", [1], "none (sql_context)"),
         ("SELECT random(), name FROM ware", [], "none (sql_context)"),
@@ -140,7 +140,8 @@ def test_fast_calls_count_nothing_and_a_server_counts_what_needs_a_thread() -> N
     with closing(Served()) as served, phantomdb.connect(f"phantomdb://127.0.0.1:{served.port}") as db:
         for call in fast_calls(filled(db)):
             assert missed(db, call) == {}
-        assert missed(db, lambda: db.sql("SELECT max(name) FROM ware")) == {"server_statement": 1}
+        assert missed(db, lambda: db.sql("SELECT max(name) FROM ware")) == {}
+        assert missed(db, lambda: db.sql("SELECT name ~ 'u' FROM ware")) == {"server_statement": 1}
 
 
 @pytest.mark.slow

@@ -29,13 +29,14 @@ OPENING = {
     "core._ext.storage.replicas": "quorum",
     "core._ext.storage.sstable": "block cache compression cursor frames reader table writer",
     "core._ext.storage.transactions": """
-        intents key_transaction lock_owners own_rows read_set runs spilled transaction validation write_set""",
+        intents key_transaction lock_owners own_rows read_set runs spilled spilled_keys transaction validation
+        write_set""",
     "core._ext.storage.tree": "compaction handover retention view",
     "core._ext.storage.value_log": "values",
     "core.catalog": "keys upkeep",
     "core.storage": """
-        background file_names limits locks manifest picker store store_files stored_options term timestamps transactions
-        tree""",
+        background file_names limits locks manifest picker reserve store store_files stored_options term timestamps
+        transactions tree""",
     "core.storage.locks": "holder modes table",
     "core.support": """clock declarations hints machine resource shortcuts standard_files stopping structs system
         thread_locals""",

@@ -1,6 +1,6 @@
 """Calls that run inline, from frame to frame.
 
-    [7, "run", 3, [5]]  ->  the function for "run" (server/node/fast_calls.py)  ->  [7, "rows", nil, nil, [["cup"]], ...]
+    [7, "run", 3, [5]]  ->  its function in server/node/fast_calls.py  ->  [7, "rows", nil, nil, [["cup"]], ...]
 
 One call from Python reads the socket, answers all that has arrived, and writes the socket. A call that gives up is left
 in the buffer for phantomdb/server/node/peer.py.

@@ -126,6 +126,7 @@ class Connection(Holder, FastPeer, Protocol):
     message_bytes_max: int
 
     def admit(self) -> None: ...
+    def hang_up(self) -> None: ...
 
 
 class Calls(SessionCalls):

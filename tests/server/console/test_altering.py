@@ -1,4 +1,4 @@
-"""The console changes columns, indexes and policies by the SQL that it shows, and lists functions."""
+"""The console changes columns, indexes and policies by the SQL that it shows, and lists functions and memory."""
 
 from __future__ import annotations
 
@@ -271,3 +271,12 @@ def test_functions_are_listed_with_their_definitions(page: Structure, client: Cl
     page.look("definition")
     click(browser, "Edit it as a query")
     browser.wait("the editor", lambda: "so it waits for Run" in browser.text())
+
+
+@pytest.mark.slow
+@pytest.mark.heavy
+def test_the_holders_of_memory_are_listed(page: Structure) -> None:
+    browser = ready(page.browser, "/#/server/memory")
+    holders = "return [...document.querySelectorAll('tbody tr')].map(row => row.cells[0].textContent)"
+    assert set(browser.wait("holders", lambda: browser.run(holders))) >= {"process", "memtables", "rows", "plans"}
+    page.look("memory")

@@ -99,6 +99,13 @@ const SECTIONS = {
                 () => act("SELECT pg_stat_statements_reset()", "Reset"))))]
     }},
 
+    memory: {label: "Memory", isLive: true, async read() {
+        const rows = await rowsOf(`holder, pid::text, pg_size_pretty(bytes), pg_size_pretty(limit_bytes),
+            pg_size_pretty(nullif(temporary_bytes, 0)) FROM pg_stat_memory ORDER BY pid NULLS FIRST, bytes DESC`)
+        return [titledTable("Who holds memory", ["Holder", "Session", "In memory", "Limit", "In temporary files"],
+            rows, "Your session holds none, and only an admin sees the others."),
+        aside("Of the process that answered; other workers and nodes have their own.")]
+    }},
     functions: {label: "Functions", async read(_act, _subject, catalog) {
         const lines = (await Promise.all(catalog.databases.map(({name}) => functionsIn(name)))).flat()
         return [element("div", {class: "functions"}, titledTable("Functions and procedures",
