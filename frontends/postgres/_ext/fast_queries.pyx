@@ -20,7 +20,6 @@ from functools import partial
 from phantomdb.core._ext.rows.result_fields cimport recycle
 from phantomdb.core._ext.rows.work_limit cimport limit_work
 from phantomdb.core._ext.rows.work_limit import limited
-from phantomdb.core.query.result.portions import portion
 
 from .fields cimport Span, bytes_of, digits_of, grown, load, parse_bind, store
 
@@ -29,7 +28,9 @@ cdef enum:
     AT_ONCE_BYTES_MAX = 4096         # of a request; large values are synced at once, and that takes time
     AT_ONCE_STATEMENTS_MAX = 16      # of a batch
     DIGITS_BYTES = 24
-    PORTION_ROWS = 500               # converted at a time, at most
+    FIRST_ROWS = 16                  # converted at a time: at first, and at most
+    PORTION_ROWS = 500
+    PORTION_BYTES = 2 << 20
 
 cdef bytes BOUND = b"2\0\0\0\4", PARSED_AND_BOUND = b"1\0\0\0\4" + BOUND, SUSPENDED = b"s\0\0\0\4"
 cdef bytes IDLE = b"Z\0\0\0\5I", IN_TRANSACTION = b"Z\0\0\0\5T"
@@ -463,25 +464,26 @@ cdef class FastQueries:
     cdef bint write_rows(self, Request request, ResultFields result, bint may_send) except -1:
         """Returns whether the portal is suspended."""
         cdef Known known = request.known
-        cdef long long count = 0, size
+        cdef long long count = 0, size, most = FIRST_ROWS, before
         cdef bint is_whole = request.limit <= 0 and not may_send
         cdef list rows
         if request.is_simple:
             append(request.out, known.head)
         while True:
-            size = min(<long long> PORTION_ROWS, request.limit - count) if request.limit > 0 else PORTION_ROWS
+            size, before = min(most, request.limit - count) if request.limit > 0 else most, len(request.out)
             if not size:
                 append(request.out, SUSPENDED)
                 return True
-            rows, has_more = (result.fetchall(), False) if is_whole else portion(result.fetchmany, size)
+            rows = result.fetchall() if is_whole else result.fetchmany(size)
             if known.needs_context:
                 self.convert((<object> known.writer).write, request.out, rows)
             else:
                 known.writer.write(request.out, rows)
             count += len(rows)
-            if not has_more:
+            if is_whole or len(rows) < size:
                 complete(request.out, known.tag, -1 if known.is_control else count)
                 return False
+            most = min(<long long> PORTION_ROWS, 1 + size * <long long> PORTION_BYTES // (len(request.out) - before))
             if may_send:
                 self.send_part(request.out)
 

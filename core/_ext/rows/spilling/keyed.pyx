@@ -10,7 +10,7 @@ functions and gives its rows in the same order as a small one, which partitions 
 cimport cython
 from libc.stdint cimport UINT32_MAX, int64_t, uint32_t, uint64_t
 
-from errno import EFBIG
+from libc.errno cimport EFBIG
 from itertools import chain
 
 from .codec cimport SpillCodec
