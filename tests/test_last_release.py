@@ -73,6 +73,11 @@ INTERNAL = [
     "frontends/sql/test_compiled_state.py",
     "frontends/sql/test_context_queries.py",
     "frontends/sql/test_replanning.py",
+    "protocol/test_messages.py::test_a_fault_of_the_fast_path_is_raised",
+    "protocol/test_messages.py::test_answers_are_kept_for_a_client_that_does_not_read",
+    "protocol/test_messages.py::test_calls_that_the_fast_path_cannot_answer_are_left_to_the_general_path",
+    "protocol/test_messages.py::test_damaged_calls_are_answered_or_left_to_the_general_path",
+    "protocol/test_messages.py::test_known_statements_are_answered_in_their_order",
     "server/node/test_polling.py",
     "server/test_interpreter.py",
 ]

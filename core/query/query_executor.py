@@ -204,11 +204,14 @@ class QueryExecutor:
     ) -> Sequence[Row]:
         """Runs a query in the row executor after the vector executor has failed. Raises `reason` if that is the answer,
         or if the row executor cannot run the query."""
+        from phantomdb.core.query.planning.row_scales import UnknownScale
+
         if isinstance(reason, MemoryBudgetExceeded):
             return self._within_budget(prepared, rows, parameters, reason)
-        may_run = (
-            is_handed_back(reason) or _may_be_needless(reason, prepared.query)
-        ) and not self.session.settings.only_executor
+        may_run = isinstance(reason, UnknownScale) or (
+            (is_handed_back(reason) or _may_be_needless(reason, prepared.query))
+            and not self.session.settings.only_executor
+        )
         row_plan, is_own = None, self.profiles is not None
         if isinstance(reason, NumericTooWide) and self._may_delegate(rows):
             row_plan = prepared.dividing_plan(parameters, is_own=is_own)

@@ -16,6 +16,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from decimal import Decimal
 from typing import Any
+from unittest.mock import patch
 
 import duckdb
 import pytest
@@ -27,7 +28,7 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.query.copies import making, manager
-from phantomdb.core.query.planning.row_scales import UNKNOWN
+from phantomdb.core.query.query_executor import QueryExecutor
 from phantomdb.core.values import Interval
 from phantomdb.core.values.json import write_json
 from phantomdb.frontends.sql.frontend import SqlSession
@@ -37,6 +38,7 @@ from tests.support.tables.schemas import Table, literal_of
 pytestmark = pytest.mark.slow
 
 QUERIES_PER_SCHEMA = 6
+TAKEN_BACK = QueryExecutor._taken_back
 EXECUTORS = ("auto", "vector", "copy", "row")
 
 
@@ -92,13 +94,16 @@ class Ways:
         self.copies.is_allowed = executor == "copy"
         self.sql.execute(f"SET phantomdb.executor = '{'vector' if executor == 'copy' else executor}'")
         try:
-            return [tuple(map(plain, row)) for row in self.sql.execute(text).fetchall()]
+            with patch.object(QueryExecutor, "_taken_back", autospec=True, side_effect=TAKEN_BACK) as back:
+                rows = [tuple(map(plain, row)) for row in self.sql.execute(text).fetchall()]
         except FeatureNotSupported as error:
             if executor == "row":
                 return None
             return error
         except PhantomError as error:
             return error
+        self.counts["scale unknown"] += executor == "vector" and back.called
+        return rows
 
     def oracle(self, text: str) -> Any:
         try:
@@ -113,9 +118,6 @@ class Ways:
             answers["DuckDB"] = self.oracle(query.sql.duck)
         self.counts["queries"] += 1
         self.counts.update(query.features)
-        if isinstance(answers["vector"], FeatureNotSupported) and UNKNOWN in str(answers["vector"]):
-            del answers["vector"], answers["copy"]  # "auto" takes the row executor
-            self.counts["scale unknown"] += 1
         if answers["row"] is None:
             del answers["row"]
         else:

@@ -38,8 +38,14 @@ from phantomdb.core.values import BOOL, INT, Type, array, decimal
 
 T = TypeVar("T")
 MOST_STEPS = 20_000  # each level of nested quotients triples the text of a scale
-UNKNOWN = "the vector executor cannot give the digits of a numeric here; cast it to numeric(precision, scale)"
 _NULL = plan.Literal(INT, None)
+
+
+class UnknownScale(FeatureNotSupported):
+    """The row executor has to run the query, even in a session that has chosen the other."""
+
+    def __init__(self, message: str = "the vector executor cannot give the digits of a numeric here") -> None:
+        super().__init__(message)
 
 
 class WithScale(plan.Expression, frozen=True):
@@ -65,7 +71,7 @@ class Scaled(Struct, frozen=True):
 
 def with_scales(query: plan.Query, of_constant: Callable[[plan.Expression], int | None], ids: Iterator[int]) -> Scaled:
     """`of_constant` gives the scale of an expression that depends on no row, and `ids` those of new columns. Raises
-    FeatureNotSupported if a scale that shows cannot be computed."""
+    UnknownScale if a scale that shows cannot be computed."""
     if not any(isinstance(part, plan.Expression) and is_free(part.type) for part in walk(query.plan)):
         return Scaled(query.plan, {}, {})
     try:
@@ -73,14 +79,14 @@ def with_scales(query: plan.Query, of_constant: Callable[[plan.Expression], int 
         of_result = {at: rewriter.of_result(column) for at, column in enumerate(query.columns) if is_free(column.type)}
         return Scaled(rewriter.node(query.plan), of_result, rewriter.wanted)
     except RecursionError:
-        raise FeatureNotSupported(UNKNOWN) from None
+        raise UnknownScale from None
 
 
 def has_known_scales(query: plan.Query) -> bool:
     """Whether with_scales() succeeds, unless the digits of constants decide that."""
     try:
         with_scales(query, lambda _constant: 0, count(-1, -1))
-    except FeatureNotSupported:
+    except UnknownScale:
         return False
     return True
 
@@ -103,7 +109,7 @@ class _Rewriter:
 
     def _want(self, column: plan.Column) -> plan.Column:
         if column.type.element is not None:
-            raise FeatureNotSupported(UNKNOWN)
+            raise UnknownScale
         if column.id not in self.wanted:
             self.wanted[column.id] = self._new(INT)
         return self.wanted[column.id]
@@ -151,7 +157,7 @@ class _Rewriter:
                 functions = self._part(node.functions)
                 return replace(node, input=self.node(node.input), functions=functions)
             case plan.VirtualTable() | plan.TableFunction() | plan.CommonScan() if self._places(outputs(node)):
-                raise FeatureNotSupported(UNKNOWN)
+                raise UnknownScale
             case plan.Modify():
                 return node
         if isinstance(node, plan.Values | plan.SetOperation) or not hasattr(node, "input"):
@@ -177,7 +183,7 @@ class _Rewriter:
 
     def _united(self, node: plan.SetOperation, places: Sequence[int]) -> plan.Node:
         if node.kind is not plan.SetKind.UNION:
-            raise FeatureNotSupported(UNKNOWN)
+            raise UnknownScale
         left = self._scales_of(node.left, node.left_columns, places)
         right = self._scales_of(node.right, node.right_columns, places)
         united = plan.SetOperation(
@@ -229,7 +235,7 @@ class _Rewriter:
                     self._fixed.origins[early[-1].column.id] = (value,)
                     call = replace(call, arguments=(early[-1].column,))
                 if facts(call).traits & VOLATILE:
-                    raise FeatureNotSupported(UNKNOWN)
+                    raise UnknownScale
                 parts, quotient = quotient_of(call, self._new)
                 kept += [plan.Item(part.column, _in_place_of(item, part.expression)) for part in parts]
                 self._fixed.origins |= {part.column.id: (part.expression,) for part in parts}
@@ -261,7 +267,7 @@ class _Rewriter:
     def _of_aggregate(self, item: plan.Item) -> plan.Expression:
         call = _call_of(item)
         if facts(call).traits & VOLATILE:
-            raise FeatureNotSupported(UNKNOWN)
+            raise UnknownScale
         if call.operation is Operation.SUM:
             return _in_place_of(item, replace(_largest(self._or_null(call.arguments[0])), condition=call.condition))
         if call.operation in (Operation.MINIMUM, Operation.MAXIMUM):
@@ -272,7 +278,7 @@ class _Rewriter:
             arguments = [self._or_null(one) if at in positions else one for at, one in enumerate(call.arguments)]
             return _in_place_of(item, replace(call, type=INT, arguments=tuple(arguments)))
         if call.overload.digits is not Digits.ROUNDED:
-            raise FeatureNotSupported(UNKNOWN)
+            raise UnknownScale
         return ScaleOf(INT, item.expression)
 
     # ---------------------------------------------------------------- expressions
@@ -304,7 +310,7 @@ class _Rewriter:
         else:
             return call
         if isinstance(call, plan.AggregateCall) and call.is_distinct and WithScale in map(type, arguments):
-            raise FeatureNotSupported(UNKNOWN)  # 1.5 and 1.50 are one value
+            raise UnknownScale  # 1.5 and 1.50 are one value
         return replace(call, arguments=tuple(arguments))
 
     def _shown(self, value: plan.Expression, digits: int = DECIMAL_DIGITS_MAX) -> plan.Expression:
@@ -320,7 +326,7 @@ class _Rewriter:
         if not is_free(value.type) or isinstance(value, WithScale) or is_constant(value):
             return value
         if value.type.element is not None:
-            raise FeatureNotSupported(UNKNOWN)
+            raise UnknownScale
         return WithScale(value.type, value, self.scale(value))
 
     def scale(self, value: plan.Expression) -> plan.Expression:
@@ -329,7 +335,7 @@ class _Rewriter:
             return plan.Literal(INT, max(fixed, 0))
         self._steps += 1
         if self._steps > MOST_STEPS or facts(value).traits & VOLATILE or value.type.element is not None:
-            raise FeatureNotSupported(UNKNOWN)
+            raise UnknownScale
         match value:
             case plan.Column():
                 return self.scale(self._averages[value.id]) if value.id in self._averages else self._want(value)
@@ -342,7 +348,7 @@ class _Rewriter:
                 return replace(value, type=INT, outputs=(self._want(value.outputs[0]),))
             case plan.Call() if not plan.calls_python(value):
                 return self._of_call(value)
-        raise FeatureNotSupported(UNKNOWN)
+        raise UnknownScale
 
     def _of_call(self, call: plan.Call) -> plan.Expression:
         arguments = call.arguments

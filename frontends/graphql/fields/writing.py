@@ -202,10 +202,10 @@ class MutationWriter:
         for item, values in zip(rows, given, strict=True):
             wanted = tuple([values.get(place) for place in places])
             holder = None if None in wanted else writer.holder(index, wanted)
-            if holder is not None and writer.get(holder) is None:
-                holder = None
+            held = None if holder is None else writer.get(holder)
+            found = (holder, held, False) if holder and held else self._new_unless_held(entity, index, values, None)
             new = old = None
-            if (found := self._new_unless_held(entity, index, values, holder)) is not None:
+            if found is not None:
                 key, row, is_new = found
                 old = None if is_new else row
                 new = (key, row) if is_new else self._replaced(entity, key, row, _without(values, places))

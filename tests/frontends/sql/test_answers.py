@@ -291,15 +291,12 @@ def test_numerics_of_mixed_scales_give_the_same_values_in_both_executors(other: 
             "n = {0}",
             "n < {0}",
             "n IN (0, {0})",
-            "(ARRAY[n, {0}])[1:2]::numeric(20, 9)[]",
+            "ARRAY[n, {0}]",
             "n / 4 - {0}",
             "n * {0}",
         )
     ]
-    texts += [
-        f"SELECT round(n, 9) FROM (SELECT n FROM price {operator} SELECT {{0}} FROM price) s ORDER BY 1"
-        for operator in ("UNION", "EXCEPT")
-    ]
+    texts += [f"SELECT n FROM price {operator} SELECT {{0}} FROM price ORDER BY 1" for operator in ("UNION", "EXCEPT")]
     answers = []
     with phantomdb.open(":memory:") as db, db.session() as session:
         db.sql("CREATE TABLE price (id integer, n numeric); INSERT INTO price VALUES (1, 1.255), (2, 1.5), (3, 17.04)")
@@ -318,7 +315,7 @@ def test_the_vector_executor_does_not_round_numerics_of_mixed_scales(sql: SqlSes
     sql.execute("SET phantomdb.executor = 'vector'")
     try:
         assert sql.execute("""SELECT coalesce(n, 0.25), CASE WHEN n IS NULL THEN 0.25 ELSE n END, greatest(n, 1.55),
-                              round((ARRAY[n, 0.25])[2], 4) FROM price ORDER BY id""").fetchall() == [
+                              (ARRAY[n, 0.25])[2] FROM price ORDER BY id""").fetchall() == [
             tuple(map(Decimal, row))
             for row in [("1.5", "1.5", "1.55", "0.25"), ("0.25", "0.25", "1.55", "0.25"), ("7", "7", "7", "0.25")]
         ]
@@ -329,8 +326,7 @@ def test_the_vector_executor_does_not_round_numerics_of_mixed_scales(sql: SqlSes
             "SELECT n FROM other_price UNION ALL SELECT round(n, 1) FROM other_price ORDER BY 1"
         ).fetchall() == [(Decimal(number),) for number in ("1.25", "1.3", "1.5", "1.5")]
         assert sql.execute("SELECT id FROM other_price WHERE n IN (SELECT n - 0.2 FROM price)").fetchall() == []
-        others = "SELECT n FROM other_price EXCEPT SELECT n - 0.2 FROM price"
-        assert sql.execute(f"SELECT round(n, 4) FROM ({others}) s ORDER BY 1").fetchall() == [
+        assert sql.execute("SELECT n FROM other_price EXCEPT SELECT n - 0.2 FROM price ORDER BY 1").fetchall() == [
             (Decimal("1.25"),),
             (Decimal("1.5"),),
         ]

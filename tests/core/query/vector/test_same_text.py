@@ -100,9 +100,8 @@ def test_the_vector_executor_gives_the_text_of_the_row_executor(db: phantomdb.Da
 
 
 @pytest.mark.parametrize("query", BEYOND)
-def test_the_row_executor_finishes_what_the_vector_executor_refuses(db: phantomdb.Database, query: str) -> None:
-    with pytest.raises(phantomdb.PhantomError, match="digits of a numeric"):
-        text_of(db, "vector", query)
+def test_the_row_executor_finishes_what_the_vector_executor_cannot(db: phantomdb.Database, query: str) -> None:
+    assert text_of(db, "vector", query) == text_of(db, "row", query)
     assert list(map(repr, db.sql(query))) == text_of(db, "row", query)
 
 
