@@ -54,7 +54,6 @@ def range_access(
             same = equal[0] if len(equal) == 1 else min(equal, key=_vagueness)
             access.equal.append(same.value)
             used.append(same)
-            fraction *= fraction_of(same, statistics.column)
             continue
         for term in about:
             bound = Bound(term.value, len(term.operator) == 2)
@@ -88,12 +87,11 @@ def range_access(
     count = 1.0
     for choice in access.choices:
         count *= len(choice.items)
-    rows = request.rows_in(index)
-    access.read_rows = (
-        count if access.is_unique else max(count, rows * fraction) if access.equal else max(1.0, rows * fraction)
-    )
-    for term in used:
-        access.is_guessed = access.is_guessed or is_guessed(term, statistics.column)
+    access.read_rows = count
+    if not access.is_unique:  # a read by key must not wait for a sample of its table
+        fraction *= math.prod([fraction_of(term, statistics.column) for term in used if term.operator == "="])
+        access.read_rows = max(count if access.equal else 1.0, request.rows_in(index) * fraction)
+        access.is_guessed = any(is_guessed(term, statistics.column) for term in used)
     if access.is_guessed and request.is_optimistic:
         access.read_rows = min(access.read_rows, FEW_ROWS * count)
     access.estimated_rows = max(

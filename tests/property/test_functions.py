@@ -25,6 +25,7 @@ from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.functions import duckdb_casts, registry
 from phantomdb.core.functions.duckdb_casts import FREE_SCALE
 from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Resolved, Volatility
+from phantomdb.core.query.planning.digits import is_free
 from phantomdb.core.query.vector import functions
 from phantomdb.core.query.vector.arrow import values as arrow_values
 from phantomdb.core.query.vector.lowering.literals import literal
@@ -502,7 +503,8 @@ def cast_cases() -> list[Any]:
             casts.caster(source, target, is_explicit)
         except QueryError:
             continue
-        if source != target:
+        # A plan gives each row's scale to a cast that shows it; vector/test_same_text.py compares those.
+        if source != target and not (is_free(source) and target.innermost.kind is Kind.TEXT):
             found.append(
                 pytest.param(source, target, is_explicit, id=f"{source} {'as' if is_explicit else 'into'} {target}")
             )

@@ -25,6 +25,7 @@ SORTED = "(SELECT * FROM t ORDER BY at DESC) s"
 DIGITS = [
     "SELECT id, free, -free, free + price, free * price, free % 7, abs(free) FROM t WHERE at % 97 = 0 ORDER BY id",
     "SELECT free::text, free || ' kg', scale(free), concat(free), to_jsonb(free) FROM t WHERE at % 97 = 0 ORDER BY id",
+    "SELECT free::varchar(5), free::char(7), free::varchar(12) FROM t WHERE at % 97 = 0 ORDER BY id",
     "SELECT coalesce(price, 0), greatest(price, free + 0.001), nullif(free, 500) FROM t WHERE at % 97 = 0 ORDER BY id",
     "SELECT price / 3, free / 7, 1e13 / (abs(free) + 1) / 1e9, free / 3 / 3 FROM t WHERE at % 97 = 0 ORDER BY id",
     "SELECT sqrt(abs(free)), sign(free), round(free, shop), trim_scale(free) FROM t WHERE at % 997 = 0 ORDER BY id",
