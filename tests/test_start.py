@@ -44,7 +44,8 @@ OPENING = {
 STATEMENT = {
     "": "frontends",
     "core": "activity context frontends functions memory plans query tables types values version",
-    "core._ext": "plans rows sessions text values",
+    "core._ext": "kernels plans rows sessions text values",
+    "core._ext.kernels": "numerics",
     "core._ext.plans": "gathering walks",
     "core._ext.rows": """
         call_checks common_rows counters result_fields row_collectors row_expressions row_operators row_reader

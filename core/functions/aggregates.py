@@ -19,6 +19,7 @@ from collections.abc import Callable, Sequence
 from decimal import Decimal
 from typing import Any, AnyStr, Generic, TypeVar
 
+from phantomdb.core._ext.kernels.numerics import IntSum, NumericAverage, NumericSum
 from phantomdb.core.errors.statements import (
     DatetimeOutOfRange,
     InvalidParameterValue,
@@ -27,7 +28,7 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, duckdb_type
 from phantomdb.core.functions.duckdb_sql import DISTINCT, DIVIDE, EACH, ORDER, TAIL, once
 from phantomdb.core.functions.json.conversion import converter
-from phantomdb.core.functions.numbers.arithmetic import INTEGERS, numeric_quotient
+from phantomdb.core.functions.numbers.arithmetic import INTEGERS
 from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import DuckDBSql, FunctionKind, Like, Overload, Pattern, register
 from phantomdb.core.values import (
@@ -50,7 +51,7 @@ from phantomdb.core.values import (
     decimal,
 )
 from phantomdb.core.values.casts import writer
-from phantomdb.core.values.numbers import EXACT, WITH_NAN, int_in_range, numeric_in_range, to_real
+from phantomdb.core.values.numbers import to_real
 from phantomdb.core.values.ordering import sort_key
 
 T = TypeVar("T")
@@ -100,61 +101,6 @@ class Count:
 
     def result(self) -> int:
         return self.count
-
-
-class ExactSum:
-    """An exact sum of integers or numerics. It has as many digits after the point as its value with the most, so it
-    cannot give up the last of those."""
-
-    def __init__(self) -> None:
-        self.count, self.total = 0, Decimal(0)
-        self._widest = 0  # that value's number, counted from the oldest
-
-    def add(self, value: int | Decimal | None) -> None:
-        if value is not None:
-            self.count += 1
-            self.total = WITH_NAN.add(self.total, value)
-            if isinstance(value, Decimal) and value.same_quantum(self.total):
-                self._widest = self.count
-
-    def remove(self, value: int | Decimal | None) -> bool:
-        if value is not None:
-            if self._widest == 1 or not EXACT.is_finite(value):
-                return False
-            self.count -= 1
-            self._widest -= 1
-            self.total = WITH_NAN.subtract(self.total, value)
-        return True
-
-
-class NumericSum(ExactSum):
-    def result(self) -> Decimal | None:
-        return numeric_in_range(self.total) if self.count else None
-
-    @staticmethod
-    def of_integers(count: int, total: int) -> Decimal | None:
-        """The result for `count` integers that the caller has added up."""
-        return Decimal(total) if count else None
-
-
-class IntSum(ExactSum):
-    """A sum of smallint or integer, which is a bigint."""
-
-    def result(self) -> int | None:
-        return self.of_integers(self.count, int(self.total))
-
-    @staticmethod
-    def of_integers(count: int, total: int) -> int | None:
-        return int_in_range(total, 64) if count else None
-
-
-class NumericAverage(ExactSum):
-    def result(self) -> Decimal | None:
-        return numeric_quotient(self.total, Decimal(self.count)) if self.count else None
-
-    @staticmethod
-    def of_integers(count: int, total: int) -> Decimal | None:
-        return numeric_quotient(Decimal(total), Decimal(count)) if count else None
 
 
 class _FloatSum:

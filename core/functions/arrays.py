@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import cache, lru_cache, partial
 from typing import Any, TypeVar
 
+from phantomdb.core._ext.rows.row_expressions import same
 from phantomdb.core.errors.statements import ArraySubscriptError, FeatureNotSupported, NullValueNotAllowed
 from phantomdb.core.functions import long_arrays
 from phantomdb.core.functions.duckdb_sql import SHORT_TEXT, once, text_of
@@ -23,7 +24,7 @@ from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, Kind, Type, array
 from phantomdb.core.values.casts import output_writer
 from phantomdb.core.values.coercion import unlimited
 from phantomdb.core.values.lengths import joined
-from phantomdb.core.values.ordering import same, sort_key
+from phantomdb.core.values.ordering import sort_key
 
 T = TypeVar("T")
 

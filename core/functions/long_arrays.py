@@ -10,8 +10,9 @@ from collections.abc import Callable, Collection, Sequence
 from threading import local
 from typing import Any, TypeVar
 
+from phantomdb.core._ext.rows.row_expressions import same
 from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.values.ordering import Key, same
+from phantomdb.core.values.ordering import Key
 
 T = TypeVar("T")
 

@@ -6,11 +6,12 @@ import math
 from collections.abc import Sequence
 from decimal import Decimal
 
+from phantomdb.core._ext.kernels.numerics import NumericVariance
 from phantomdb.core.functions.aggregates import aggregate
 from phantomdb.core.functions.duckdb_sql import TAIL
 from phantomdb.core.functions.numbers.arithmetic import INTEGERS
 from phantomdb.core.functions.properties import Digits
-from phantomdb.core.functions.statistics import OF_MOMENTS, VARIANCES, Moments, NumericVariance, finite_sql, squarable
+from phantomdb.core.functions.statistics import OF_MOMENTS, VARIANCES, Moments, finite_sql, squarable, variance_of_sums
 from phantomdb.core.values import BIGINT, DOUBLE, NUMERIC, TEXT, Type, array
 from phantomdb.core.values.numbers import WITH_NAN
 
@@ -21,7 +22,7 @@ class PowerSums:
     """The count, the sum and the sum of squares. As a text they keep their digits in both executors."""
 
     def __init__(self) -> None:
-        self.sums = NumericVariance(False, False)
+        self.sums = NumericVariance(False, None)
         self.add = self.sums.add
 
     def result(self) -> str:
@@ -36,17 +37,18 @@ def _power_sums_sql(arguments: Sequence[str], types: Sequence[Type], _result: Ty
 
 class CombinedPowerSums:
     def __init__(self) -> None:
-        self.sums = NumericVariance(False, False)
+        self.count, self.total, self.squares = 0, Decimal(0), Decimal(0)
+        self.is_sample = self.is_deviation = False
 
     def add(self, name: str, part: str | None) -> None:
         if part is not None:
-            sums, (count, total, squares) = self.sums, map(Decimal, part.split())
-            sums.is_sample, sums.is_deviation = VARIANCES[name]
-            sums.count += int(count)
-            sums.total, sums.squares = WITH_NAN.add(sums.total, total), WITH_NAN.add(sums.squares, squares)
+            count, total, squares = map(Decimal, part.split())
+            self.is_sample, self.is_deviation = VARIANCES[name]
+            self.count += int(count)
+            self.total, self.squares = WITH_NAN.add(self.total, total), WITH_NAN.add(self.squares, squares)
 
     def result(self) -> Decimal | None:
-        return self.sums.result()
+        return variance_of_sums(self.count, self.total, self.squares, None, self.is_sample, self.is_deviation)
 
 
 class CombinedCounts:

@@ -10,19 +10,19 @@ import math
 import sys
 from collections.abc import Callable, Sequence
 from decimal import Decimal
+from functools import partial
 from typing import Any
 
+from phantomdb.core._ext.kernels.numerics import NumericVariance, variance_of
 from phantomdb.core._ext.values.moments import MomentSums
-from phantomdb.core._ext.values.numerics import scale_of
 from phantomdb.core.errors.statements import InvalidParameterValue, NumericValueOutOfRange
-from phantomdb.core.functions.aggregates import Count, ExactSum, aggregate
+from phantomdb.core.functions.aggregates import Count, aggregate
 from phantomdb.core.functions.duckdb_sql import EACH, ORDER, TAIL, VARIANCE, once
-from phantomdb.core.functions.numbers.arithmetic import INTEGERS, numeric_quotient, numeric_root
+from phantomdb.core.functions.numbers.arithmetic import INTEGERS, numeric_root
 from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import DuckDBSql, Like
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BIGINT, DOUBLE, INTERVAL, NUMERIC, Interval, Kind, Type, array
-from phantomdb.core.values.numbers import EXACT, NAN, WITH_NAN, round_half_away
 from phantomdb.core.values.ordering import sort_key
 
 SQUARED_DIGITS = 15  # of a numeric whose squares DuckDB can sum in 128 bits
@@ -32,42 +32,12 @@ OF_MOMENTS: dict[str, Callable[[Moments], float | None]] = {}  # the result of e
 # -------------------------------------------------------------------- variance
 
 
-class NumericVariance(ExactSum):
-    def __init__(self, is_sample: bool, is_deviation: bool) -> None:
-        super().__init__()
-        self.is_sample, self.is_deviation, self.squares = is_sample, is_deviation, Decimal(0)
-
-    def add(self, value: Decimal | int | None) -> None:
-        if value is not None:
-            super().add(value)
-            self.squares = WITH_NAN.add(self.squares, WITH_NAN.multiply(value, value))
-
-    def remove(self, value: Decimal | int | None) -> bool:
-        if value is not None:
-            self.squares = WITH_NAN.subtract(self.squares, WITH_NAN.multiply(value, value))
-        return super().remove(value)
-
-    def result(self) -> Decimal | None:
-        divisor = self.count * (self.count - 1 if self.is_sample else self.count)
-        if divisor <= 0:
-            return None
-        if not self.total.is_finite():
-            return NAN
-        top = EXACT.subtract(EXACT.multiply(self.squares, Decimal(self.count)), EXACT.multiply(self.total, self.total))
-        variance = numeric_quotient(top, Decimal(divisor)) if top else Decimal(0)
-        if not self.is_deviation or not variance:
-            return variance
-        return numeric_root(variance, scale_of(variance))
-
-
 def variance_of_sums(
-    count: int, total: Decimal, squares: Decimal, scale: int, is_sample: bool, is_deviation: bool
+    count: int, total: Decimal, squares: Decimal, scale: int | None, is_sample: bool, is_deviation: bool
 ) -> Decimal | None:
     """Computes a variance or standard deviation from the sums that DuckDB has made. `scale`: that of the values, which
-    the digits of the result depend on."""
-    state = NumericVariance(is_sample, is_deviation)
-    state.count, state.total, state.squares = count, round_half_away(total, scale), round_half_away(squares, 2 * scale)
-    return state.result()
+    the digits of the result depend on; None if the sums have it."""
+    return variance_of(count, total, squares, scale, is_sample, numeric_root if is_deviation else None)
 
 
 def squarable(value: str, type_: Type) -> str | None:
@@ -149,7 +119,7 @@ for _name, _duckdb, _is_sample, _is_deviation, _summary in (
             _name,
             (_type,),
             NUMERIC,
-            lambda _s=_is_sample, _d=_is_deviation: NumericVariance(_s, _d),
+            partial(NumericVariance, _is_sample, numeric_root if _is_deviation else None),
             None if _type == BIGINT else _exact_sql(_is_sample, _is_deviation),
             _summary,
             digits=Digits.ROUNDED,

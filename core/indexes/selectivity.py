@@ -18,6 +18,7 @@ from datetime import timedelta
 from itertools import pairwise
 from typing import Any, SupportsFloat
 
+from phantomdb.core._ext.rows.row_expressions import same
 from phantomdb.core.catalog.objects import ColumnStatistics
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.functions.properties import Operation
@@ -25,7 +26,7 @@ from phantomdb.core.indexes.terms import Choice, KeyTerm, elements_of
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import PARAMETER, facts
 from phantomdb.core.values import Interval
-from phantomdb.core.values.ordering import Key, same, sort_key
+from phantomdb.core.values.ordering import Key, sort_key
 
 # (column, path) -> the statistics of a stored column, or of a field of the documents in it.
 StatisticsOfColumn = Callable[[int, tuple[str | int, ...]], ColumnStatistics | None]

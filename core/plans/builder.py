@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, NamedTuple, NoReturn
 from msgspec.structs import replace
 
 from phantomdb.core import values as value_types
+from phantomdb.core._ext.kernels.numerics import numeric_in_range
 from phantomdb.core._ext.values.objects import classes_of
 from phantomdb.core.errors.statements import (
     CannotCoerce,
@@ -67,7 +68,6 @@ from phantomdb.core.values import (
     with_documents,
 )
 from phantomdb.core.values.coercion import Context
-from phantomdb.core.values.numbers import numeric_in_range
 from phantomdb.core.values.parameters import foreign
 
 if TYPE_CHECKING:

@@ -18,6 +18,7 @@ from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any
 
+from phantomdb.core._ext.kernels.numerics import NumericCall, NumericKernel
 from phantomdb.core._ext.rows.row_expressions import (
     Arithmetic,
     BetweenTest,
@@ -39,6 +40,8 @@ from phantomdb.core._ext.rows.row_expressions import (
     RowExpression,
     RowFunction,
     SetMembership,
+    Strict,
+    float_key,
     number_comparison,
 )
 from phantomdb.core._ext.rows.undecoded import DecodedMembers, DecodedValue, UndecodedPart
@@ -64,7 +67,7 @@ from phantomdb.core.plans.plan import (
 )
 from phantomdb.core.plans.rewrite import chain, columns_of
 from phantomdb.core.values import BIGINT, INT, TIMESTAMP, Kind, Type, Value, coercion
-from phantomdb.core.values.ordering import float_key, is_plain, sort_key
+from phantomdb.core.values.ordering import is_plain, sort_key
 
 MAX_NESTING = 200  # levels of an expression; a level takes three Python frames while it is compiled
 MAX_CHAIN = 10_000  # operators in a chain; each uses some of the C stack while it runs
@@ -263,6 +266,8 @@ class _Compiler:
         ):
             left, right = arguments
             compiled = Arithmetic(overload.operation.value, overload.python, left, right, result.bits)
+        elif isinstance(python, NumericKernel):
+            compiled = NumericCall(python, *arguments)
         elif overload.operation is Operation.TRANSACTION_TIME and not arguments:
             from phantomdb.core._ext.rows.row_times import TransactionTime
 
@@ -337,6 +342,8 @@ class _Compiler:
         if keeps_values(function):
             return argument
         compiled: RowExpression = FunctionValue(function, [argument], True)
+        if isinstance(function, Strict) and isinstance(function.function, NumericKernel):
+            compiled = NumericCall(function.function, argument)
         if cast.argument.type.kind is Kind.TIMESTAMPTZ and cast.type == TIMESTAMP:
             from phantomdb.core._ext.rows.row_times import LocalTime
 

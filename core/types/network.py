@@ -13,13 +13,13 @@ from functools import partial
 from ipaddress import IPv4Address, IPv4Interface, IPv6Address, IPv6Interface, ip_address, ip_interface
 from typing import Any
 
+from phantomdb.core._ext.kernels.numerics import int_in_range
 from phantomdb.core.errors.statements import InvalidParameterValue, InvalidTextRepresentation, NumericValueOutOfRange
 from phantomdb.core.functions.registry import scalar
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.types import Cast, Context, DataType
 from phantomdb.core.types.registry import register
 from phantomdb.core.values import BIGINT, BOOL, CIDR, INET, INT, TEXT, Type
-from phantomdb.core.values.numbers import int_in_range
 
 Interface = IPv4Interface | IPv6Interface
 

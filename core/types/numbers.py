@@ -8,6 +8,7 @@ from decimal import Decimal
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from phantomdb.core._ext.kernels.numerics import DIGITS_AFTER_POINT_MAX, fit_numeric, read_int, write_numeric
 from phantomdb.core.errors.statements import FeatureNotSupported, InvalidParameterValue, NumericValueOutOfRange
 from phantomdb.core.types import TYPMOD_HEADER, Primitive, Type
 from phantomdb.core.types.registry import register
@@ -47,7 +48,7 @@ class _Integer(_Fixed):
     graphql_scalar = "Int"
 
     def parse(self, text: str) -> int:
-        return numbers.read_int(text, self.type.bits)
+        return read_int(text, self.type.bits)
 
     format = staticmethod(str)  # type: ignore[assignment]
 
@@ -152,10 +153,10 @@ class Numeric(Primitive):
         return str(decimal(*divmod(typmod - TYPMOD_HEADER, 1 << 16)))
 
     def parse(self, text: str) -> Decimal:
-        return numbers.fit_numeric(numbers.read_numeric(text), self.type)
+        return fit_numeric(numbers.read_numeric(text), self.type)
 
     def format(self, value: Decimal) -> str:
-        return numbers.write_numeric(value, self.type)
+        return write_numeric(value, self.type)
 
     def send(self, value: Decimal, encoding: str) -> bytes:
         return _numeric_bytes(self.format(value))
@@ -188,7 +189,7 @@ def _numeric_text(data: bytes) -> str:
         raise ValueError
     if sign in _SPECIAL:
         return _SPECIAL[sign]
-    if sign not in (0, _NEGATIVE) or max(digits, default=0) > 9999 or scale > numbers.DIGITS_AFTER_POINT_MAX:
+    if sign not in (0, _NEGATIVE) or max(digits, default=0) > 9999 or scale > DIGITS_AFTER_POINT_MAX:
         raise ValueError
     value = Decimal(f"{'-' * bool(sign)}0{''.join([f'{digit:04}' for digit in digits])}E{4 * (weight + 1 - count)}")
     return f"{value.quantize(Decimal(f'1E-{scale}'), 'ROUND_DOWN', numbers.EXACT):f}"

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import struct
 
+from phantomdb.core._ext.kernels.numerics import read_int
 from phantomdb.core.errors.statements import NumericValueOutOfRange
 from phantomdb.core.types import Cast, Context, DataType, Kind, Type
 from phantomdb.core.types.registry import register
-from phantomdb.core.values import BIGINT, INT, numbers
+from phantomdb.core.values import BIGINT, INT
 
 _BINARY = struct.Struct(">q")
 
@@ -28,7 +29,7 @@ class FullTransactionId(DataType):
     storage = Kind.INT
 
     def parse(self, text: str) -> int:
-        return _checked(numbers.read_int(text, 64))
+        return _checked(read_int(text, 64))
 
     def format(self, value: int) -> str:
         return str(value)

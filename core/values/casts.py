@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import replace
 
 from phantomdb.core import context
+from phantomdb.core._ext.kernels.numerics import KERNELS, cast_to_integer, cast_to_numeric, fit_numeric, int_in_range
 from phantomdb.core._ext.rows.row_expressions import Strict
 from phantomdb.core._ext.text.containers import write_record
 from phantomdb.core._ext.values.timestamps import is_infinite
@@ -220,7 +221,7 @@ def _to_bool(source: Type, _target: Type, _is_explicit: bool) -> Caster:
 
 
 def _int_to_int(source: Type, target: Type, _is_explicit: bool) -> Caster:
-    return unchanged if target.bits >= source.bits else lambda value: numbers.int_in_range(value, target.bits)
+    return unchanged if target.bits >= source.bits else lambda value: int_in_range(value, target.bits)
 
 
 def _int_to_float(_source: Type, target: Type, _is_explicit: bool) -> Caster:
@@ -235,11 +236,15 @@ def _to_numeric(source: Type, target: Type, _is_explicit: bool) -> Caster:
     match source.kind:
         case Kind.INT:
             if target.precision is None or (not target.scale and 10**target.precision > 2 ** (source.bits - 1)):
-                return Decimal  # every value fits
-            return lambda value: numbers.fit_numeric(Decimal(value), target)
+                return KERNELS["numeric"]  # every value fits
+            return cast_to_numeric(target)
         case Kind.FLOAT:
-            return lambda value: numbers.fit_numeric(numbers.numeric_from_float(value, source.bits), target)
-    return unchanged if target.precision is None else lambda value: numbers.fit_numeric(value, target)
+            return lambda value: fit_numeric(numbers.numeric_from_float(value, source.bits), target)
+    return unchanged if target.precision is None else cast_to_numeric(target)
+
+
+def _numeric_to_float(_source: Type, target: Type, _is_explicit: bool) -> Caster:
+    return KERNELS["float8"] if target.bits == 64 else lambda value: numbers.float_from_numeric(value, target.bits)
 
 
 def _midnight(value: datetime.date) -> datetime.datetime:
@@ -288,8 +293,8 @@ _FACTORIES: dict[tuple[Kind, Kind], _Factory] = {
     (Kind.FLOAT, Kind.INT): lambda _s, target, _e: lambda value: numbers.int_from_float(value, target.bits),
     (Kind.FLOAT, Kind.DECIMAL): _to_numeric,
     (Kind.DECIMAL, Kind.DECIMAL): _to_numeric,
-    (Kind.DECIMAL, Kind.INT): lambda _s, target, _e: lambda value: numbers.int_from_numeric(value, target.bits),
-    (Kind.DECIMAL, Kind.FLOAT): lambda _s, target, _e: lambda value: numbers.float_from_numeric(value, target.bits),
+    (Kind.DECIMAL, Kind.INT): lambda _s, target, _e: cast_to_integer(target.bits),
+    (Kind.DECIMAL, Kind.FLOAT): _numeric_to_float,
     (Kind.DATE, Kind.TIMESTAMP): _plain(_midnight),
     (Kind.DATE, Kind.TIMESTAMPTZ): _plain(lambda value: datetimes.in_utc(_midnight(value), context.current().zone)),
     (Kind.TIMESTAMP, Kind.DATE): _plain(lambda value: value.date()),

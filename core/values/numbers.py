@@ -2,7 +2,7 @@
 
 Decimals are exact: all arithmetic on them goes through EXACT, which never rounds to a precision of its own, or through
 WITH_NAN where both may be infinite, since their difference is NaN. A real is a Python float whose value fits a 32-bit
-float.
+float. What statements do to each numeric is in _ext/kernels/numerics.pyx.
 """
 
 from __future__ import annotations
@@ -11,14 +11,17 @@ import math
 import re
 import struct
 from decimal import ROUND_HALF_UP, Context, Decimal, DivisionByZero, InvalidOperation, Overflow
-from functools import lru_cache
 
-from phantomdb.core.errors.statements import FeatureNotSupported, InvalidTextRepresentation, NumericValueOutOfRange
+from phantomdb.core._ext.kernels.numerics import (
+    DIGITS_AFTER_POINT_MAX,
+    DIGITS_BEFORE_POINT_MAX,
+    int_in_range,
+    numeric_in_range,
+)
+from phantomdb.core.errors.statements import InvalidTextRepresentation, NumericValueOutOfRange
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import Kind, Type
 
-DIGITS_BEFORE_POINT_MAX = 131_072
-DIGITS_AFTER_POINT_MAX = 16_383
 # The precision exceeds that of any numeric, so sums and products are exact.
 EXACT = Context(
     prec=2 * (DIGITS_BEFORE_POINT_MAX + DIGITS_AFTER_POINT_MAX),
@@ -32,25 +35,8 @@ WITH_NAN.traps[InvalidOperation] = False
 NAN, INFINITY = Decimal("NaN"), Decimal("Infinity")
 
 INT_LIMITS = {16: (-(2**15), 2**15 - 1), 32: (-(2**31), 2**31 - 1), 64: (-(2**63), 2**63 - 1)}
-_INT_TEXT = pattern(r"[ \t\n\r\f\v]*[+-]?[0-9]+[ \t\n\r\f\v]*", re.ASCII)
 _NUMBER_TEXT = pattern(r"[ \t\n\r\f\v]*[+-]?([0-9]++\.?[0-9]*+|\.[0-9]+)([eE][+-]?[0-9]+)?[ \t\n\r\f\v]*", re.ASCII)
 _SPECIAL_TEXT = pattern(r"\s*([+-]?inf(inity)?|nan)\s*", re.ASCII | re.IGNORECASE)
-
-
-def int_in_range(value: int, bits: int) -> int:
-    low, high = INT_LIMITS[bits]
-    if not low <= value <= high:
-        raise NumericValueOutOfRange(f"{Type(Kind.INT, bits)} out of range")
-    return value
-
-
-def numeric_in_range(value: Decimal) -> Decimal:
-    """`value` as storage keeps it: without negative zero, its digits within PostgreSQL's limits."""
-    if not value:
-        return value.copy_abs()
-    if value.adjusted() >= DIGITS_BEFORE_POINT_MAX:
-        raise NumericValueOutOfRange("value overflows numeric format")
-    return value
 
 
 def float_in_range(value: float, bits: int, *, was_finite: bool = True) -> float:
@@ -80,17 +66,6 @@ def _nearest_real(value: float, exact: str | int | Decimal) -> float:
         return real
     side = Decimal(exact).compare(Decimal(value))
     return max(real, other) if side > 0 else min(real, other) if side < 0 else real
-
-
-def read_int(text: str, bits: int) -> int:
-    if not _INT_TEXT.fullmatch(text):
-        raise InvalidTextRepresentation(f'invalid input syntax for type {Type(Kind.INT, bits)}: "{text}"')
-    low, high = INT_LIMITS[bits]
-    # int() refuses texts of thousands of digits, and 19 digits fit already
-    value = int(text) if len(text) < 1000 else high + 1
-    if not low <= value <= high:
-        raise NumericValueOutOfRange(f'value "{text}" is out of range for type {Type(Kind.INT, bits)}')
-    return value
 
 
 def capped_int(text: str) -> int:
@@ -144,38 +119,6 @@ def read_numeric(text: str) -> Decimal:
     return numeric_in_range(value)
 
 
-@lru_cache(maxsize=256)
-def _last_place(digits: int) -> Decimal:
-    return Decimal((0, (1,), -digits))
-
-
-def round_half_away(value: Decimal, digits: int) -> Decimal:
-    """Rounds to `digits` after the point; a negative number rounds before it. The result has no exponent above 0. NaN
-    and infinity stay as they are."""
-    if not value.is_finite():
-        return value
-    rounded = EXACT.quantize(value, _last_place(digits))
-    if digits < 0:
-        rounded = EXACT.quantize(rounded, Decimal(1))
-    return rounded if rounded else rounded.copy_abs()
-
-
-def fit_numeric(value: Decimal, target: Type) -> Decimal:
-    """Rounds `value` to the scale of numeric(p,s). Raises NumericValueOutOfRange if it has too many digits before the
-    point."""
-    if target.precision is None or value.is_nan():
-        return value
-    if value.is_infinite():
-        raise NumericValueOutOfRange(f"numeric field overflow: {target} cannot hold an infinite value")
-    scale = target.scale or 0
-    rounded = round_half_away(value, scale)
-    if rounded and rounded.adjusted() >= target.precision - scale:
-        raise NumericValueOutOfRange(
-            f"numeric field overflow: {target} holds no value of 10^{target.precision - scale} and above"
-        )
-    return rounded
-
-
 def numeric_from_float(value: float, bits: int) -> Decimal:
     """Keeps the digits that a float certainly has: 15, or 6 for a real."""
     return read_numeric(f"{value:.{6 if bits == 32 else 15}g}")
@@ -186,15 +129,6 @@ def int_from_float(value: float, bits: int) -> int:
     if not math.isfinite(value):
         raise NumericValueOutOfRange(f"{Type(Kind.INT, bits)} out of range")
     return int_in_range(round(value), bits)
-
-
-def int_from_numeric(value: Decimal, bits: int) -> int:
-    """Rounds half away from zero."""
-    if not value.is_finite():
-        raise FeatureNotSupported(f"cannot convert {'NaN' if value.is_nan() else 'infinity'} to {Type(Kind.INT, bits)}")
-    if value and value.adjusted() > 30:
-        raise NumericValueOutOfRange(f"{Type(Kind.INT, bits)} out of range")
-    return int_in_range(int(round_half_away(value, 0)), bits)
 
 
 def float_from_numeric(value: Decimal | int, bits: int) -> float:
@@ -257,11 +191,3 @@ def _shortest(value: float, bits: int) -> str:
 def _is_tie(text: str, value: float, unit: float) -> bool:
     """Whether `text` is halfway between `value`, a whole number, and its neighbour, which is `unit` away."""
     return abs(int(Decimal(text)) - int(value)) * 2 == unit
-
-
-def write_numeric(value: Decimal, type_: Type) -> str:
-    """numeric(p,s) has s digits after the point; without a declared scale the value keeps its own."""
-    text = EXACT.to_sci_string(value)  # several times as fast as format()
-    if "E" not in text and value and (type_.precision is None or len(text.partition(".")[2]) == type_.scale):
-        return text
-    return f"{value if type_.precision is None else round_half_away(value, max(type_.scale or 0, 0)):f}"

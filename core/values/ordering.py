@@ -22,13 +22,12 @@ import datetime
 import math
 from collections.abc import Callable, Sequence
 from decimal import Decimal
-from typing import Any, TypeVar
+from typing import Any
 
+from phantomdb.core._ext.rows.row_expressions import float_key, same
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.values import Interval, JsonNull, Kind, Type, is_uuid
 from phantomdb.core.values.order_bytes import json_bytes
-
-T = TypeVar("T")
 
 MICROSECONDS_PER_DAY = 86_400_000_000
 Key = Callable[[Any], Any]
@@ -54,15 +53,6 @@ def _spelled(length: int, sign: int) -> Interval:
     left -= months * 30 * MICROSECONDS_PER_DAY
     days = max(least, -((most - left) // MICROSECONDS_PER_DAY))
     return Interval(sign * months, sign * days, sign * (left - days * MICROSECONDS_PER_DAY))
-
-
-def float_key(value: float) -> tuple[bool, float]:
-    return (True, 0.0) if value != value else (False, value)
-
-
-def same(value: T) -> T:
-    """The key of values that Python compares in our order."""
-    return value
 
 
 def _char_key(value: str) -> str:
@@ -92,7 +82,7 @@ def any_key(value: Any) -> tuple[Any, ...]:
     if isinstance(value, int | float | Decimal):
         # a float compares as the decimal that repr() writes
         is_exact = isinstance(value, int | Decimal) or not math.isfinite(value)
-        return 1, *float_key(value if is_exact else Decimal(repr(value)))  # type: ignore[arg-type]
+        return 1, float_key(value if is_exact else Decimal(repr(value)))
     if isinstance(value, str):
         return 2, value
     if isinstance(value, dict):

@@ -21,6 +21,7 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from phantomdb.core import context
+from phantomdb.core._ext.kernels.numerics import round_half_away
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.functions import duckdb_casts, registry
 from phantomdb.core.functions.duckdb_casts import FREE_SCALE
@@ -56,7 +57,7 @@ from phantomdb.core.values import (
     decimal,
     varchar,
 )
-from phantomdb.core.values.numbers import round_half_away, to_real
+from phantomdb.core.values.numbers import to_real
 
 pytestmark = pytest.mark.slow
 

@@ -10,7 +10,7 @@ from cpython.tuple cimport PyTuple_GET_ITEM, PyTuple_GET_SIZE
 
 from itertools import islice
 
-from .row_expressions cimport RowExpression
+from .row_expressions cimport RowExpression, computed
 from .row_operators cimport Execution, Operator, as_key, passes, pick, pull, restore, start, values_of
 from .spilling.holding cimport Holding, size_of
 from .spilling.keyed cimport DiskTable, KeyCounts, KeyedSpool
@@ -196,6 +196,7 @@ cdef enum:
     GROUP_BYTES = 256                # without its keys and accumulators
     ACCUMULATOR_BYTES = 96
     STATE_BYTES = 400                # of an aggregate in Python
+    KEPT_BYTES = 24                  # for a state to hold one more value
     GATHERED_VALUES = 256            # from which a list is shortened
 
 cdef object SKIPPED = object()
@@ -213,16 +214,17 @@ cdef class Folding:
     """One aggregate: see AggregateRows."""
 
     cdef int kind
-    cdef tuple arguments
     cdef RowExpression argument      # the first, or None
+    cdef tuple others
     cdef RowExpression condition
     cdef object distinct
     cdef object finish               # for FOLD_CALL: creates the state
     cdef KeyCounts seen              # DISTINCT: the values of all groups, while they are collected
 
     def __init__(self, int kind, arguments, RowExpression condition, distinct, finish):
-        self.kind, self.arguments, self.condition = kind, tuple(arguments), condition
-        self.argument = self.arguments[0] if self.arguments else None
+        arguments = tuple(arguments)
+        self.kind, self.condition = kind, condition
+        self.argument, self.others = arguments[0] if arguments else None, arguments[1:]
         self.distinct, self.finish = distinct, finish
 
     cdef Accumulator accumulator(self):
@@ -249,13 +251,18 @@ cdef class Folding:
                 return SKIPPED
         if self.kind < FOLD_CALL:
             return value
-        return [admitted(value), *[admitted((<RowExpression> other).value(frame)) for other in self.arguments[1:]]]
+        if not self.others:
+            return admitted(value)
+        return admitted((value,) + computed(self.others, frame))
 
     cdef Py_ssize_t add(self, object value, Accumulator to) except -1:
         """Returns the bytes by which the state has grown."""
         if self.kind >= FOLD_CALL:
-            to.total.add(*value)
-            return size_of(value) if self.kind == FOLD_KEEP else 0
+            if self.others:
+                to.total.add(*<tuple> value)
+            else:
+                to.total.add(value)
+            return KEPT_BYTES + size_of(value) if self.kind == FOLD_KEEP else 0
         if value is None:
             return 0
         to.count += 1

@@ -1,10 +1,12 @@
 """Expressions over a row as trees of small objects: `expression(row)`."""
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, Self, TypeAlias
+from decimal import Decimal
+from typing import Any, Self, TypeAlias, TypeVar
 
 _Operator: TypeAlias = Callable[[Any, Any], object]  # a binary function of core/functions
 
+_Value = TypeVar("_Value")
 _Evaluator = Callable[[Any], object]  # a RowExpression, or any function of a row
 
 class RowExpression:
@@ -81,6 +83,8 @@ class Strict:
     """A function of one value that gives NULL for NULL."""
 
     def __init__(self, function: Callable[[Any], object]) -> None: ...
+    @property
+    def function(self) -> Callable[..., object]: ...
     def __call__(self, value: object) -> Any: ...
 
 class FunctionValue(RowExpression):
@@ -101,6 +105,12 @@ class Comparison(RowExpression):
 
 def numbers_compare(operator: int, left: object, right: object) -> bool:
     """`operator`: the number that Python's C API has for it."""
+
+def float_key(value: float | Decimal) -> object:
+    """The sort key of a float or a numeric: the value itself, or for NaN an object that comes after all numbers."""
+
+def same(value: _Value) -> _Value:
+    """The sort key of values that Python compares in our order."""
 
 def number_comparison(name: str) -> Callable[[object, object], bool]:
     """The function of NumberComparison, for values that are not NULL."""

@@ -279,7 +279,7 @@ cdef class ParameterTypes:
 cdef class Strict:
     """A function of one value that gives NULL for NULL."""
 
-    cdef object function
+    cdef readonly object function
 
     def __init__(self, function):
         self.function = function
@@ -310,8 +310,7 @@ cdef class FunctionValue(RowExpression):
     cdef object value(self, object row):
         cdef Py_ssize_t count = PyTuple_GET_SIZE(self.arguments)
         cdef object first, second
-        cdef RowExpression argument
-        cdef list values
+        cdef tuple values
         if count == 1:
             first = admitted(self.first.value(row))
             return None if first is None and self.is_strict else after_call(self.function(first))
@@ -320,9 +319,7 @@ cdef class FunctionValue(RowExpression):
             if self.is_strict and (first is None or second is None):
                 return None
             return after_call(self.function(first, second))
-        values = []
-        for argument in self.arguments:
-            values.append(admitted(argument.value(row)))
+        values = admitted(computed(self.arguments, row))
         if self.is_strict:
             for first in values:
                 if first is None:
@@ -411,6 +408,28 @@ cpdef bint numbers_compare(int operator, object left, object right) except -1:
     if is_nan(left) or is_nan(right):                        # NaN compares as 1, any other value as 0
         left, right = is_nan(left), is_nan(right)
     return PyObject_RichCompareBool(left, right, operator)
+
+
+@cython.final
+cdef class _AfterNumbers:
+    """The key of NaN, of which there is one."""
+
+    def __richcmp__(self, other, int operator):
+        return PyObject_RichCompare(True, other is self, operator)
+
+    def __hash__(self):
+        return 0
+
+
+cdef _AfterNumbers NAN_KEY = _AfterNumbers()
+
+
+def float_key(value):
+    return NAN_KEY if is_nan(value) else value
+
+
+def same(value):
+    return value
 
 
 def number_comparison(name):

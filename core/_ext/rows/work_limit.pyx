@@ -2,7 +2,7 @@
 
 A plan does not tell how long its values will be. So a run gives up at a long one, since no call can be interrupted, and
 after many shorter ones. It goes by the thread's processor time, so that a busy machine makes no run give up. That clock
-is slow to read, and most runs end before it is started.
+is slow to read: most runs end before it is started, and the others read it only when their time may be over.
 """
 from libc.stdint cimport uint64_t
 
@@ -15,12 +15,12 @@ from ..values.giving_up import WouldBlock
 
 cdef extern from *:
     """
-    typedef struct { int is_on; uint64_t began_ns, deadline_ns; } WorkLimit;
+    typedef struct { int is_on; uint64_t look_ns, deadline_ns; } WorkLimit;
     static __thread WorkLimit phantomdb_work_limit;
     """
     ctypedef struct WorkLimit:
         bint is_on
-        uint64_t began_ns            # on the monotonic clock; 0: no function has been called
+        uint64_t look_ns             # on the monotonic clock: its time is not over before; 0: no function was called
         uint64_t deadline_ns         # in processor time; 0: not started
     WorkLimit limit "phantomdb_work_limit"
 
@@ -55,7 +55,7 @@ cpdef int require_thread() except -1:
 cdef bint limit_work(bint is_on) noexcept:
     cdef bint was_on = limit.is_on
     if not was_on:
-        limit.began_ns = limit.deadline_ns = 0
+        limit.look_ns = limit.deadline_ns = 0
     limit.is_on = is_on
     return was_on
 
@@ -67,12 +67,16 @@ cdef object admitted(object value):
 
 
 cdef bint is_time_over() except -1:
-    if limit.deadline_ns:
-        return <uint64_t> thread_time_ns() > limit.deadline_ns
-    if not limit.began_ns:
-        limit.began_ns = monotonic_ns()
-    elif monotonic_ns() - limit.began_ns > UNTIMED_NS:
-        limit.deadline_ns = <uint64_t> thread_time_ns() + TIMED_NS
+    cdef uint64_t now_ns = monotonic_ns(), used_ns
+    if not limit.look_ns:
+        limit.look_ns = now_ns + UNTIMED_NS
+    elif now_ns > limit.look_ns:
+        used_ns = thread_time_ns()
+        if not limit.deadline_ns:
+            limit.deadline_ns = used_ns + TIMED_NS
+        if used_ns > limit.deadline_ns:
+            return True
+        limit.look_ns = now_ns + (limit.deadline_ns - used_ns)
     return False
 
 

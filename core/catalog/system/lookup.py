@@ -7,6 +7,7 @@ from functools import cache
 from itertools import pairwise
 
 from phantomdb.core import context
+from phantomdb.core._ext.kernels.numerics import read_int
 from phantomdb.core.access.rights import require_connect, usable_schemas
 from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.extensions import EXTENSION_OF_TYPE, schemas_of_extensions
@@ -45,7 +46,6 @@ from phantomdb.core.functions.registry import overloads
 from phantomdb.core.functions.text.quoting import parse_ident, quote_ident
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import Type
-from phantomdb.core.values.numbers import read_int
 
 _TYPE_TOKEN = pattern(r'(?s)(?:"[^"]*")+|/\*.*?(?:\*/|$)|--[^\n]*|\[[\s\d]*\]|[^\s".\[/-]+|\S')
 

@@ -7,8 +7,8 @@ from decimal import Decimal
 from functools import lru_cache
 from operator import call
 
+from phantomdb.core._ext.kernels.numerics import scale_of
 from phantomdb.core._ext.rows.row_expressions import Strict
-from phantomdb.core._ext.values.numerics import scale_of
 from phantomdb.core._ext.values.timestamps import write_timestamp
 from phantomdb.core.functions.json.documents import inner
 from phantomdb.core.types import unchanged

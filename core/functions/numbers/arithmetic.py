@@ -10,15 +10,18 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Sequence
-from decimal import ROUND_CEILING, ROUND_DOWN, ROUND_FLOOR, ROUND_HALF_UP, Context, Decimal
+from decimal import ROUND_HALF_UP, Context, Decimal
 
-from phantomdb.core._ext.values.numerics import (
+from phantomdb.core._ext.kernels.numerics import (
+    DIGITS_BEFORE_POINT_MAX,
     GROUP,
+    KERNELS,
     SCALE_MAX,
     SIGNIFICANT_DIGITS,
-    rounded_quotient,
+    int_in_range,
+    numeric_in_range,
+    round_half_away,
     scale_of,
-    scale_of_quotient,
 )
 from phantomdb.core.errors.statements import (
     DivisionByZero,
@@ -48,17 +51,7 @@ from phantomdb.core.functions.numbers.long_numbers import (
 from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import DuckDBSql, scalar
 from phantomdb.core.values import BIGINT, DOUBLE, INT, NUMERIC, REAL, SMALLINT, Type, coercion, decimal
-from phantomdb.core.values.numbers import (
-    DIGITS_AFTER_POINT_MAX,
-    DIGITS_BEFORE_POINT_MAX,
-    EXACT,
-    INFINITY,
-    WITH_NAN,
-    float_in_range,
-    int_in_range,
-    numeric_in_range,
-    round_half_away,
-)
+from phantomdb.core.values.numbers import EXACT, INFINITY, float_in_range
 
 INTEGERS = (SMALLINT, INT, BIGINT)
 
@@ -163,40 +156,18 @@ def _exact_sql(symbol: str) -> DuckDBSql:
     return to_sql
 
 
-def numeric_quotient(a: Decimal, b: Decimal) -> Decimal:
-    if not (a.is_finite() and b.is_finite()):
-        return special.quotient(a, b)
-    return quotient(a, b, scale_of_quotient(a, b))
-
-
-def quotient(a: Decimal, b: Decimal, digits: int) -> Decimal:
-    """a / b, rounded half away from zero to `digits` after the point."""
-    if not b:
-        raise DivisionByZero
-    return numeric_in_range(rounded_quotient(a, b, digits))
-
-
-def numeric_remainder(a: Decimal, b: Decimal) -> Decimal:
-    """The remainder, with the sign of the dividend."""
-    if not (a.is_finite() and b.is_finite()):
-        return special.remainder(a, b)
-    if not b:
-        raise DivisionByZero
-    shift = max(scale_of(a), scale_of(b))
-    return round_half_away(EXACT.remainder(a, b), shift)
-
-
+numeric_quotient: Callable[[Decimal, Decimal], Decimal] = KERNELS["/"]
 _numerics = (NUMERIC, NUMERIC)
-for _symbol, _exact, _exact_type, _summary in (
-    ("+", WITH_NAN.add, _sum_type, "sum"),
-    ("-", WITH_NAN.subtract, _sum_type, "difference"),
-    ("*", WITH_NAN.multiply, _product_type, "product"),
+for _symbol, _exact_type, _summary in (
+    ("+", _sum_type, "sum"),
+    ("-", _sum_type, "difference"),
+    ("*", _product_type, "product"),
 ):
     scalar(
         _symbol,
         _numerics,
         _exact_type,
-        lambda a, b, _exact=_exact: numeric_in_range(_exact(a, b)),
+        KERNELS[_symbol],
         _exact_sql(_symbol),
         _summary,
         operation=Operation(_symbol),
@@ -278,7 +249,7 @@ for _name in ("%", "mod"):
         _name,
         _numerics,
         lambda types: coercion.union_of_digits(types[0], types[1]),
-        numeric_remainder,
+        KERNELS["%"],
         None,
         "remainder",
         operation=Operation.REMAINDER,
@@ -368,10 +339,6 @@ def _float_sign(value: float) -> float:
     return float((value > 0) - (value < 0))
 
 
-def _to_whole(value: Decimal, rounding: str) -> Decimal:
-    return numeric_in_range(value.to_integral_value(rounding))
-
-
 def _whole_type(types: Sequence[Type]) -> Type:
     """The type of a whole number, with one more digit for the carry of rounding up."""
     type_ = types[0]
@@ -402,7 +369,7 @@ scalar(
     "negate",
     (NUMERIC,),
     _same_type,
-    lambda a: numeric_in_range(EXACT.minus(a)),
+    KERNELS["negate"],
     "(-{0})",
     "minus",
     digits=Digits.OF_FIRST,
@@ -425,7 +392,7 @@ for _name in ("abs", "@"):
         _name,
         (NUMERIC,),
         _same_type,
-        lambda a: a.copy_abs(),
+        KERNELS["abs"],
         "abs({0})",
         "absolute value",
         digits=Digits.OF_FIRST,
@@ -466,18 +433,18 @@ def _whole_sql(template: str) -> DuckDBSql:
     return filled
 
 
-for _names, _rounding, _whole_float, _duckdb_sql, _summary in (
-    (("ceil", "ceiling"), ROUND_CEILING, math.ceil, "ceil({0})", "the nearest whole number above"),
-    (("floor",), ROUND_FLOOR, math.floor, "floor({0})", "the nearest whole number below"),
-    (("trunc",), ROUND_DOWN, math.trunc, "trunc({0})", "the whole number toward zero"),
-    (("round",), ROUND_HALF_UP, round, "round({0})", "the nearest whole number"),
+for _names, _whole_float, _duckdb_sql, _summary in (
+    (("ceil", "ceiling"), math.ceil, "ceil({0})", "the nearest whole number above"),
+    (("floor",), math.floor, "floor({0})", "the nearest whole number below"),
+    (("trunc",), math.trunc, "trunc({0})", "the whole number toward zero"),
+    (("round",), round, "round({0})", "the nearest whole number"),
 ):
     for _name in _names:
         scalar(
             _name,
             (NUMERIC,),
             _whole_type,
-            lambda a, _rounding=_rounding: _to_whole(a, _rounding),
+            KERNELS[_names[0]],
             _whole_sql(_duckdb_sql),
             _summary,
             digits=Digits.NONE,
@@ -491,18 +458,6 @@ for _names, _rounding, _whole_float, _duckdb_sql, _summary in (
             "round_even({0}, 0)" if _name == "round" else _duckdb_sql,
             _summary,
         )
-
-
-def _cut(value: Decimal, digits: int) -> Decimal:
-    if not value.is_finite():
-        return value
-    kept = value.quantize(Decimal((0, (1,), -digits)), ROUND_DOWN, EXACT)
-    return numeric_in_range(EXACT.quantize(kept, Decimal(1)) if digits < 0 else kept)
-
-
-def _bounded(digits: int) -> int:
-    """More digits change nothing, on either side of the point."""
-    return max(-DIGITS_BEFORE_POINT_MAX - 1, min(DIGITS_AFTER_POINT_MAX, digits))
 
 
 def _digits_sql(name: str) -> DuckDBSql:
@@ -522,7 +477,7 @@ scalar(
     "round",
     (NUMERIC, INT),
     NUMERIC,
-    lambda a, n: numeric_in_range(round_half_away(a, _bounded(n))),
+    KERNELS["round"],
     _digits_sql("round"),
     "the number rounded to n digits after the point",
     operation=Operation.ROUND,
@@ -531,7 +486,7 @@ scalar(
     "trunc",
     (NUMERIC, INT),
     NUMERIC,
-    lambda a, n: _cut(a, _bounded(n)),
+    KERNELS["trunc"],
     _digits_sql("trunc"),
     "the number cut to n digits after the point",
     operation=Operation.ROUND,

@@ -17,6 +17,7 @@ from functools import lru_cache
 from msgspec import Struct
 from msgspec.structs import replace
 
+from phantomdb.core._ext.kernels.numerics import round_half_away
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidTextRepresentation,
@@ -24,7 +25,7 @@ from phantomdb.core.errors.statements import (
     SyntaxFailure,
 )
 from phantomdb.core.functions.format_patterns import Part, ordinal_suffix, parse
-from phantomdb.core.values.numbers import EXACT, read_numeric, round_half_away
+from phantomdb.core.values.numbers import EXACT, read_numeric
 
 _UPPER = ", . 0 9 B C D EEEE FM G L MI PL PR RN SG SP S TH V".split()
 _PATTERNS = tuple(

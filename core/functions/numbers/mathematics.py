@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from decimal import Decimal
 from typing import Any
 
-from phantomdb.core._ext.values.numerics import scale_of
+from phantomdb.core._ext.kernels.numerics import int_in_range, numeric_in_range, scale_of
 from phantomdb.core.context import current
 from phantomdb.core.errors.statements import (
     DivisionByZero,
@@ -19,13 +19,12 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX
 from phantomdb.core.functions.duckdb_sql import FINITE, fast
-from phantomdb.core.functions.numbers import special
-from phantomdb.core.functions.numbers.arithmetic import INTEGERS
+from phantomdb.core.functions.numbers.arithmetic import INTEGERS, numeric_quotient
 from phantomdb.core.functions.numbers.long_numbers import to_decimal, to_int
 from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import DuckDBSql, Like, Volatility, scalar
 from phantomdb.core.values import BIGINT, DOUBLE, INT, NUMERIC, Type
-from phantomdb.core.values.numbers import EXACT, INT_LIMITS, NAN, int_in_range, numeric_in_range
+from phantomdb.core.values.numbers import EXACT, INT_LIMITS, NAN
 from phantomdb.core.values.ordering import sort_key
 
 # -------------------------------------------------------------------- bits
@@ -99,7 +98,7 @@ scalar("lcm", (NUMERIC, NUMERIC), NUMERIC, _numeric_lcm, None, "least common mul
 
 def _div(a: Decimal, b: Decimal) -> Decimal:
     if not (a.is_finite() and b.is_finite()):
-        return special.quotient(a, b)
+        return numeric_quotient(a, b)
     if not b:
         raise DivisionByZero
     return numeric_in_range(EXACT.divide_int(a, b))

@@ -1,35 +1,25 @@
-"""Arithmetic on numerics where one is NaN or infinite, with PostgreSQL's results.
+"""Logarithms and powers of numerics where one is NaN or infinite, with PostgreSQL's results.
 
-    Infinity / Infinity   NaN        5 / Infinity   0        5 % Infinity   5        NaN ^ 0   1
+    log(Infinity, Infinity)   NaN        NaN ^ 0   1
 
-Sums, differences and products need no rules of their own: the decimal module has the same (values.numbers.WITH_NAN).
+The operators + - * / % have their rules in _ext/kernels/numerics.pyx.
 """
 
 from __future__ import annotations
 
 from decimal import Decimal
 
-from phantomdb.core.errors.statements import DivisionByZero, InvalidPowerArgument
-from phantomdb.core.values.numbers import EXACT, INFINITY, NAN, WITH_NAN
-
-
-def quotient(a: Decimal, b: Decimal) -> Decimal:
-    if not b and not a.is_nan():
-        raise DivisionByZero
-    return WITH_NAN.divide(a, b) or Decimal(0)
-
-
-def remainder(a: Decimal, b: Decimal) -> Decimal:
-    if not b and not a.is_nan():
-        raise DivisionByZero
-    return WITH_NAN.remainder(a, b)
+from phantomdb.core._ext.kernels.numerics import KERNELS
+from phantomdb.core.errors.statements import InvalidPowerArgument
+from phantomdb.core.values.numbers import EXACT, INFINITY, NAN
 
 
 def logarithm(base: Decimal, value: Decimal) -> Decimal:
     """The logarithm of a positive value to a positive base."""
     if base.is_nan() or value.is_nan():
         return NAN
-    return quotient(value, base)
+    result: Decimal = KERNELS["/"](value, base)
+    return result
 
 
 def power(base: Decimal, exponent: Decimal) -> Decimal:

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
+from phantomdb.core._ext.kernels.numerics import read_int
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.collations import built_in_collation, collation_oid
 from phantomdb.core.catalog.extensions import ALWAYS_THERE
@@ -21,7 +22,6 @@ from phantomdb.core.functions.registry import Pattern, Volatility, scalar
 from phantomdb.core.functions.text.quoting import parse_ident, quote_ident
 from phantomdb.core.types import Collation
 from phantomdb.core.values import BOOL, INT, OID, TEXT, Kind, Type, array
-from phantomdb.core.values.numbers import read_int
 
 
 def define(

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from decimal import Decimal
 
 from phantomdb.core import context
+from phantomdb.core._ext.kernels.numerics import cast_to_integer
 from phantomdb.core.access.rights import denied
 from phantomdb.core.catalog.objects import Database, Table
 from phantomdb.core.catalog.system import lookup, oids
@@ -18,7 +19,7 @@ from phantomdb.core.functions.numbers.long_numbers import to_decimal, to_int
 from phantomdb.core.functions.registry import Like, Volatility, scalar
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BIGINT, INT, NUMERIC, TEXT, Type
-from phantomdb.core.values.numbers import EXACT, int_from_numeric, read_numeric
+from phantomdb.core.values.numbers import EXACT, read_numeric
 
 ENTRY_BYTES = 24  # about the size of an index entry
 # (unit, limit of the sizes shown in it, base 2 logarithm of the unit in bytes)
@@ -182,7 +183,8 @@ def _bytes_of_text(text: str) -> int:
     bits = {"": 0, "b": 0, **{unit.lower(): bits for unit, _, bits in _UNITS}}.get(name.lower())
     if bits is None:
         raise InvalidParameterValue(f'invalid size: "{text}"; units are "bytes", "B", "kB", "MB", "GB", "TB", and "PB"')
-    return int_from_numeric(EXACT.multiply(read_numeric(number), 1 << bits), 64)
+    size: int = cast_to_integer(64)(EXACT.multiply(read_numeric(number), 1 << bits))
+    return size
 
 
 for _type in (BIGINT, NUMERIC):

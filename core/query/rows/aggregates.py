@@ -11,6 +11,7 @@ from collections.abc import Callable
 from functools import partial, reduce
 from typing import Any
 
+from phantomdb.core._ext.kernels.numerics import unboxed
 from phantomdb.core._ext.rows.row_collectors import (
     ADD,
     CALL,
@@ -22,6 +23,7 @@ from phantomdb.core._ext.rows.row_collectors import (
     LEAST,
     AggregateRows,
 )
+from phantomdb.core._ext.rows.row_expressions import RowExpression
 from phantomdb.core._ext.rows.row_operators import Operator
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.functions.properties import Operation
@@ -106,7 +108,7 @@ def _grouping(preparer: Preparer, node: plan.Aggregate, below: PhysicalNode) -> 
         aggregates = [
             (
                 kind,
-                assembly.expressions([*call.arguments, *[key.expression for key in call.order_by]]),
+                _inputs(assembly, call),
                 None if call.condition is None else assembly.expression(call.condition),
                 distinct,
                 finish,
@@ -127,6 +129,13 @@ def _grouping(preparer: Preparer, node: plan.Aggregate, below: PhysicalNode) -> 
     rows = max(1.0, below.rows * GROUPED_FRACTION) if node.keys else 1.0
     cost = below.cost + below.rows * cost
     return PhysicalNode("Aggregate", make, columns, rows, cost, [below, *subplans], details, loops=below.rows), collect
+
+
+def _inputs(assembly: Assembly, call: plan.AggregateCall) -> list[RowExpression]:
+    """The arguments, then the keys of ORDER BY. A sum takes its numerics as their kernels give them."""
+    inputs = assembly.expressions([*call.arguments, *[key.expression for key in call.order_by]])
+    is_plain_sum = call.operation in _TOTALS and not (call.is_distinct or call.order_by)
+    return list(map(unboxed, inputs)) if is_plain_sum and call.arguments[0].type.kind is Kind.DECIMAL else inputs
 
 
 def _fold(call: plan.Expression) -> tuple[plan.AggregateCall, int, Any, Any]:

@@ -31,7 +31,7 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import replace
 
 from phantomdb.core import context
-from phantomdb.core._ext.values.numerics import scale_of, scale_of_quotient
+from phantomdb.core._ext.kernels.numerics import quotient, scale_of, scale_of_quotient
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors import statements as query_errors
 from phantomdb.core.errors.statements import (
@@ -667,7 +667,7 @@ def _variance(*sums: Any) -> Decimal | None:
 def _average(least_digits: int, total: Decimal, count: int) -> Decimal:
     """`least_digits`: the scale of the values. May raise NumericTooWide."""
     digits = max(least_digits, scale_of_quotient(total, Decimal(count)))
-    average: Decimal = exact_decimal(ROUNDED_SCALE)(numbers.quotient(total, Decimal(count), digits))
+    average: Decimal = exact_decimal(ROUNDED_SCALE)(quotient(total, Decimal(count), digits))
     return average
 
 

@@ -9,6 +9,7 @@ from functools import cache
 from operator import attrgetter
 from typing import Any
 
+from phantomdb.core._ext.kernels.numerics import int_in_range
 from phantomdb.core._ext.values.timestamps import write_timestamp
 from phantomdb.core.errors.statements import InvalidRange
 from phantomdb.core.types import unchanged
@@ -17,7 +18,6 @@ from phantomdb.core.types.ranges.algebra import AFTER, AT, BEFORE, FINITE, HIGHE
 from phantomdb.core.types.ranges.syntax import Written
 from phantomdb.core.values import Kind, Type, ordering
 from phantomdb.core.values.infinite import Infinite
-from phantomdb.core.values.numbers import int_in_range
 
 _ONE_DAY = datetime.timedelta(1)
 

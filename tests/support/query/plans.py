@@ -13,7 +13,7 @@ from typing import Any
 import pyarrow as pa
 import pytest
 
-from phantomdb.core._ext.values.numerics import scale_of
+from phantomdb.core._ext.kernels.numerics import scale_of
 from phantomdb.core.functions import registry
 from phantomdb.core.plans import plan as p
 from phantomdb.core.query.vector import values as vector_values

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.values.numerics import scale_of
+from phantomdb.core._ext.kernels.numerics import scale_of
 from phantomdb.core.errors.statements import NumericTooWide
 from phantomdb.core.values import BYTES, INT, Kind, Type
 

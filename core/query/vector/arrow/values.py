@@ -13,12 +13,12 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
+from phantomdb.core._ext.kernels.numerics import round_half_away
 from phantomdb.core._ext.rows.arrow.writer import python_values
 from phantomdb.core._ext.values import document
 from phantomdb.core.errors.statements import DatetimeOutOfRange, NumericTooWide
 from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE
 from phantomdb.core.values import JSON_NULL, Interval, JsonNull, Kind, Type
-from phantomdb.core.values.numbers import round_half_away
 
 if TYPE_CHECKING:
     import pyarrow as pa

@@ -3,10 +3,12 @@
 import itertools
 import math
 import random
+from decimal import Decimal
 
 import pytest
 
 import phantomdb
+from phantomdb.core._ext.kernels.numerics import NumericAverage, NumericVariance
 from phantomdb.core.functions import aggregates
 
 NUMBERS = ("sum", "avg", "min", "max", "count")
@@ -47,8 +49,6 @@ def test_rows_that_have_left_leave_no_trace(db, type_, values, names):
     ("state", "call"),
     [
         (aggregates.Count, "count(*)"),
-        (aggregates.ExactSum, "avg(trim_scale(n * 0.25))"),
-        (aggregates.ExactSum, "stddev(n)"),
         (aggregates.DoubleSum, "sum(n::float8)"),
         (aggregates.MovingExtreme, "min(n)"),
         (aggregates.MovingExtreme, "max(n * 0)"),
@@ -60,6 +60,14 @@ def test_each_row_is_added_once(db, monkeypatch, state, call):
     monkeypatch.setattr(state, "add", lambda *arguments: added.append(add(*arguments)))
     db.sql(f"SELECT {call} OVER (ORDER BY n ROWS 100 PRECEDING) FROM generate_series(1, 500) n").fetchall()
     assert len(added) == 500
+
+
+@pytest.mark.parametrize("make", [NumericAverage, lambda: NumericVariance(True, None)])
+def test_an_exact_sum_gives_up_its_rows_while_a_later_one_has_as_many_digits(make):
+    state, values = make(), [Decimal(n) / 4 for n in range(1, 501)]
+    for at, value in enumerate(values):
+        state.add(value)
+        assert at < 100 or state.remove(values[at - 100])
 
 
 @pytest.mark.parametrize(

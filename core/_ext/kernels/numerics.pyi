@@ -1,0 +1,112 @@
+"""The arithmetic of numerics, their casts and their sums. An int may stand for a Decimal."""
+
+from collections.abc import Callable
+from decimal import Decimal
+from typing import Any, TypeAlias
+
+from phantomdb.core._ext.rows.row_expressions import RowExpression
+from phantomdb.core.types import Type
+
+_Root: TypeAlias = Callable[[Decimal, int], Decimal]
+
+GROUP: int
+SIGNIFICANT_DIGITS: int
+SCALE_MAX: int
+DIGITS_BEFORE_POINT_MAX: int
+DIGITS_AFTER_POINT_MAX: int
+# By the names of their functions and operators; casts by those of their types.
+KERNELS: dict[str, NumericKernel]
+
+class Numeric:
+    """A numeric on its way from one kernel to the next."""
+
+    def spilled_as(self) -> tuple[type[Decimal], tuple[str]]: ...
+
+class NumericKernel:
+    """A function of one or two numbers that are not NULL."""
+
+    def __call__(self, first: Decimal | int, second: Decimal | int | None = None) -> Any: ...
+
+class NumericCall(RowExpression):
+    """The value of a kernel for its arguments, or NULL if one of them is."""
+
+    def __init__(self, kernel: NumericKernel, first: RowExpression, second: RowExpression | None = None) -> None: ...
+
+def unboxed(expression: RowExpression) -> RowExpression:
+    """The same expression, but it may give a Numeric in place of a Decimal. Only kernels and sums take that."""
+
+def cast_to_numeric(target: Type) -> NumericKernel:
+    """It rounds to the scale of numeric(p,s), and raises NumericValueOutOfRange for too many digits before the
+    point."""
+
+def cast_to_integer(bits: int) -> NumericKernel:
+    """It rounds half away from zero."""
+
+def fit_numeric(value: Decimal, target: Type) -> Decimal:
+    """cast_to_numeric() for one value."""
+
+def numeric_in_range(value: Decimal) -> Decimal:
+    """`value` as storage keeps it: without negative zero, its digits within PostgreSQL's limits."""
+
+def quotient(a: Decimal, b: Decimal, scale: int) -> Decimal:
+    """a / b, rounded half away from zero to `scale` digits after the point."""
+
+def round_half_away(value: Decimal, digits: int) -> Decimal:
+    """Rounds to `digits` after the point; a negative number rounds before it. The result has no exponent above 0. NaN
+    and infinity stay as they are."""
+
+def scale_of(value: Decimal) -> int:
+    """The number of digits after the point."""
+
+def first_group(value: Decimal) -> tuple[int, int]:
+    """(weight, value) of the first group of digits; (0, 0) for zero."""
+
+def scale_of_quotient(a: Decimal, b: Decimal) -> int: ...
+
+class ExactSum:
+    """An exact sum of integers or numerics. It has as many digits after the point as its value with the most, so it
+    cannot give up the last of those."""
+
+    @property
+    def count(self) -> int: ...
+    @property
+    def total(self) -> Decimal: ...
+    def add(self, value: Decimal | int | None) -> None: ...
+    def remove(self, value: Decimal | int | None) -> bool: ...
+
+class NumericSum(ExactSum):
+    def result(self) -> Decimal | None: ...
+    @staticmethod
+    def of_integers(count: int, total: int) -> Decimal | None:
+        """The result for `count` integers that the caller has added up."""
+
+class IntSum(ExactSum):
+    """A sum of smallint or integer, which is a bigint."""
+
+    def result(self) -> int | None: ...
+    @staticmethod
+    def of_integers(count: int, total: int) -> int | None: ...
+
+class NumericAverage(ExactSum):
+    def result(self) -> Decimal | None: ...
+    @staticmethod
+    def of_integers(count: int, total: int) -> Decimal | None: ...
+
+class NumericVariance(ExactSum):
+    """With `root`, the standard deviation. That computes the square root of a wide value, to so many digits."""
+
+    def __init__(self, is_sample: bool, root: _Root | None) -> None: ...
+    @property
+    def squares(self) -> Decimal: ...
+    def result(self) -> Decimal | None: ...
+
+def variance_of(
+    count: int, total: Decimal, squares: Decimal, scale: int | None, is_sample: bool, root: _Root | None
+) -> Decimal | None:
+    """The result of NumericVariance for sums that others have made. `scale`: that of the values, unless the sums
+    have it."""
+
+def int_in_range(value: int, bits: int) -> int: ...
+def read_int(text: str, bits: int) -> int: ...
+def write_numeric(value: Decimal, type_: Type) -> str:
+    """numeric(p,s) has s digits after the point; without a declared scale the value keeps its own."""
