@@ -13,9 +13,9 @@ from itertools import zip_longest
 from typing import Any, TypeVar
 
 from phantomdb.core import context
+from phantomdb.core._ext.kernels import dates
 from phantomdb.core.errors.statements import DatetimeOutOfRange, InvalidParameterValue
 from phantomdb.core.functions.arrays import TEXTS, base_type, flat, lengths, split
-from phantomdb.core.functions.datetimes import arithmetic
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import (
     DuckDBSql,
@@ -130,7 +130,7 @@ _table(
     "generate_series",
     (TIMESTAMP, TIMESTAMP, INTERVAL),
     TIMESTAMP,
-    _timestamps(arithmetic.add),
+    _timestamps(dates.add),
     None,
     "timestamps from the first to the second, by steps of an interval",
     operation=Operation.SERIES,
@@ -139,7 +139,7 @@ _table(
     "generate_series",
     (TIMESTAMPTZ, TIMESTAMPTZ, INTERVAL),
     TIMESTAMPTZ,
-    _timestamps(arithmetic.add_to_timestamptz),
+    _timestamps(dates.add),
     None,
     "timestamps from the first to the second, by steps of an interval in the session's zone",
     volatility=Volatility.STABLE,

@@ -66,7 +66,7 @@ from phantomdb.core.plans.plan import (
     SubqueryKind,
 )
 from phantomdb.core.plans.rewrite import chain, columns_of
-from phantomdb.core.values import BIGINT, INT, TIMESTAMP, Kind, Type, Value, coercion
+from phantomdb.core.values import BIGINT, INT, Kind, Type, Value, coercion
 from phantomdb.core.values.ordering import is_plain, sort_key
 
 MAX_NESTING = 200  # levels of an expression; a level takes three Python frames while it is compiled
@@ -344,10 +344,6 @@ class _Compiler:
         compiled: RowExpression = FunctionValue(function, [argument], True)
         if isinstance(function, Strict) and isinstance(function.function, NumericKernel):
             compiled = NumericCall(function.function, argument)
-        if cast.argument.type.kind is Kind.TIMESTAMPTZ and cast.type == TIMESTAMP:
-            from phantomdb.core._ext.rows.row_times import LocalTime
-
-            compiled = LocalTime(running, function, argument)
         if is_immutable_cast(cast.argument.type, cast.type):
             return self.computed_once(compiled, [argument])
         if self.only_reads and (cast.type.names_object or cast.argument.type.names_object):  # it searches the catalog

@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core._ext.kernels.dates import write_timestamptz
 from phantomdb.core._ext.values.timestamps import moved, write_date, write_timestamp
 from phantomdb.core.errors.statements import DatetimeOutOfRange
 from phantomdb.core.types import Primitive, Type
@@ -49,8 +50,7 @@ class Date(Primitive):
     def parse(self, text: str) -> datetime.date:
         return datetimes.read_date(text)
 
-    def format(self, value: datetime.date) -> str:
-        return write_date(value)
+    format = staticmethod(write_date)  # type: ignore[assignment]
 
     def styled_format(self, styles: Styles) -> Callable[[datetime.date], str] | None:
         from phantomdb.core.values import styled_texts
@@ -121,8 +121,7 @@ class Timestamp(_WithSeconds):
     def parse(self, text: str) -> datetime.datetime:
         return datetimes.read_timestamp(text)
 
-    def format(self, value: datetime.datetime) -> str:
-        return write_timestamp(value)
+    format = staticmethod(write_timestamp)  # type: ignore[assignment]
 
     def styled_format(self, styles: Styles) -> Callable[[datetime.datetime], str] | None:
         from phantomdb.core.values import styled_texts
@@ -156,5 +155,4 @@ class Timestamptz(Timestamp):
     def parse(self, text: str) -> datetime.datetime:
         return datetimes.read_timestamptz(text)
 
-    def format(self, value: datetime.datetime) -> str:
-        return datetimes.write_timestamptz(value)
+    format = staticmethod(write_timestamptz)  # type: ignore[assignment]

@@ -12,6 +12,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.kernels.dates import write_interval
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.types import Kind, Primitive, Type
 from phantomdb.core.types.registry import register
@@ -101,8 +102,7 @@ class IntervalType(Primitive):
             earlier.append("day")
         return " ".join([*earlier, number, last])
 
-    def format(self, value: Interval) -> str:
-        return str(value)
+    format = staticmethod(write_interval)  # type: ignore[assignment]
 
     def styled_format(self, styles: Styles) -> Callable[[Interval], str] | None:
         from phantomdb.core.values.styled_texts import write_interval

@@ -9,9 +9,9 @@ from collections.abc import Callable, Sequence
 from decimal import Decimal
 
 from phantomdb.core import context
+from phantomdb.core._ext.kernels.dates import UNITS, missing_unit
 from phantomdb.core._ext.values.timestamps import write_offset
 from phantomdb.core.errors.statements import DatetimeOutOfRange
-from phantomdb.core.functions.datetimes import fields
 from phantomdb.core.functions.properties import Source
 from phantomdb.core.functions.registry import Volatility, scalar
 from phantomdb.core.types import Cast, Context, DataType, Kind, Type
@@ -197,9 +197,9 @@ def _field(name: str, text: str) -> Decimal:
         "millisecond": lambda: Decimal(clock % 60_000_000).scaleb(-3),
         "microsecond": lambda: clock % 60_000_000,
     }
-    unit = fields.UNITS.get(name.lower(), "")
+    unit = UNITS.get(name.lower(), "")
     if unit not in readers:
-        raise fields.missing_unit(name, TIMETZ)
+        raise missing_unit(name, TIMETZ)
     return Decimal(readers[unit]())
 
 

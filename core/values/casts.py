@@ -14,16 +14,15 @@ import datetime
 from collections.abc import Callable, Sequence
 from decimal import Decimal
 from functools import lru_cache
-from operator import call
+from operator import call, methodcaller
 from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from phantomdb.core import context
+from phantomdb.core._ext.kernels.dates import in_utc, local_date, midnight, midnight_in_utc, to_local
 from phantomdb.core._ext.kernels.numerics import KERNELS, cast_to_integer, cast_to_numeric, fit_numeric, int_in_range
 from phantomdb.core._ext.rows.row_expressions import Strict
 from phantomdb.core._ext.text.containers import write_record
-from phantomdb.core._ext.values.timestamps import is_infinite
 from phantomdb.core.errors.statements import (
     CannotCoerce,
     InvalidParameterValue,
@@ -247,12 +246,6 @@ def _numeric_to_float(_source: Type, target: Type, _is_explicit: bool) -> Caster
     return KERNELS["float8"] if target.bits == 64 else lambda value: numbers.float_from_numeric(value, target.bits)
 
 
-def _midnight(value: datetime.date) -> datetime.datetime:
-    if is_infinite(value):
-        return datetimes.at_midnight(value)
-    return datetime.datetime(value.year, value.month, value.day)
-
-
 def _interval_to_time(value: Interval) -> datetime.time:
     return datetimes.time_of(value.microseconds % datetimes.MICROSECONDS_PER_DAY)
 
@@ -295,14 +288,14 @@ _FACTORIES: dict[tuple[Kind, Kind], _Factory] = {
     (Kind.DECIMAL, Kind.DECIMAL): _to_numeric,
     (Kind.DECIMAL, Kind.INT): lambda _s, target, _e: cast_to_integer(target.bits),
     (Kind.DECIMAL, Kind.FLOAT): _numeric_to_float,
-    (Kind.DATE, Kind.TIMESTAMP): _plain(_midnight),
-    (Kind.DATE, Kind.TIMESTAMPTZ): _plain(lambda value: datetimes.in_utc(_midnight(value), context.current().zone)),
-    (Kind.TIMESTAMP, Kind.DATE): _plain(lambda value: value.date()),
+    (Kind.DATE, Kind.TIMESTAMP): _plain(midnight),
+    (Kind.DATE, Kind.TIMESTAMPTZ): _plain(midnight_in_utc),
+    (Kind.TIMESTAMP, Kind.DATE): _plain(methodcaller("date")),
     (Kind.TIMESTAMP, Kind.TIME): _plain(datetime.datetime.time),
-    (Kind.TIMESTAMP, Kind.TIMESTAMPTZ): _plain(lambda value: datetimes.in_utc(value, context.current().zone)),
-    (Kind.TIMESTAMPTZ, Kind.TIMESTAMP): _plain(datetimes.to_local),
-    (Kind.TIMESTAMPTZ, Kind.DATE): _plain(lambda value: datetimes.to_local(value).date()),
-    (Kind.TIMESTAMPTZ, Kind.TIME): _plain(lambda value: datetimes.to_local(value).time()),
+    (Kind.TIMESTAMP, Kind.TIMESTAMPTZ): _plain(in_utc),
+    (Kind.TIMESTAMPTZ, Kind.TIMESTAMP): _plain(to_local),
+    (Kind.TIMESTAMPTZ, Kind.DATE): _plain(local_date),
+    (Kind.TIMESTAMPTZ, Kind.TIME): _plain(lambda value: to_local(value).time()),
     (Kind.TIME, Kind.INTERVAL): _plain(lambda value: Interval(0, 0, datetimes.clock_of(value))),
     (Kind.INTERVAL, Kind.TIME): _plain(_interval_to_time),
     (Kind.JSON, Kind.BOOL): _from_json,

@@ -15,8 +15,8 @@ from typing import Any
 from msgspec import Struct
 
 from phantomdb.core import context
-from phantomdb.core._ext.values import timestamps
-from phantomdb.core._ext.values.timestamps import is_infinite, write_timestamp
+from phantomdb.core._ext.kernels.dates import in_utc, to_local
+from phantomdb.core._ext.values.timestamps import is_infinite
 from phantomdb.core.errors.statements import (
     DatetimeOutOfRange,
     InvalidDatetime,
@@ -343,14 +343,6 @@ def is_relative(text: str, type_: Type) -> bool:
     return has_datetimes and _RELATIVE.search(text) is not None
 
 
-def at_midnight(day: datetime.date) -> datetime.datetime:
-    """An infinite date as a timestamp."""
-    from phantomdb.core.values.infinite import infinite
-
-    midnight: datetime.datetime = infinite(True, False, -1 if str(day)[0] == "-" else 1)
-    return midnight
-
-
 class _IsInfinite(Exception):
     """The text says infinity. The argument is its sign."""
 
@@ -457,23 +449,6 @@ def read_timestamptz(text: str) -> datetime.datetime:
         raise DatetimeOutOfRange(f'timestamp out of range: "{text}"') from None
 
 
-def in_utc(local: datetime.datetime, zone: datetime.tzinfo) -> datetime.datetime:
-    """The timestamp at which clocks in `zone` show `local`. As in PostgreSQL, the standard offset counts in the gap of
-    a change to summer time, and the later timestamp in the doubled hour."""
-    try:
-        return timestamps.to_utc(local, zone)
-    except OverflowError:
-        raise DatetimeOutOfRange("timestamp out of range") from None
-
-
-def to_local(timestamp: datetime.datetime, zone: datetime.tzinfo | None = None) -> datetime.datetime:
-    """What clocks in `zone` (None: the session's) show at `timestamp`."""
-    try:
-        return timestamps.to_local(timestamp, zone or context.current().zone)
-    except OverflowError:
-        raise DatetimeOutOfRange("timestamp out of range") from None
-
-
 def local_bound(timestamp: datetime.datetime, sign: int) -> datetime.datetime:
     """The latest (`sign` 1) or earliest (-1) of the local times that `timestamp` has under the offsets of the days
     around it. No local time beyond that is converted to a timestamp on this side of `timestamp`."""
@@ -505,11 +480,3 @@ def clock_of(time: datetime.time) -> int:
 def write_time(value: datetime.time) -> str:
     text = value.isoformat()
     return text[: len("12:00:00.000001")].rstrip("0") if value.microsecond else text[: len("12:00:00")]
-
-
-def write_timestamptz(value: datetime.datetime, *, is_for_json: bool = False) -> str:
-    """In the session's time zone, with its offset at that timestamp."""
-    try:
-        return write_timestamp(value, context.current().zone, is_for_json)
-    except OverflowError:
-        raise DatetimeOutOfRange("timestamp out of range") from None

@@ -85,6 +85,9 @@ class Infinite:
 class InfiniteDate(Infinite, datetime.date):
     """The date infinity or -infinity."""
 
+    def at_midnight(self) -> InfiniteTimestamp:
+        return infinite(True, False, self.infinity)
+
 
 class InfiniteTimestamp(Infinite, datetime.datetime):
     """The timestamp infinity or -infinity, with or without time zone."""

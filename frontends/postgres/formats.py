@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core import context
+from phantomdb.core._ext.kernels.dates import session_zone
 from phantomdb.core._ext.values.giving_up import WrongValue
 from phantomdb.core.catalog.system.binary_values import binary_reader, binary_writer
 from phantomdb.core.catalog.system.types import type_modifier
@@ -105,7 +105,7 @@ class RowFormat:
         watch = WATCH_ESCAPES if is_dump(session) else WATCH_BYTE
         self.writer = RowWriter(
             [_output(*column, encoding, styles) for column in zip(types, self.oids, flags, strict=True)],
-            lambda: context.current().zone,
+            session_zone,
             bytes(
                 [watch * (not is_binary and may_hold_nul(type_)) for type_, is_binary in zip(types, flags, strict=True)]
             ),

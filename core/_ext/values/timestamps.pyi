@@ -10,12 +10,6 @@ def is_infinite(value: date) -> bool:
 
 def moved(value: _Date, microseconds: int) -> _Date: ...
 def microseconds_between(start: datetime, end: datetime) -> int: ...
-def to_local(value: datetime, zone: tzinfo) -> datetime:
-    """What clocks in `zone` show at a timestamp."""
-
-def to_utc(local: datetime, zone: tzinfo) -> datetime:
-    """The inverse of to_local(). Where the offset changes, the smaller one counts."""
-
 def write_date(value: date) -> str: ...
 def write_timestamp(value: datetime, zone: tzinfo | None = None, is_for_json: bool = False) -> str:
     """With a zone: its local time and offset. JSON has a T before the time, and always the minutes of the offset."""

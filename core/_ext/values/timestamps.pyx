@@ -1,4 +1,4 @@
-"""What is done to dates and timestamps for each row: conversion between zones, sums, and the ISO text.
+"""What kernels and the wire share of dates and timestamps: conversion between zones, sums, and the ISO text.
 
 datetime's own replace(), astimezone() and timedelta() take microseconds to read their arguments.
 """
@@ -36,24 +36,15 @@ cdef long long seconds_of(timedelta span) noexcept:
 
 # -------------------------------------------------------------------- zones
 
-cdef datetime with_zone(datetime value, zone, int fold=0):
+cdef datetime with_zone(datetime value, zone, int fold):
     return datetime_new(datetime_year(value), datetime_month(value), datetime_day(value), datetime_hour(value),
                         datetime_minute(value), datetime_second(value), datetime_microsecond(value), zone, fold)
 
 
 cdef datetime in_zone(datetime value, zone):
-    return zone.fromutc(with_zone(value, zone)) if datetime_tzinfo(value) is get_utc() else value.astimezone(zone)
-
-
-def to_local(datetime value not None, zone):
-    return value.replace(tzinfo=None) if is_infinite(value) else with_zone(in_zone(value, zone), None)
-
-
-def to_utc(datetime local not None, zone):
-    if is_infinite(local):
-        return local.replace(tzinfo=get_utc())
-    before, after = zone.utcoffset(with_zone(local, zone, 0)), zone.utcoffset(with_zone(local, zone, 1))
-    return with_zone(local, get_utc()) - min(before, after)
+    if datetime_tzinfo(value) is not get_utc():
+        return value.astimezone(zone)
+    return value if zone is get_utc() else zone.fromutc(with_zone(value, zone, 0))
 
 
 # -------------------------------------------------------------------- as text
@@ -94,7 +85,7 @@ cdef char *iso_offset(char *at, int seconds) noexcept:
 
 cdef char *iso_with_zone(char *at, value, zone) except NULL:
     local = in_zone(value, zone)
-    return iso_offset(iso_timestamp(at, local), seconds_of(zone.utcoffset(local)))
+    return iso_offset(iso_timestamp(at, local), 0 if zone is get_utc() else seconds_of(zone.utcoffset(local)))
 
 
 def write_date(date value not None):

@@ -1,26 +1,22 @@
-"""Arithmetic of dates, times and intervals, as PostgreSQL does it.
+"""Arithmetic of intervals and periods, as PostgreSQL does it. That of timestamps is in _ext/kernels/dates.pyx.
 
-    Jan 31 + 1 month = Feb 29      months first, cut at the end of the month; then days; then the clock
     1 month * 1.5 = 1 month 15 days     a fraction of a month goes to days, a fraction of a day to the clock
 
-Plain functions on Python values. Months and days are added to a timestamp with time zone on the clock of the session's
-zone. Timestamps are Python's, years 1 to 9999; a result outside of them raises DatetimeOutOfRange.
+Timestamps are Python's, years 1 to 9999; a result outside of them raises DatetimeOutOfRange.
 """
 
 from __future__ import annotations
 
-import calendar
 import math
 from collections.abc import Callable
-from datetime import UTC, date, datetime, time, timedelta
+from datetime import UTC, datetime, time, timedelta
 from operator import mul, truediv
 from typing import TypeVar
 
-from phantomdb.core import context
 from phantomdb.core._ext.values.timestamps import is_infinite, microseconds_between, moved
 from phantomdb.core.errors.statements import DatetimeOutOfRange, DivisionByZero, FeatureNotSupported
 from phantomdb.core.values import Interval
-from phantomdb.core.values.datetimes import MICROSECONDS_PER_DAY, at_midnight, clock_of, in_utc, to_local
+from phantomdb.core.values.datetimes import MICROSECONDS_PER_DAY
 
 MICROSECONDS_PER_SECOND = 1_000_000
 MICROSECONDS_PER_HOUR = 3600 * MICROSECONDS_PER_SECOND
@@ -28,7 +24,6 @@ MICROSECOND = timedelta(microseconds=1)
 EPOCH = datetime(1970, 1, 1)
 EPOCH_UTC = EPOCH.replace(tzinfo=UTC)
 DAYS_PER_MONTH = 30  # for results that need an interval's months as days
-_SHORTEST_MONTH = 28
 SECONDS_PER_DAY = 86_400
 _MAX_INT32, _MAX_INT64 = (1 << 31) - 1, (1 << 63) - 1
 
@@ -40,31 +35,7 @@ def interval(months: int, days: int, microseconds: int) -> Interval:
     return Interval(months, days, microseconds)
 
 
-def midnight(day: date) -> datetime:
-    if is_infinite(day):
-        return at_midnight(day)
-    return datetime(day.year, day.month, day.day)
-
-
 # ---- timestamps and intervals
-
-
-def add_days(day: date, days: int) -> date:
-    try:
-        return day + timedelta(days)
-    except OverflowError:
-        raise DatetimeOutOfRange("date out of range") from None
-
-
-def _add_calendar(local: datetime, months: int, days: int) -> datetime:
-    try:
-        if months and not is_infinite(local):
-            year, month = divmod(local.year * 12 + local.month - 1 + months, 12)
-            day = local.day if local.day <= _SHORTEST_MONTH else min(local.day, calendar.monthrange(year, month + 1)[1])
-            local = local.replace(year, month + 1, day)
-        return local + timedelta(days) if days else local
-    except (OverflowError, ValueError):
-        raise DatetimeOutOfRange("timestamp out of range") from None
 
 
 def _add_clock(timestamp: datetime, microseconds: int) -> datetime:
@@ -72,48 +43,6 @@ def _add_clock(timestamp: datetime, microseconds: int) -> datetime:
         return moved(timestamp, microseconds)
     except OverflowError:
         raise DatetimeOutOfRange("timestamp out of range") from None
-
-
-def add(local: datetime, span: Interval) -> datetime:
-    return _add_clock(_add_calendar(local, span.months, span.days), span.microseconds)
-
-
-def add_to_timestamptz(timestamp: datetime, span: Interval) -> datetime:
-    """Adds to a timestamp with time zone."""
-    months, days, microseconds = span
-    if months or days:
-        statement = context.current()
-        if statement.timezone == "UTC" and timestamp.tzinfo is UTC:
-            return add(timestamp, span)
-        zone = statement.zone
-        if months:  # a step of its own, since the zone's offset may change with it
-            timestamp = in_utc(_add_calendar(to_local(timestamp, zone), months, 0), zone)
-        if days:
-            timestamp = in_utc(_add_calendar(to_local(timestamp, zone), 0, days), zone)
-    return _add_clock(timestamp, microseconds) if microseconds else timestamp
-
-
-def difference(a: datetime, b: datetime) -> Interval:
-    """a - b, in days and microseconds."""
-    microseconds = microseconds_between(b, a)
-    days = abs(microseconds) // MICROSECONDS_PER_DAY * (-1 if microseconds < 0 else 1)
-    return Interval(0, days, microseconds - days * MICROSECONDS_PER_DAY)
-
-
-def age(a: datetime, b: datetime) -> Interval:
-    """a - b in years, months and days of the calendar. Both are without zone."""
-    if is_infinite(a) or is_infinite(b):
-        raise DatetimeOutOfRange("timestamp out of range")
-    if a < b:
-        return negate(age(b, a))
-    months = (a.year - b.year) * 12 + a.month - b.month
-    days = a.day - b.day
-    clock = clock_of(a.time()) - clock_of(b.time())
-    if clock < 0:
-        clock, days = clock + MICROSECONDS_PER_DAY, days - 1
-    while days < 0:
-        days, months = days + calendar.monthrange(b.year, b.month)[1], months - 1
-    return Interval(months, days, clock)
 
 
 def date_bin(stride: Interval, timestamp: datetime, origin: datetime) -> datetime:

@@ -9,7 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from phantomdb.core.functions.datetimes.fields import UNITS, digits_of_field
+from phantomdb.core._ext.kernels.dates import UNITS
+from phantomdb.core.functions.datetimes.fields import digits_of_field
 from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE
 from phantomdb.core.functions.duckdb_sql import (
     IS_UTC,

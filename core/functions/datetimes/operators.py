@@ -1,6 +1,6 @@
 """Dates, times and intervals: operators, constructors, and the clock.
 
-arithmetic.py, fields.py, formatting.py and parsing.py have the definitions. This module gives
+_ext/kernels/dates.pyx, arithmetic.py, fields.py and parsing.py have the definitions. This module gives
 each its names, types and DuckDB's SQL; duckdb_sql.py has the longer SQL.
 """
 
@@ -9,9 +9,12 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from datetime import UTC, date, datetime, time, tzinfo
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from phantomdb.core import context
+from phantomdb.core._ext.kernels import dates
+from phantomdb.core._ext.kernels.dates import to_local
 from phantomdb.core._ext.values.timestamps import is_infinite, moved
 from phantomdb.core.errors.statements import DatetimeOutOfRange, InvalidParameterValue
 from phantomdb.core.functions.datetimes import arithmetic, duckdb_sql, fields, formatting, parsing, zones
@@ -36,18 +39,11 @@ from phantomdb.core.values import (
     Type,
 )
 from phantomdb.core.values import digits as cast_digits
-from phantomdb.core.values.datetimes import (
-    MICROSECONDS_PER_DAY,
-    clock_of,
-    local_bound,
-    read_timestamptz,
-    time_of,
-    to_local,
-)
+from phantomdb.core.values.datetimes import MICROSECONDS_PER_DAY, clock_of, local_bound, read_timestamptz, time_of
 from phantomdb.core.values.ordering import equal_intervals
 
 if TYPE_CHECKING:
-    from decimal import Decimal
+    pass
 
 T = TypeVar("T")
 U = TypeVar("U")
@@ -82,7 +78,7 @@ _duckdb_sql: DuckDBSql | None
 
 def _add_time(day: date, clock: time) -> datetime:
     if is_infinite(day):
-        return arithmetic.midnight(day)
+        return dates.midnight(day)
     return datetime.combine(day, clock)
 
 
@@ -95,18 +91,18 @@ def _swapped(python: Callable[[T, U], object]) -> Callable[[U, T], object]:
 
 
 for _left, _right, _result, _python, _duckdb_sql, _volatility in (
-    (DATE, INT, DATE, arithmetic.add_days, duckdb_sql.in_years("({0} + {1})"), IMMUTABLE),
+    (DATE, INT, DATE, dates.add_days, duckdb_sql.in_years("({0} + {1})"), IMMUTABLE),
     (
         DATE,
         INTERVAL,
         TIMESTAMP,
-        lambda d, i: arithmetic.add(arithmetic.midnight(d), i),
+        dates.add,
         duckdb_sql.in_years("({0} + {1})"),
         IMMUTABLE,
     ),
     (DATE, TIME, TIMESTAMP, _add_time, "({0} + {1})", IMMUTABLE),
-    (TIMESTAMP, INTERVAL, TIMESTAMP, arithmetic.add, duckdb_sql.in_years("({0} + {1})"), IMMUTABLE),
-    (TIMESTAMPTZ, INTERVAL, TIMESTAMPTZ, arithmetic.add_to_timestamptz, duckdb_sql.moved_timestamptz("+"), STABLE),
+    (TIMESTAMP, INTERVAL, TIMESTAMP, dates.add, duckdb_sql.in_years("({0} + {1})"), IMMUTABLE),
+    (TIMESTAMPTZ, INTERVAL, TIMESTAMPTZ, dates.add, duckdb_sql.moved_timestamptz("+"), STABLE),
     (TIME, INTERVAL, TIME, _move_clock, None, IMMUTABLE),
 ):
     _scalar(
@@ -139,23 +135,23 @@ _scalar(
 )
 
 for _left, _right, _result, _python, _duckdb_sql, _volatility in (
-    (DATE, DATE, INT, lambda a, b: (a - b).days, "CAST({0} - {1} AS INTEGER)", IMMUTABLE),
-    (DATE, INT, DATE, lambda d, n: arithmetic.add_days(d, -n), duckdb_sql.in_years("({0} - {1})"), IMMUTABLE),
+    (DATE, DATE, INT, dates.days_between, "CAST({0} - {1} AS INTEGER)", IMMUTABLE),
+    (DATE, INT, DATE, dates.subtract_days, duckdb_sql.in_years("({0} - {1})"), IMMUTABLE),
     (
         DATE,
         INTERVAL,
         TIMESTAMP,
-        lambda d, i: arithmetic.add(arithmetic.midnight(d), arithmetic.negate(i)),
+        dates.subtract,
         duckdb_sql.in_years("({0} - {1})"),
         IMMUTABLE,
     ),
-    (TIMESTAMP, TIMESTAMP, INTERVAL, arithmetic.difference, "({0} - {1})", IMMUTABLE),
-    (TIMESTAMPTZ, TIMESTAMPTZ, INTERVAL, arithmetic.difference, duckdb_sql.difference, IMMUTABLE),
+    (TIMESTAMP, TIMESTAMP, INTERVAL, dates.difference, "({0} - {1})", IMMUTABLE),
+    (TIMESTAMPTZ, TIMESTAMPTZ, INTERVAL, dates.difference, duckdb_sql.difference, IMMUTABLE),
     (
         TIMESTAMP,
         INTERVAL,
         TIMESTAMP,
-        lambda t, i: arithmetic.add(t, arithmetic.negate(i)),
+        dates.subtract,
         duckdb_sql.in_years("({0} - {1})"),
         IMMUTABLE,
     ),
@@ -163,7 +159,7 @@ for _left, _right, _result, _python, _duckdb_sql, _volatility in (
         TIMESTAMPTZ,
         INTERVAL,
         TIMESTAMPTZ,
-        lambda t, i: arithmetic.add_to_timestamptz(t, arithmetic.negate(i)),
+        dates.subtract,
         duckdb_sql.moved_timestamptz("-"),
         STABLE,
     ),
@@ -227,20 +223,12 @@ _scalar("/", (INTERVAL, DOUBLE), INTERVAL, arithmetic.divide, summary="the inter
 # ---- fields
 
 _EXTRACT = (
-    (DATE, fields.extract_date, IMMUTABLE),
-    (TIMESTAMP, fields.extract_timestamp, IMMUTABLE),
-    (TIMESTAMPTZ, fields.extract_timestamptz, STABLE),
-    (TIME, fields.extract_time, IMMUTABLE),
-    (INTERVAL, fields.extract_interval, IMMUTABLE),
+    (DATE, dates.extract, IMMUTABLE),
+    (TIMESTAMP, dates.extract, IMMUTABLE),
+    (TIMESTAMPTZ, dates.extract, STABLE),
+    (TIME, dates.extract_time, IMMUTABLE),
+    (INTERVAL, dates.extract_interval, IMMUTABLE),
 )
-
-
-def _as_float(python: Callable[[str, T], Decimal | None]) -> Callable[[str, T], float | None]:
-    def as_float(field: str, value: T) -> float | None:
-        number = python(field, value)
-        return None if number is None else float(number)
-
-    return as_float
 
 
 for _type, _python, _volatility in _EXTRACT:
@@ -259,7 +247,7 @@ for _type, _python, _volatility in _EXTRACT:
             "date_part",
             (TEXT, _type),
             DOUBLE,
-            _as_float(_python),
+            partial(dates.date_part, _python),
             duckdb_sql.extracted,
             _volatility,
             summary="extract() as a float",
@@ -269,7 +257,7 @@ _scalar(
     "date_part",
     (TEXT, DATE),
     DOUBLE,
-    _as_float(lambda field, day: fields.extract_timestamp(field, arithmetic.midnight(day))),
+    partial(dates.date_part, lambda field, day: dates.extract(field, dates.midnight(day))),
     duckdb_sql.extracted,
     summary="extract() as a float",
     is_linear=True,
@@ -279,7 +267,7 @@ _scalar(
     "date_trunc",
     (TEXT, TIMESTAMP),
     TIMESTAMP,
-    fields.truncate_timestamp,
+    dates.truncate,
     duckdb_sql.truncated,
     summary="the start of the year, month, day, ... that the timestamp is in",
     is_linear=True,
@@ -288,7 +276,7 @@ _scalar(
     "date_trunc",
     (TEXT, TIMESTAMPTZ),
     TIMESTAMPTZ,
-    fields.truncate_timestamptz,
+    dates.truncate,
     duckdb_sql.truncated_timestamptz,
     STABLE,
     summary="... in the session's zone",
@@ -298,7 +286,7 @@ _scalar(
     "date_trunc",
     (TEXT, TIMESTAMPTZ, TEXT),
     TIMESTAMPTZ,
-    fields.truncate_timestamptz,
+    fields.truncate_in_zone,
     None,
     summary="... in a zone",
     is_linear=True,
@@ -323,19 +311,15 @@ _scalar("isfinite", (INTERVAL,), BOOL, lambda _value: True, summary="true")
 # ---- age, overlaps
 
 
-def _age_of_timestamptz(a: datetime, b: datetime) -> Interval:
-    return arithmetic.age(to_local(a), to_local(b))
-
-
 def _today() -> datetime:
-    return arithmetic.midnight(to_local(context.current().now).date())
+    return dates.midnight(to_local(context.current().now).date())
 
 
 _scalar(
     "age",
     (TIMESTAMP, TIMESTAMP),
     INTERVAL,
-    arithmetic.age,
+    dates.age,
     "age({0}, {1})",
     summary="the years, months and days between two timestamps",
 )
@@ -343,7 +327,7 @@ _scalar(
     "age",
     (TIMESTAMPTZ, TIMESTAMPTZ),
     INTERVAL,
-    _age_of_timestamptz,
+    dates.age,
     duckdb_sql.age_of_timestamptz,
     STABLE,
     summary="the years, months and days between two timestamps",
@@ -352,7 +336,7 @@ _scalar(
     "age",
     (TIMESTAMP,),
     INTERVAL,
-    lambda t: arithmetic.age(_today(), t),
+    lambda t: dates.age(_today(), t),
     duckdb_sql.age_today,
     STABLE,
     summary="... until today",
@@ -362,7 +346,7 @@ _scalar(
     "age",
     (TIMESTAMPTZ,),
     INTERVAL,
-    lambda t: arithmetic.age(_today(), to_local(t)),
+    lambda t: dates.age(_today(), to_local(t)),
     duckdb_sql.age_today,
     STABLE,
     summary="... until today",
@@ -386,8 +370,8 @@ def _overlaps_spans(
 
 
 for _type, _add, _volatility in (
-    (TIMESTAMP, arithmetic.add, IMMUTABLE),
-    (TIMESTAMPTZ, arithmetic.add_to_timestamptz, STABLE),
+    (TIMESTAMP, dates.add, IMMUTABLE),
+    (TIMESTAMPTZ, dates.add, STABLE),
     (TIME, _move_clock, IMMUTABLE),
 ):
     for _first in (False, True):
@@ -474,14 +458,14 @@ def _make_time(hour: int, minute: int, second: float) -> time:
 
 
 def _make_timestamp(year: int, month: int, day: int, hour: int, minute: int, second: float) -> datetime:
-    local = arithmetic.midnight(_make_date(year, month, day))
-    return arithmetic.add(local, Interval(0, 0, _clock(hour, minute, second)))
+    local = dates.midnight(_make_date(year, month, day))
+    return dates.add(local, Interval(0, 0, _clock(hour, minute, second)))
 
 
 def _make_timestamptz(
     year: int, month: int, day: int, hour: int, minute: int, second: float, zone: str | None = None
 ) -> datetime:
-    return zones.to_timestamptz(
+    return dates.in_utc(
         _make_timestamp(year, month, day, hour, minute, second), None if zone is None else _constructor_zone(zone)
     )
 
@@ -534,27 +518,13 @@ _scalar(
 # ---- zones
 
 
-def _to_zone(timestamp: datetime, zone: str) -> datetime:
-    return to_local(timestamp, zones.zone_of(zone))
-
-
-def _in_zone(local: datetime, zone: str) -> datetime:
-    return zones.to_timestamptz(local, zones.zone_of(zone))
-
-
-def _to_offset(timestamp: datetime, offset: Interval) -> datetime:
-    return to_local(timestamp, zones.zone_of_interval(offset))
-
-
-def _in_offset(local: datetime, offset: Interval) -> datetime:
-    return zones.to_timestamptz(local, zones.zone_of_interval(offset))
-
-
+_at_named_zone = partial(dates.at_time_zone, zones.zone_of)
+_at_offset = partial(dates.at_time_zone, zones.zone_of_interval)
 for _type, _zone_type, _result, _python in (
-    (TIMESTAMPTZ, TEXT, TIMESTAMP, _to_zone),
-    (TIMESTAMP, TEXT, TIMESTAMPTZ, _in_zone),
-    (TIMESTAMPTZ, INTERVAL, TIMESTAMP, _to_offset),
-    (TIMESTAMP, INTERVAL, TIMESTAMPTZ, _in_offset),
+    (TIMESTAMPTZ, TEXT, TIMESTAMP, _at_named_zone),
+    (TIMESTAMP, TEXT, TIMESTAMPTZ, _at_named_zone),
+    (TIMESTAMPTZ, INTERVAL, TIMESTAMP, _at_offset),
+    (TIMESTAMP, INTERVAL, TIMESTAMPTZ, _at_offset),
 ):
     _duckdb_sql = None if _zone_type is INTERVAL else "make_timestamp({local_in}{1}, {0}))"
     if _duckdb_sql is not None and _type is TIMESTAMP:
@@ -610,7 +580,7 @@ def _statement_started() -> datetime:
 
 def _time_of_day() -> str:
     template = "Dy Mon DD HH24:MI:SS.US YYYY TZ"
-    return formatting.format_timestamptz(utc_now(), template) or ""
+    return formatting.formatted(utc_now(), template) or ""
 
 
 _scalar(
@@ -721,10 +691,10 @@ def _format_real(value: float, template: str) -> str | None:
 
 
 for _type, _python, _volatility in (
-    (TIMESTAMP, formatting.format_timestamp, IMMUTABLE),
-    (TIMESTAMPTZ, formatting.format_timestamptz, STABLE),
-    (INTERVAL, formatting.format_interval, IMMUTABLE),
-    (TIME, formatting.format_time, IMMUTABLE),
+    (TIMESTAMP, formatting.formatted, IMMUTABLE),
+    (TIMESTAMPTZ, formatting.formatted, STABLE),
+    (INTERVAL, formatting.formatted, IMMUTABLE),
+    (TIME, formatting.formatted, IMMUTABLE),
     (INT, formats.format_int, IMMUTABLE),
     (BIGINT, formats.format_int, IMMUTABLE),
     (NUMERIC, formats.format_numeric, IMMUTABLE),

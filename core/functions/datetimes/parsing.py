@@ -17,10 +17,10 @@ from datetime import UTC, date, datetime, timedelta
 from msgspec import Struct, field
 
 from phantomdb.core import context
+from phantomdb.core._ext.kernels.dates import DAYS, MONTHS, ROMAN_MONTHS, in_utc
 from phantomdb.core.errors.statements import DatetimeOutOfRange, FeatureNotSupported, InvalidDatetime
-from phantomdb.core.functions.datetimes import zones
 from phantomdb.core.functions.datetimes.fields import JULIAN_DAY_OF_ORDINAL_0
-from phantomdb.core.functions.datetimes.formatting import DAYS, MONTHS, ROMAN_MONTHS, parts_of
+from phantomdb.core.functions.datetimes.formatting import parts_of
 from phantomdb.core.functions.datetimes.usual_templates import usual_reader
 from phantomdb.core.functions.format_patterns import Part
 from phantomdb.core.support.pattern import pattern
@@ -369,7 +369,7 @@ def parse_date(text: str, template: str) -> date:
 def parse_timestamp(text: str, template: str) -> datetime:
     """Reads a timestamp in the session's zone, or at the offset that TZH reads. Errors as of parse_date()."""
     if (local := usual_reader(template)(text)) is not None:
-        return zones.to_timestamptz(local)
+        return in_utc(local)
     fields = _read(text, template)
     day = _day(fields, text)
     step = 10 ** (6 - fields.fraction_digits)
@@ -379,7 +379,7 @@ def parse_timestamp(text: str, template: str) -> datetime:
     except OverflowError:
         raise _out_of_range(text) from None
     if not fields.offset_sign:
-        return zones.to_timestamptz(local)
+        return in_utc(local)
     hours, minutes = fields.get("offset_hours"), fields.get("offset_minutes")
     if not (0 <= hours <= _MAX_OFFSET_HOURS and 0 <= minutes < 60):
         raise _out_of_range(text)

@@ -15,7 +15,8 @@ from functools import lru_cache
 from operator import call
 from typing import Any
 
-from phantomdb.core.functions.datetimes.formatting import MONTHS, parts_of
+from phantomdb.core._ext.kernels.dates import MONTHS
+from phantomdb.core.functions.datetimes.formatting import parts_of
 
 _FIELDS = ("year", "month", "day", "hour", "minute", "second", "microsecond")  # as datetime() takes them
 _MONTHS = {name[:3].lower(): number for number, name in enumerate(MONTHS, 1)}

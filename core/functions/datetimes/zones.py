@@ -1,4 +1,4 @@
-"""Converts between timestamps and the clocks of time zones.
+"""The time zones that AT TIME ZONE names.
 
     local 2024-03-10 02:30, America/New_York   skipped by the clock: read with the offset before the change, 07:30 UTC
     local 2024-11-03 01:30, America/New_York   shown twice: the second time, 06:30 UTC
@@ -9,13 +9,11 @@ two hours behind UTC), as in PostgreSQL.
 
 from __future__ import annotations
 
-from datetime import datetime, timedelta, timezone, tzinfo
+from datetime import timedelta, timezone, tzinfo
 from functools import lru_cache
 
-from phantomdb.core import context
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.values import Interval
-from phantomdb.core.values.datetimes import in_utc
 from phantomdb.core.values.time_zones import abbreviated, abbreviations, zone_named
 
 
@@ -34,12 +32,3 @@ def zone_of_interval(offset: Interval) -> tzinfo:
     if not timedelta(hours=-24) < span < timedelta(hours=24):
         raise InvalidParameterValue(f'interval time zone "{offset}" is out of range')
     return timezone(span)
-
-
-def session_zone() -> tzinfo:
-    return context.current().zone
-
-
-def to_timestamptz(local: datetime, zone: tzinfo | None = None) -> datetime:
-    """The timestamp, in UTC, at which clocks in `zone` (None: the session's) show `local`."""
-    return in_utc(local, zone or session_zone())

@@ -7,6 +7,7 @@ from decimal import Decimal
 from functools import lru_cache
 from operator import call
 
+from phantomdb.core._ext.kernels.dates import write_timestamptz
 from phantomdb.core._ext.kernels.numerics import scale_of
 from phantomdb.core._ext.rows.row_expressions import Strict
 from phantomdb.core._ext.values.timestamps import write_timestamp
@@ -14,7 +15,6 @@ from phantomdb.core.functions.json.documents import inner
 from phantomdb.core.types import unchanged
 from phantomdb.core.values import Kind, Type
 from phantomdb.core.values.casts import Caster, fields_reader, writer
-from phantomdb.core.values.datetimes import write_timestamptz
 from phantomdb.core.values.dynamic_types import type_of
 
 _INT_DIGITS_MAX = 4300  # Python takes long to make a longer int, and refuses to write it

@@ -15,7 +15,8 @@ from collections.abc import Callable
 from datetime import tzinfo
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.values.timestamps import microseconds_between, moved, to_local, to_utc
+from phantomdb.core._ext.kernels.dates import in_utc, to_local
+from phantomdb.core._ext.values.timestamps import microseconds_between, moved
 from phantomdb.core.errors.statements import DatetimeOutOfRange
 from phantomdb.core.functions.datetimes import zones
 from phantomdb.core.functions.datetimes.arithmetic import EPOCH, EPOCH_UTC
@@ -33,7 +34,7 @@ _Change = Callable[[int], int]  # from microseconds since 1970 to others
 
 
 def _change(name: str, zone: tzinfo) -> _Change:
-    start, end, convert = (EPOCH_UTC, EPOCH, to_local) if name in (LOCAL, LOCAL_IN) else (EPOCH, EPOCH_UTC, to_utc)
+    start, end, convert = (EPOCH_UTC, EPOCH, to_local) if name in (LOCAL, LOCAL_IN) else (EPOCH, EPOCH_UTC, in_utc)
     return lambda microseconds: microseconds_between(end, convert(moved(start, microseconds), zone))
 
 
@@ -84,5 +85,5 @@ def _offset(microseconds: int, change: _Change) -> int | None:
     """Returns by how much `change` moves a time, or None if the result is out of range."""
     try:
         return change(microseconds) - microseconds
-    except OverflowError:
+    except (OverflowError, DatetimeOutOfRange):
         return None

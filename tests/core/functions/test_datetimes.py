@@ -11,6 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from phantomdb.core import context
+from phantomdb.core._ext.kernels import dates
 from phantomdb.core.errors.statements import (
     DatetimeOutOfRange,
     DivisionByZero,
@@ -146,12 +147,12 @@ def test_a_day_is_a_day_of_the_session_zone() -> None:
 @given(st.datetimes(min_value=datetime(1, 2, 1), max_value=datetime(9999, 11, 1)), st.integers(-20, 20))
 def test_months_keep_the_day_or_end_the_month(moment: datetime, months: int) -> None:
     try:
-        moved = arithmetic.add(moment, Interval(months))
+        moved = dates.add(moment, Interval(months))
     except DatetimeOutOfRange:
         return
     assert (moved.year * 12 + moved.month) - (moment.year * 12 + moment.month) == months
     assert moved.day == moment.day or (
-        moved.day < moment.day and (moved.date().toordinal() + 1) != 0 and arithmetic.add_days(moved.date(), 1).day == 1
+        moved.day < moment.day and (moved.date().toordinal() + 1) != 0 and dates.add_days(moved.date(), 1).day == 1
     )
     assert moved.time() == moment.time()
 
@@ -159,11 +160,11 @@ def test_months_keep_the_day_or_end_the_month(moment: datetime, months: int) -> 
 @pytest.mark.slow
 @given(st.datetimes(), st.datetimes())
 def test_adding_a_difference_inverts_it_and_age_is_antisymmetric(a: datetime, b: datetime) -> None:
-    assert arithmetic.add(b, arithmetic.difference(a, b)) == a
+    assert dates.add(b, dates.difference(a, b)) == a
     low, high = min(a, b), max(a, b)
-    age = arithmetic.age(high, low)
+    age = dates.age(high, low)
     assert age.months >= 0 and 0 <= age.days <= 30 and 0 <= age.microseconds < 86_400_000_000
-    assert arithmetic.age(low, high) == arithmetic.negate(age)
+    assert dates.age(low, high) == arithmetic.negate(age)
 
 
 # ---- fields
@@ -464,8 +465,8 @@ def test_at_time_zone_refuses_an_interval_with_days() -> None:
 
 def test_skipped_and_repeated_local_times_resolve_as_in_postgresql() -> None:
     zone = zones.zone_of("America/New_York")
-    assert zones.to_timestamptz(datetime(2024, 3, 10, 2, 30), zone) == datetime(2024, 3, 10, 7, 30, tzinfo=UTC)
-    assert zones.to_timestamptz(datetime(2024, 11, 3, 1, 30), zone) == datetime(2024, 11, 3, 6, 30, tzinfo=UTC)
+    assert dates.in_utc(datetime(2024, 3, 10, 2, 30), zone) == datetime(2024, 3, 10, 7, 30, tzinfo=UTC)
+    assert dates.in_utc(datetime(2024, 11, 3, 1, 30), zone) == datetime(2024, 11, 3, 6, 30, tzinfo=UTC)
 
 
 def test_the_clock_functions_give_the_transactions_time() -> None:

@@ -1,0 +1,87 @@
+"""The kernels of dates give the results and the errors of the datetime module's arithmetic, in any zone."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime, timedelta
+from random import Random
+
+import pytest
+
+from phantomdb.core import context
+from phantomdb.core._ext.kernels import dates
+from phantomdb.core.functions.datetimes.arithmetic import negate
+from phantomdb.core.functions.datetimes.formatting import PATTERNS, formatted
+from phantomdb.core.values import Interval
+from phantomdb.core.values.infinite import infinite
+from tests.support.oracles import date_formats
+from tests.support.oracles import dates as oracle
+from tests.support.oracles.outcomes import assert_same
+
+pytestmark = pytest.mark.seeds(3)
+
+# The limits of the years, and days on which a zone's clocks or its calendar jump.
+EDGES = ["0001-01-01", "9999-12-31", "2024-03-10", "2024-11-03", "2011-12-30", "2024-02-29", "2021-01-01", "2018-11-04"]
+UNITS = [*dates.UNITS, "DAY", "Epoch", "fortnight"]
+
+
+@pytest.fixture(autouse=True, params=["UTC", "America/New_York", "Pacific/Apia", "America/Sao_Paulo", "<+0530>-05:30"])
+def zone(request):
+    with context.use(context.StatementContext(timezone=request.param)):
+        yield context.current().zone
+
+
+def timestamp(chance: Random) -> datetime:
+    if chance.random() < 0.03:
+        return infinite(True, False, chance.choice([-1, 1]))
+    clock = timedelta(microseconds=chance.choice([0, chance.randrange(86_400_000_000), chance.randrange(10**10)]))
+    if chance.random() < 0.4:
+        return datetime.fromisoformat(chance.choice(EDGES)) + clock
+    return datetime.fromordinal(chance.choice([chance.randint(1, 3_652_059), chance.randint(720_000, 745_000)])) + clock
+
+
+def interval(chance: Random) -> Interval:
+    limits = [(0, 14, 2000, 2**31 - 1), (0, 2, 70, 10**8), (0, 10**6, 10**11, 2**63 - 1)]
+    return Interval(*[chance.randint(-most, most) for each in limits for most in chance.choices(each, (5, 5, 5, 1))])
+
+
+def test_arithmetic(seed, zone):
+    chance = Random(seed)
+    for _ in range(200):
+        a, b, span = timestamp(chance), timestamp(chance), interval(chance)
+        first, second = a.replace(tzinfo=UTC), b.replace(tzinfo=UTC)
+        assert_same(dates.to_local, oracle.to_local, first)
+        assert_same(dates.local_date, lambda value: oracle.to_local(value).date(), first)
+        assert_same(dates.in_utc, oracle.in_utc, a, zone)
+        assert_same(dates.add, oracle.add, a, span)
+        assert_same(dates.add, oracle.add_to_timestamptz, first, span)
+        assert_same(dates.subtract, lambda value, span: oracle.add_to_timestamptz(value, negate(span)), first, span)
+        assert_same(dates.add, lambda day, span: oracle.add(oracle.midnight(day), span), a.date(), span)
+        assert_same(dates.add_days, oracle.add_days, a.date(), span.days)
+        assert_same(dates.difference, oracle.difference, a, b)
+        assert_same(dates.age, oracle.age, a, b)
+        assert_same(dates.age, lambda a, b: oracle.age(oracle.to_local(a), oracle.to_local(b)), first, second)
+        assert_same(dates.write_interval, str, span)
+
+
+def test_fields(seed):
+    chance = Random(seed)
+    for _ in range(400):
+        unit, local = chance.choice(UNITS), timestamp(chance)
+        assert_same(dates.extract, oracle.extract_date, unit, local.date())
+        assert_same(dates.extract, oracle.extract_timestamp, unit, local)
+        assert_same(dates.extract, oracle.extract_timestamptz, unit, local.replace(tzinfo=UTC))
+        assert_same(dates.extract_time, oracle.extract_time, unit, local.time())
+        assert_same(dates.extract_interval, oracle.extract_interval, unit, interval(chance))
+        assert_same(dates.truncate, oracle.truncate_timestamp, unit, local)
+        assert_same(dates.truncate, oracle.truncate_timestamptz, unit, local.replace(tzinfo=UTC))
+
+
+def test_templates(seed):
+    chance = Random(seed)
+    for _ in range(400):
+        pieces = [["", "", "FM", "TM"], PATTERNS, ["", "", "th", "TH", " ", '"é"']] * chance.randint(0, 2)
+        template, local = "".join(map(chance.choice, pieces)), timestamp(chance)
+        assert_same(formatted, date_formats.format_timestamp, local, template)
+        assert_same(formatted, date_formats.format_timestamptz, local.replace(tzinfo=UTC), template)
+        assert_same(formatted, date_formats.format_time, local.time(), template)
+        assert_same(formatted, date_formats.format_interval, interval(chance), template)
