@@ -28,6 +28,7 @@ PRODUCT_FOLDERS = {"core", "frontends", "cluster", "phantomdb"}
 BELOW_EXTENSIONS = {
     "core/_ext/kernels/dates": ("core.errors.statements", "core.values", "core.values.time_zones"),
     "core/_ext/kernels/numerics": ("core.errors.statements",),
+    "core/_ext/kernels/texts": ("core.errors.statements", "core.values.lengths"),
     "core/_ext/plans/gathering": ("core.plans.plan",),
     "core/_ext/plans/walks": ("core.plans.fields", "core.plans.plan"),
     "core/_ext/rows/call_checks": ("core.support.system", "core.support.watchdog"),

@@ -12,6 +12,7 @@ from datetime import timedelta
 from msgspec.structs import replace
 
 from phantomdb.core import context
+from phantomdb.core._ext.values.objects import unchanged
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.columns import column_named
@@ -58,7 +59,6 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
-from phantomdb.core.types import unchanged
 from phantomdb.core.types.keys import key_format
 from phantomdb.core.values import Kind, Type, Value
 

@@ -28,6 +28,7 @@ from msgspec.structs import replace
 from phantomdb.core._ext.rows.row_expressions import Constant, EvaluationContext
 from phantomdb.core._ext.values.document import decode
 from phantomdb.core._ext.values.key_tuple import KeyCodec
+from phantomdb.core._ext.values.objects import unchanged
 from phantomdb.core.catalog.objects import IndexColumn, Table
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.functions.properties import RANGE_COMPARISONS, Operation
@@ -39,7 +40,7 @@ from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.facts import NULL, SUBQUERY, VOLATILE, facts, is_computed_once
 from phantomdb.core.plans.rewrite import substitute
 from phantomdb.core.support.pattern import pattern
-from phantomdb.core.types import Context, unchanged
+from phantomdb.core.types import Context
 from phantomdb.core.values import (
     ANY,
     BIGINT,

@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 from msgspec import StructMeta
 from msgspec.structs import astuple
 
+from phantomdb.core._ext.values.objects import unchanged
 from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedFunction
 from phantomdb.core.support.encodings import decoded, encoded
 from phantomdb.core.support.structs import IgnoresCommentAndOwner, PublicStruct
@@ -446,11 +447,6 @@ class Context(IntEnum):
     IMPLICIT = 0
     ASSIGNMENT = 1
     EXPLICIT = 2
-
-
-def unchanged(value: Any) -> Any:
-    """The conversion between types that store a value alike."""
-    return value
 
 
 class Cast(NamedTuple):

@@ -7,9 +7,10 @@ import struct
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.values.objects import unchanged
 from phantomdb.core._ext.values.uuids import read_uuid, uuid_of, write_uuid
 from phantomdb.core.errors.statements import InvalidParameterValue, InvalidTextRepresentation
-from phantomdb.core.types import Cast, Context, DataType, Kind, Primitive, Type, unchanged
+from phantomdb.core.types import Cast, Context, DataType, Kind, Primitive, Type
 from phantomdb.core.types.registry import register
 from phantomdb.core.values import BOOL, BYTES, UUID_TYPE
 from phantomdb.core.values.dynamic_types import type_of

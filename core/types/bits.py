@@ -7,6 +7,8 @@ import struct
 from collections.abc import Callable, Sequence
 from functools import partial
 
+from phantomdb.core._ext.kernels.texts import substring
+from phantomdb.core._ext.values.objects import unchanged
 from phantomdb.core.errors.statements import (
     ArraySubscriptError,
     BitStringLengthMismatch,
@@ -17,8 +19,8 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions.aggregates import Fold, aggregate
 from phantomdb.core.functions.registry import scalar
-from phantomdb.core.functions.text.strings import overlay, substring
-from phantomdb.core.types import Cast, Context, DataType, Kind, Type, unchanged
+from phantomdb.core.functions.text.strings import overlay
+from phantomdb.core.types import Cast, Context, DataType, Kind, Type
 from phantomdb.core.types.registry import register
 from phantomdb.core.values import BIGINT, BIT, INT, MAX_TEXT_LENGTH, VARBIT
 

@@ -13,11 +13,12 @@ from functools import cached_property
 
 from msgspec.structs import replace
 
+from phantomdb.core._ext.kernels.texts import folded, lower, upper
+from phantomdb.core._ext.values.objects import unchanged
 from phantomdb.core.functions import registry
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Overload, resolve
-from phantomdb.core.functions.text.strings import folded, lower, upper
-from phantomdb.core.types import Cast, Context, DataType, unchanged
+from phantomdb.core.types import Cast, Context, DataType
 from phantomdb.core.types.registry import register
 from phantomdb.core.values import INT, TEXT, Type, array
 from phantomdb.core.values.casts import caster

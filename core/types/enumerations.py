@@ -9,10 +9,11 @@ from collections.abc import Callable, Sequence
 from decimal import Decimal
 from functools import cached_property
 
+from phantomdb.core._ext.values.objects import unchanged
 from phantomdb.core.catalog.system.oids import ARRAY, TYPE, oid
 from phantomdb.core.errors.statements import InvalidTextRepresentation, UndefinedFunction
 from phantomdb.core.functions.registry import Like, scalar
-from phantomdb.core.types import Cast, Context, DataType, Kind, Type, unchanged
+from phantomdb.core.types import Cast, Context, DataType, Kind, Type
 from phantomdb.core.types.keys import part_key
 from phantomdb.core.values import INT, NUMERIC, TEXT
 from phantomdb.core.values.casts import caster

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from decimal import Decimal
 
+from phantomdb.core._ext.values.objects import unchanged
 from phantomdb.core.errors.statements import (
     InvalidBinaryRepresentation,
     InvalidTextRepresentation,
@@ -12,7 +13,7 @@ from phantomdb.core.errors.statements import (
     SyntaxFailure,
 )
 from phantomdb.core.functions.json.path_parser import LAST_LEVEL, REGEX_FLAGS, Node, parse
-from phantomdb.core.types import Cast, Context, DataType, Type, unchanged
+from phantomdb.core.types import Cast, Context, DataType, Type
 from phantomdb.core.types.registry import register
 
 _WORDS = {"or": "||", "and": "&&", "starts": "starts with", "=": "==", "<>": "!="}

@@ -9,8 +9,9 @@ import struct
 from collections.abc import Callable
 from typing import Any
 
+from phantomdb.core._ext.values.objects import unchanged
 from phantomdb.core.functions.registry import resolve
-from phantomdb.core.types import Cast, Context, DataType, Kind, Type, unchanged
+from phantomdb.core.types import Cast, Context, DataType, Kind, Type
 from phantomdb.core.types.index import STORED_NAMES
 from phantomdb.core.types.numbers import Oid
 from phantomdb.core.types.registry import register

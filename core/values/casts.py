@@ -23,11 +23,11 @@ from phantomdb.core._ext.kernels.dates import in_utc, local_date, midnight, midn
 from phantomdb.core._ext.kernels.numerics import KERNELS, cast_to_integer, cast_to_numeric, fit_numeric, int_in_range
 from phantomdb.core._ext.rows.row_expressions import Strict
 from phantomdb.core._ext.text.containers import write_record
+from phantomdb.core._ext.values.objects import unchanged
 from phantomdb.core.errors.statements import (
     CannotCoerce,
     InvalidParameterValue,
 )
-from phantomdb.core.types import unchanged
 from phantomdb.core.values import (
     TEXT,
     Composite,

@@ -26,5 +26,8 @@ def register_document_classes(
 def register_conversion(own: Callable[[object], object]) -> None:
     """`own` converts values of other packages to ours, and returns unknown ones unchanged."""
 
+def unchanged(value: Any) -> Any:
+    """The conversion between types that store a value alike."""
+
 def classes_of(items: Iterable[object]) -> set[type]:
     """set(map(type, items)), many times faster for a long list of one class, such as a vector."""

@@ -116,6 +116,10 @@ def register_conversion(own):
     _own = own
 
 
+def unchanged(value):
+    return value
+
+
 def classes_of(items):
     cdef set classes = set()
     cdef void *last = NULL

@@ -10,9 +10,9 @@ from operator import call
 from phantomdb.core._ext.kernels.dates import write_timestamptz
 from phantomdb.core._ext.kernels.numerics import scale_of
 from phantomdb.core._ext.rows.row_expressions import Strict
+from phantomdb.core._ext.values.objects import unchanged
 from phantomdb.core._ext.values.timestamps import write_timestamp
 from phantomdb.core.functions.json.documents import inner
-from phantomdb.core.types import unchanged
 from phantomdb.core.values import Kind, Type
 from phantomdb.core.values.casts import Caster, fields_reader, writer
 from phantomdb.core.values.dynamic_types import type_of

@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TypeVar
 
+from phantomdb.core._ext.kernels.texts import substring, trim
 from phantomdb.core.errors.statements import (
     ArraySubscriptError,
     CharacterNotInRepertoire,
@@ -18,8 +19,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions.registry import scalar
 from phantomdb.core.functions.text.pattern_syntax import like_test
-from phantomdb.core.functions.text.strings import hasher, overlay, substring
-from phantomdb.core.functions.text.trimming import trimmed
+from phantomdb.core.functions.text.strings import hasher, overlay
 from phantomdb.core.values import BIGINT, BOOL, BYTES, DOUBLE, INT, NUMERIC, REAL, SMALLINT, TEXT, UUID_TYPE, Type
 
 T = TypeVar("T")
@@ -71,7 +71,7 @@ for _name, _sides, _where in (
         _name,
         (BYTES, BYTES),
         BYTES,
-        partial(trimmed, *_sides),
+        partial(trim, *_sides),
         None,
         f"the bytes without those listed, at {_where}",
         is_not_longer=True,

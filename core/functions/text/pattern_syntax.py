@@ -12,8 +12,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from operator import methodcaller
+from functools import partial
+from operator import eq, methodcaller
 
+from phantomdb.core._ext.kernels.texts import apply_folded, folded, has_part
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidEscapeSequence,
@@ -24,7 +26,6 @@ from phantomdb.core.functions.text.expressions import Expression
 from phantomdb.core.functions.text.greediness import extent_and_division, is_lazy, preferring
 from phantomdb.core.functions.text.pattern_cache import cached
 from phantomdb.core.functions.text.pattern_limits import require_short
-from phantomdb.core.functions.text.strings import folded
 
 # -------------------------------------------------------------------- LIKE
 
@@ -50,20 +51,20 @@ def like_test(pattern: str, escape: str, is_case_blind: bool) -> Callable[[str],
         else:
             parts[-1].append(None if letter == "_" else fold(letter))
     test = _plain_test(parts) or _general_test(parts, pattern)
-    return (lambda text: test(text.lower() if text.isascii() else folded(text))) if is_case_blind else test
+    return partial(apply_folded, test) if is_case_blind else test
 
 
 def _plain_test(parts: list[list[str | None]]) -> Callable[[str], bool] | None:
     """The test for the usual patterns, which need no regular expression. That takes many times as long."""
     match [None if None in part else "".join(filter(None, part)) for part in parts]:
         case [str(whole)]:
-            return lambda text: text == whole
+            return partial(eq, whole)
         case [str(start), ""]:
             return methodcaller("startswith", start)
         case ["", str(end)]:
             return methodcaller("endswith", end)
         case ["", str(inner), ""]:
-            return lambda text: inner in text
+            return partial(has_part, inner)
     return None
 
 

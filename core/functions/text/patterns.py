@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
+from functools import partial
 from types import EllipsisType
 from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.rows.work_limit import require_thread
+from phantomdb.core._ext.kernels.texts import like
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import scalar
@@ -28,18 +29,6 @@ if TYPE_CHECKING:
     Match = regex.Match[str]
 
 # -------------------------------------------------------------------- LIKE
-
-
-def _like(text: str, pattern: str, escape: str = "\\") -> bool:
-    if len(pattern) > LINEAR_PATTERN:
-        require_thread()
-    return bool(like_test(pattern, escape, False)(text))
-
-
-def _ilike(text: str, pattern: str, escape: str = "\\") -> bool:
-    if len(pattern) > LINEAR_PATTERN:
-        require_thread()
-    return bool(like_test(pattern, escape, True)(text))
 
 
 def like_start(pattern: str, escape: str = "\\") -> str:
@@ -65,9 +54,9 @@ def _not(function: Callable[..., bool]) -> Callable[..., bool]:
     return lambda *arguments: not function(*arguments)
 
 
-for _names, _python, _summary in (
-    (("like", "~~"), _like, "whether the text matches; % is any text, _ any character"),
-    (("ilike", "~~*"), _ilike, "LIKE that ignores case"),
+for _names, _is_case_blind, _summary in (
+    (("like", "~~"), False, "whether the text matches; % is any text, _ any character"),
+    (("ilike", "~~*"), True, "LIKE that ignores case"),
 ):
     for _name in _names:
         _is_symbol = _name.startswith("~")
@@ -76,11 +65,11 @@ for _names, _python, _summary in (
             _name,
             _arguments,
             BOOL,
-            _python,
+            partial(like, like_test, LINEAR_PATTERN, _is_case_blind, False),
             like_sql(_names[0].upper()),
             _summary,
             optional=len(_arguments) - 2,
-            operation=Operation.LIKE if _python is _like else Operation.OTHER,
+            operation=Operation.OTHER if _is_case_blind else Operation.LIKE,
             is_linear=True,
             searches_text=True,
             sees_padding=True,
@@ -89,7 +78,7 @@ for _names, _python, _summary in (
             ("!" if _is_symbol else "not ") + _name,
             _arguments,
             BOOL,
-            _not(_python),
+            partial(like, like_test, LINEAR_PATTERN, _is_case_blind, True),
             like_sql(f"NOT {_names[0].upper()}"),
             "the opposite of " + _name,
             optional=len(_arguments) - 2,

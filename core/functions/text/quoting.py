@@ -7,13 +7,13 @@ from collections.abc import Callable, Sequence
 from functools import lru_cache, partial
 from typing import NamedTuple
 
+from phantomdb.core._ext.kernels.texts import format_values
 from phantomdb.core._ext.text.containers import write_record
-from phantomdb.core.errors.statements import InvalidParameterValue, NullValueNotAllowed
+from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Like, scalar
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BOOL, INT, TEXT, Type, array, casts
-from phantomdb.core.values.lengths import limited
 from phantomdb.core.values.numbers import capped_int
 from phantomdb.core.values.records import read_record
 
@@ -145,39 +145,20 @@ _cached_template = lru_cache(maxsize=256)(_parse_template)
 _CACHED_CHARACTERS = 2000
 
 
-def _format(writers: Sequence[Callable[[object], str]], template: str | None, *values: object) -> str | None:
-    """%s writes the value as text, %I as a name, %L as a literal. %n$ chooses the n-th value; a number or * sets the
-    least width."""
-    if template is None:
-        return None
-    parse = _cached_template if len(template) <= _CACHED_CHARACTERS else _parse_template
-    specifiers, rest = parse(template, len(values))
-    result = ""
-    for before, kind, at, is_left, width, width_value in specifiers:
-        if width_value is not None:
-            given = values[width_value] or 0
-            if not isinstance(given, int):
-                raise InvalidParameterValue("the width of format() must be an integer")
-            is_left, width = is_left or given < 0, abs(given)
-        if values[at] is not None:
-            text = writers[at](values[at])
-            text = text if kind == "s" else quote_ident(text) if kind == "I" else quote_literal(text)
-        elif kind == "I":
-            raise NullValueNotAllowed("null values cannot be formatted as an SQL identifier")
-        else:
-            text = "NULL" if kind == "L" else ""
-        if width:
-            text = text.ljust(limited(width)) if is_left else text.rjust(limited(width))
-        limited(len(result) + len(text))
-        result += before + text
-    return result + rest
+def _parsed(template: str, count: int) -> tuple[list[_Specifier], str]:
+    return (_cached_template if len(template) <= _CACHED_CHARACTERS else _parse_template)(template, count)
+
+
+def _format(types: Sequence[Type]) -> Callable[..., str | None]:
+    writers = tuple(map(casts.output_writer, types[1:]))
+    return partial(format_values, _parsed, quote_ident, quote_literal, writers)
 
 
 scalar(
     "format",
     (TEXT, Like.ANY),
     TEXT,
-    lambda types: partial(_format, list(map(casts.output_writer, types[1:]))),
+    _format,
     None,
     "a template with values filled in",
     is_variadic=True,

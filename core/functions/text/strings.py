@@ -1,6 +1,6 @@
 """Functions on text: joining, cutting, padding, case. Lengths count characters, positions begin at 1.
 
-Case is changed letter by letter, so that a text keeps its length in every language.
+The common ones are defined in _ext/kernels/texts.pyx.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 from functools import cache, partial
 from typing import Any, AnyStr
 
+from phantomdb.core._ext.kernels import texts
 from phantomdb.core.errors.statements import (
     CharacterNotInRepertoire,
     InvalidParameterValue,
@@ -21,34 +22,29 @@ from phantomdb.core.functions import duckdb_casts
 from phantomdb.core.functions.duckdb_sql import ASCII, PYTHON, fast
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import DuckDBSql, Like, Volatility, scalar
-from phantomdb.core.functions.text.trimming import trimmed
 from phantomdb.core.support.normal_forms import normalize
 from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, Type, casts
-from phantomdb.core.values.lengths import LENGTH_MAX, limited
+from phantomdb.core.values.lengths import limited
 
 # -------------------------------------------------------------------- joining
 
 
 def _joined(types: Sequence[Type]) -> Callable[[object, object], str]:
     left, right = [casts.caster(type_, TEXT, True) for type_ in types]
-    return lambda first, second: left(first) + right(second)
+    return partial(texts.concatenate_values, left, right)
 
 
 def _joined_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
-    texts = [
+    written = [
         duckdb_casts.native_cast(argument, type_, TEXT, True) for argument, type_ in zip(arguments, types, strict=True)
     ]
-    is_native = all(text is not None and PYTHON not in text for text in texts)  # here the mark would not mean the cast
-    return f"({texts[0]} || {texts[1]})" if is_native else None
+    is_native = all(
+        text is not None and PYTHON not in text for text in written
+    )  # here the mark would not mean the cast
+    return f"({written[0]} || {written[1]})" if is_native else None
 
 
-def _both(first: str, second: str) -> str:
-    if (length := len(first) + len(second)) > LENGTH_MAX:
-        limited(length)
-    return first + second
-
-
-scalar("||", (TEXT, TEXT), TEXT, _both, "({0} || {1})", "the two joined", operation=Operation.CONCATENATE)
+scalar("||", (TEXT, TEXT), TEXT, texts.concatenate, "({0} || {1})", "the two joined", operation=Operation.CONCATENATE)
 for _arguments in ((TEXT, Like.SINGLE), (Like.SINGLE, TEXT)):
     scalar(
         "||",
@@ -68,20 +64,7 @@ def _concat(types: Sequence[Type]) -> Callable[..., str | None]:
 
 
 def _concat_ws(types: Sequence[Type]) -> Callable[..., str | None]:
-    writers = list(map(casts.output_writer, types[1:]))
-
-    def concatenate(separator: str | None, *values: object) -> str | None:
-        if separator is None:
-            return None
-        result = before = ""
-        for at, value in enumerate(values):
-            if value is not None:
-                result += before + writers[at](value)
-                before = separator
-                limited(len(result))
-        return result
-
-    return concatenate
+    return partial(texts.concat_ws, tuple(map(casts.output_writer, types[1:])))
 
 
 def _concat_sql(name: str) -> DuckDBSql:
@@ -125,33 +108,6 @@ scalar(
 # -------------------------------------------------------------------- case
 
 
-def _by_letter(change: Callable[[str], str]) -> Callable[[str], str]:
-    def convert(text: str) -> str:
-        changed = change(text)
-        # the lower case of sigma depends on its position in the word
-        if len(changed) == len(text) and "\u03c2" not in changed:
-            return changed
-        return "".join(new if len(new := change(letter)) == 1 else letter for letter in text)
-
-    return convert
-
-
-lower, upper = _by_letter(str.lower), _by_letter(str.upper)
-
-
-def folded(text: str) -> str:
-    """lower(), for comparing without case. It also takes the dot from İ, which lower() leaves as it always has."""
-    return lower(text.replace("\N{LATIN CAPITAL LETTER I WITH DOT ABOVE}", "i"))
-
-
-def _initcap(text: str) -> str:
-    letters, is_inside = [], False
-    for letter in text:
-        letters.append(lower(letter) if is_inside else upper(letter))
-        is_inside = letter.isalnum()
-    return "".join(letters)
-
-
 def _has_dotless_i(type_: Type) -> bool:
     """Whether the text is Turkish or Azerbaijani. Only these change the case of ASCII in their own way."""
     return type_.collation is not None and type_.collation.locale.lower().startswith(("tr", "az"))
@@ -184,9 +140,9 @@ def _define_case(name: str, case: str, plain: Callable[[str], str], template: st
     )
 
 
-_define_case("lower", "lower", lower, "lower({0})", "the text in lower case")
-_define_case("upper", "upper", upper, "upper({0})", "the text in upper case")
-_define_case("initcap", "title", _initcap, "", "the text with each word capitalized")
+_define_case("lower", "lower", texts.lower, "lower({0})", "the text in lower case")
+_define_case("upper", "upper", texts.upper, "upper({0})", "the text in upper case")
+_define_case("initcap", "title", texts.initcap, "", "the text with each word capitalized")
 
 
 # -------------------------------------------------------------------- lengths
@@ -215,20 +171,11 @@ scalar(
 # -------------------------------------------------------------------- parts
 
 
-def substring(text: AnyStr, start: int, length: int | None = None) -> AnyStr:
-    """Works on texts and bytes. Positions before the first character use up `length`."""
-    if length is None:
-        return text[max(start, 1) - 1 :]
-    if length < 0:
-        raise SubstringError
-    return text[start - 1 : start - 1 + length] if start > 0 else text[: max(start + length - 1, 0)]
-
-
 def overlay(text: AnyStr, new: AnyStr, start: int, count: int | None = None) -> AnyStr:
     if start <= 0:
         raise SubstringError
     removed = len(new) if count is None else count
-    return text[: start - 1] + new + substring(text, start + removed)
+    return text[: start - 1] + new + texts.substring(text, start + removed)
 
 
 _PROPER = "{1} >= 1 AND {2} >= 0 AND {2} < 1000000000 AND {1} < 1000000000"
@@ -237,7 +184,7 @@ for _name in ("substring", "substr"):
         _name,
         (TEXT, INT),
         TEXT,
-        substring,
+        texts.substring,
         fast("{1} >= 1", "substring({0}, {1})"),
         "the text from a position on",
         is_not_longer=True,
@@ -246,7 +193,7 @@ for _name in ("substring", "substr"):
         _name,
         (TEXT, INT, INT),
         TEXT,
-        substring,
+        texts.substring,
         fast(_PROPER, "substring({0}, {1}, {2})"),
         "the n characters from a position on",
         is_not_longer=True,
@@ -256,7 +203,7 @@ scalar(
     "left",
     (TEXT, INT),
     TEXT,
-    lambda text, n: text[:n] if n >= 0 else text[: max(len(text) + n, 0)],
+    texts.left,
     fast("{1} >= 0", "left({0}, {1})"),
     "the first n characters; negative: all but the last n",
     is_not_longer=True,
@@ -265,26 +212,18 @@ scalar(
     "right",
     (TEXT, INT),
     TEXT,
-    lambda text, n: text[max(len(text) - n, 0) :] if n >= 0 else text[-n:],
+    texts.right,
     fast("{1} >= 0", "right({0}, {1})"),
     "the last n characters; negative: all but the first n",
     is_not_longer=True,
 )
 
 
-def _split_part(text: str, delimiter: str, n: int) -> str:
-    if n == 0:
-        raise InvalidParameterValue("field position must not be zero")
-    parts = text.split(delimiter) if delimiter else [text]
-    index = n - 1 if n > 0 else len(parts) + n
-    return parts[index] if 0 <= index < len(parts) else ""
-
-
 scalar(
     "split_part",
     (TEXT, TEXT, INT),
     TEXT,
-    _split_part,
+    texts.split_part,
     fast("{2} > 0 AND {1} <> '' AND {0} <> ''", "split_part({0}, {1}, {2})"),
     "the n-th part between delimiters; negative counts from the end",
     is_not_longer=True,
@@ -295,7 +234,7 @@ for _name in ("strpos", "position"):
         _name,
         (TEXT, TEXT),
         INT,
-        lambda text, sought: text.find(sought) + 1,
+        texts.position,
         "CAST(strpos({0}, {1}) AS INTEGER)",
         "the position of the second in the first; 0 if absent",
         searches_text=True,
@@ -316,20 +255,6 @@ for _name in ("starts_with", "^@"):
 # -------------------------------------------------------------------- padding, trimming, replacing
 
 
-def _fill(fill: str, count: int) -> str:
-    return (fill * (count // len(fill) + 1))[:count] if fill else ""
-
-
-def _lpad(text: str, length: int, fill: str = " ") -> str:
-    limited(length if fill else 0)
-    return text[:length] if 0 < length <= len(text) else "" if length <= 0 else _fill(fill, length - len(text)) + text
-
-
-def _rpad(text: str, length: int, fill: str = " ") -> str:
-    limited(length if fill else 0)
-    return text[:length] if 0 < length <= len(text) else "" if length <= 0 else text + _fill(fill, length - len(text))
-
-
 def _pad_sql(name: str) -> DuckDBSql:
     def to_sql(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str:
         fill, is_filled = ("' '", "") if len(arguments) == 2 else ("{2}", " AND {2} <> ''")
@@ -342,7 +267,7 @@ scalar(
     "lpad",
     (TEXT, INT, TEXT),
     TEXT,
-    _lpad,
+    texts.lpad,
     _pad_sql("lpad"),
     "the text padded on the left, or cut, to a length",
     optional=1,
@@ -351,7 +276,7 @@ scalar(
     "rpad",
     (TEXT, INT, TEXT),
     TEXT,
-    _rpad,
+    texts.rpad,
     _pad_sql("rpad"),
     "the text padded on the right, or cut, to a length",
     optional=1,
@@ -365,17 +290,17 @@ def _trim_sql(name: str) -> DuckDBSql:
     return to_sql
 
 
-for _name, _strip, _trim, _where in (
-    ("ltrim", str.lstrip, partial(trimmed, True, False), "the beginning"),
-    ("rtrim", str.rstrip, partial(trimmed, False, True), "the end"),
-    ("btrim", str.strip, partial(trimmed, True, True), "both ends"),
-    ("trim", str.strip, partial(trimmed, True, True), "both ends"),
+for _name, _trim, _where in (
+    ("ltrim", partial(texts.trim, True, False), "the beginning"),
+    ("rtrim", partial(texts.trim, False, True), "the end"),
+    ("btrim", partial(texts.trim, True, True), "both ends"),
+    ("trim", partial(texts.trim, True, True), "both ends"),
 ):
     scalar(
         _name,
         (TEXT, TEXT),
         TEXT,
-        lambda text, letters=" ", _strip=_strip, _trim=_trim: (_strip if letters == " " else _trim)(text, letters),
+        _trim,
         _trim_sql("trim" if _name == "btrim" else _name),
         f"the text without blanks, or the characters listed, at {_where}",
         optional=1,
@@ -386,12 +311,6 @@ for _name, _strip, _trim, _where in (
 def _repeat(text: str, count: int) -> str:
     limited(len(text) * max(count, 0))
     return text * count
-
-
-def _replace(text: str, old: str, new: str) -> str:
-    if len(new) > len(old) > 0:
-        limited(len(text) + text.count(old) * (len(new) - len(old)))
-    return text.replace(old, new) if old else text
 
 
 def _translate(text: str, before: str, after: str) -> str:
@@ -413,7 +332,7 @@ scalar(
     "replace",
     (TEXT, TEXT, TEXT),
     TEXT,
-    _replace,
+    texts.replace,
     fast("strlen({0}) * strlen({2}) < 1000000000", "replace({0}, {1}, {2})"),
     "the text with each occurrence of the second replaced by the third",
     searches_text=True,

@@ -14,9 +14,9 @@ from itertools import chain, groupby
 from operator import itemgetter
 
 from phantomdb.core import context
+from phantomdb.core._ext.kernels.texts import folded
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.functions.registry import Volatility, scalar
-from phantomdb.core.functions.text.strings import folded
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BOOL, REAL, TEXT, array
 from phantomdb.core.values.numbers import to_real

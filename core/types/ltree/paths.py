@@ -11,9 +11,9 @@ from functools import partial
 from itertools import takewhile
 from typing import Any
 
+from phantomdb.core._ext.values.objects import unchanged
 from phantomdb.core.errors.statements import InvalidParameterValue, NullValueNotAllowed, ProgramLimitExceeded
 from phantomdb.core.functions.registry import scalar
-from phantomdb.core.types import unchanged
 from phantomdb.core.types.ltree.labels import LEVELS_MAX, LtreeType, check_length, labels_of, syntax_error
 from phantomdb.core.types.ltree.patterns import LQUERY, matches
 from phantomdb.core.types.ltree.searches import LTXTQUERY, satisfies

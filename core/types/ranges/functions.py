@@ -10,10 +10,10 @@ from functools import partial
 from itertools import product
 from typing import Any
 
+from phantomdb.core._ext.values.objects import unchanged
 from phantomdb.core.errors.statements import InvalidRange, NullValueNotAllowed, SyntaxFailure
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Derived, FunctionKind, Overload, Pattern, register, scalar
-from phantomdb.core.types import unchanged
 from phantomdb.core.types.ranges import algebra, duckdb_sql
 from phantomdb.core.types.ranges.algebra import AT, FINITE, Span, Spans
 from phantomdb.core.types.ranges.data_types import BUILT_IN, SpanType, span_type

@@ -10,9 +10,9 @@ from operator import attrgetter
 from typing import Any
 
 from phantomdb.core._ext.kernels.numerics import int_in_range
+from phantomdb.core._ext.values.objects import unchanged
 from phantomdb.core._ext.values.timestamps import write_timestamp
 from phantomdb.core.errors.statements import InvalidRange
-from phantomdb.core.types import unchanged
 from phantomdb.core.types.keys import key_of, part_key
 from phantomdb.core.types.ranges.algebra import AFTER, AT, BEFORE, FINITE, HIGHEST, LOWEST, Bound, Span
 from phantomdb.core.types.ranges.syntax import Written

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from phantomdb.core._ext.values.objects import unchanged
 from phantomdb.core.catalog.system.oids import ARRAY, TYPE, oid
-from phantomdb.core.types import Cast, Context, Kind, Type, UserRange, unchanged
+from phantomdb.core.types import Cast, Context, Kind, Type, UserRange
 from phantomdb.core.types.keys import key_format
 from phantomdb.core.types.ranges.data_types import MultirangeType, RangeType, SpanType
 

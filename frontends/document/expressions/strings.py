@@ -10,9 +10,9 @@ from typing import Any
 
 from bson import Code
 
+from phantomdb.core._ext.kernels.texts import trim
 from phantomdb.core.functions.text.expressions import Expression as RegularExpression
 from phantomdb.core.functions.text.expressions import TimeLimit
-from phantomdb.core.functions.text.trimming import trimmed
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.expressions.base import (
     CHECK,
@@ -168,7 +168,7 @@ def _trim(name: str, from_left: bool, from_right: bool) -> None:
             return None
         text = need_text(arguments["input"], name, 50699)
         letters = need_text(arguments.get("chars", _BLANKS), name, 50700)
-        return trimmed(from_left, from_right, text, letters)
+        return trim(from_left, from_right, text, letters)
 
 
 _trim("$trim", True, True)
