@@ -27,6 +27,12 @@ PRODUCT_FOLDERS = {"core", "frontends", "cluster", "phantomdb"}
 # By extension, the Python modules that it imports. They stand below it, so they must not load it.
 BELOW_EXTENSIONS = {
     "core/_ext/kernels/dates": ("core.errors.statements", "core.values", "core.values.time_zones"),
+    "core/_ext/kernels/documents": (
+        "core.errors.statements",
+        "core.values",
+        "core.values.json",
+        "core.values.order_bytes",
+    ),
     "core/_ext/kernels/numerics": ("core.errors.statements",),
     "core/_ext/kernels/texts": ("core.errors.statements", "core.values.lengths"),
     "core/_ext/plans/gathering": ("core.plans.plan",),

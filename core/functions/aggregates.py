@@ -17,8 +17,10 @@ import operator
 from collections import deque
 from collections.abc import Callable, Sequence
 from decimal import Decimal
-from typing import Any, AnyStr, Generic, TypeVar
+from functools import partial
+from typing import Any, Generic, TypeVar
 
+from phantomdb.core._ext.kernels.collections import ArrayAggregate, Count, Extreme, StringAggregate
 from phantomdb.core._ext.kernels.numerics import IntSum, NumericAverage, NumericSum
 from phantomdb.core.errors.statements import (
     DatetimeOutOfRange,
@@ -82,25 +84,6 @@ def aggregate(
 
 
 # -------------------------------------------------------------------- counting, sums
-
-
-class Count:
-    """Counts rows without an argument, else values that are not NULL."""
-
-    def __init__(self) -> None:
-        self.count = 0
-
-    def add(self, *values: object) -> None:
-        if not values or values[0] is not None:
-            self.count += 1
-
-    def remove(self, *values: object) -> bool:
-        if not values or values[0] is not None:
-            self.count -= 1
-        return True
-
-    def result(self) -> int:
-        return self.count
 
 
 class _FloatSum:
@@ -392,27 +375,11 @@ aggregate(
 # -------------------------------------------------------------------- least, greatest, any
 
 
-class Extreme:
-    def __init__(self, is_better: Callable[[Any, Any], bool], types: Sequence[Type]) -> None:
-        self.key, self.is_better = sort_key(types[0]), is_better
-        self.best: object = None
-        self.best_key: object = None
-
-    def add(self, value: object) -> None:
-        if value is not None:
-            key = self.key(value)
-            if self.best is None or self.is_better(key, self.best_key):
-                self.best, self.best_key = value, key
-
-    def result(self) -> object:
-        return self.best
-
-
 class MovingExtreme:
     """An Extreme that can remove values. It keeps those that no later one beats, of which the oldest is the best."""
 
     def __init__(self, plain: Extreme) -> None:
-        self._key, self._is_better = plain.key, plain.is_better
+        self._key, self._is_better = plain.key, operator.gt if plain.is_greatest else operator.lt
         self._candidates: deque[tuple[object, object]] = deque()  # (key, value)
 
     def add(self, value: object) -> None:
@@ -467,11 +434,11 @@ def _extreme_sql(name: str) -> DuckDBSql:
 
 
 def minimum(types: Sequence[Type]) -> Extreme:
-    return Extreme(operator.lt, types)
+    return Extreme(False, sort_key(types[0]))
 
 
 def maximum(types: Sequence[Type]) -> Extreme:
-    return Extreme(operator.gt, types)
+    return Extreme(True, sort_key(types[0]))
 
 
 def _extreme_type(types: Sequence[Type]) -> Type:
@@ -633,46 +600,6 @@ for _type in INTEGERS:
 # -------------------------------------------------------------------- collecting
 
 
-class StringAggregate(Generic[AnyStr]):
-    """Joins texts or bytes; each value but the first follows its own delimiter."""
-
-    def __init__(self, empty: AnyStr) -> None:
-        self.pieces: list[AnyStr] = []
-        self.empty: AnyStr = empty
-
-    def add(self, value: AnyStr | None, delimiter: AnyStr | None) -> None:
-        if value is not None:
-            if self.pieces and delimiter is not None:
-                self.pieces.append(delimiter)
-            self.pieces.append(value)
-
-    def result(self) -> AnyStr | None:
-        if not self.pieces:
-            return None
-        self.pieces = [self.empty.join(self.pieces)]
-        return self.pieces[0]
-
-
-class ArrayAggregate:
-    def __init__(self) -> None:
-        self.values: list[object] = []
-
-    def add(self, value: object) -> None:
-        self.values.append(value)
-
-    def result(self) -> list[object] | None:
-        return self.values.copy() or None
-
-
-class JsonArray(ArrayAggregate):
-    def __init__(self, types: Sequence[Type]) -> None:
-        super().__init__()
-        self.convert = converter(types[0])
-
-    def add(self, value: object) -> None:
-        self.values.append(self.convert(value))
-
-
 class JsonObject:
     def __init__(self, types: Sequence[Type]) -> None:
         self.write_key, self.convert, self.count = writer(types[0]), converter(types[1]), 0
@@ -698,7 +625,7 @@ aggregate(
     "string_agg",
     (TEXT, TEXT),
     TEXT,
-    lambda: StringAggregate(""),
+    partial(StringAggregate, ""),
     _string_sql,
     "the values joined by a delimiter",
     is_linear=True,
@@ -721,7 +648,7 @@ aggregate(
     "jsonb_agg",
     (Like.ANY,),
     JSON,
-    JsonArray,
+    lambda types: ArrayAggregate(converter(types[0])),
     None,
     "the values as a JSON array, NULLs included",
     is_linear=True,

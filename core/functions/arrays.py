@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import cache, lru_cache, partial
 from typing import Any, TypeVar
 
+from phantomdb.core._ext.kernels.collections import quantified
 from phantomdb.core._ext.rows.row_expressions import same
 from phantomdb.core.errors.statements import ArraySubscriptError, FeatureNotSupported, NullValueNotAllowed
 from phantomdb.core.functions import long_arrays
@@ -604,25 +605,12 @@ scalar(
 def _quantified(
     operator: str, is_any: bool, types: Sequence[Type]
 ) -> Callable[[object, list[object] | None], bool | None]:
-    """ANY or ALL in three-valued logic: a NULL element makes the result NULL unless another element decides it."""
-    is_nested = _is_nested(types[1])
-
     @cache
     def comparison() -> Callable[[object, object], object]:
         return resolve(operator, (types[0], base_type(types[1]))).overload.python
 
-    def quantified(value: object, items: list[object] | None) -> bool | None:
-        if items is None:
-            return None
-        compare, is_open = comparison(), False
-        for item in flat(items, types[1]) if is_nested else items:
-            if value is None or item is None:
-                is_open = True
-            elif bool(compare(value, item)) == is_any:
-                return is_any
-        return None if is_open else not is_any
-
-    return quantified
+    test = partial(quantified, comparison, is_any)
+    return (lambda value, items: test(value, items and flat(items, types[1]))) if _is_nested(types[1]) else test
 
 
 def _equal_any_sql(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:

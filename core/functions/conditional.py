@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from operator import gt, lt
 from typing import TypeVar
 
+from phantomdb.core._ext.kernels.collections import extreme, nullif
 from phantomdb.core.errors.statements import CheckViolation, FeatureNotSupported, NotNullViolation
 from phantomdb.core.functions.duckdb_sql import once
 from phantomdb.core.functions.properties import Digits, Operation
@@ -23,11 +23,8 @@ def _coalesce(*values: T | None) -> T | None:
     return next((value for value in values if value is not None), None)
 
 
-def _nullif(types: Sequence[Type], value: T | None, other: T | None) -> T | None:
-    if value is None or other is None:
-        return value
-    key = sort_key(types[0].for_equality)
-    return None if key(value) == key(other) else value
+def _nullif(types: Sequence[Type]) -> Callable[[object, object], object]:
+    return partial(nullif, sort_key(types[0].for_equality))
 
 
 def _nullif_sql(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
@@ -40,7 +37,7 @@ def _nullif_sql(arguments: Sequence[str], types: Sequence[Type], result: Type) -
 
 def _first_equal(types: Sequence[Type], value: object, *others: object) -> int:
     return next(
-        (place for place, other in enumerate(others) if value is not None and _nullif(types, value, other) is None),
+        (place for place, other in enumerate(others) if value is not None and _nullif(types)(value, other) is None),
         len(others),
     )
 
@@ -52,16 +49,8 @@ def _order_of(types: Sequence[Type], one: object, other: object) -> int:
     return 0 if first < second else 1 if first == second else 2
 
 
-def _extreme(precedes: Callable[..., bool], types: Sequence[Type]) -> Callable[..., object]:
-    key = sort_key(types[0])
-
-    def choose(best: object, *values: object) -> object:
-        for value in values:
-            if value is not None and (best is None or precedes(key(value), key(best))):
-                best = value
-        return best
-
-    return choose
+def _extreme(is_greatest: bool, types: Sequence[Type]) -> Callable[..., object]:
+    return partial(extreme, is_greatest, sort_key(types[0]))
 
 
 def _under_condition(value: T, holds: bool | None, message: str) -> T:
@@ -97,8 +86,8 @@ def _count_sql(test: str) -> DuckDBSql:
 
 for _name, _python, _duckdb_sql, _summary, _is_made in (
     ("coalesce", _coalesce, _coalesce_sql, "the first argument that is not NULL", False),
-    ("greatest", partial(_extreme, gt), _call("greatest"), "the greatest argument, ignoring NULLs", True),
-    ("least", partial(_extreme, lt), _call("least"), "the least argument, ignoring NULLs", True),
+    ("greatest", partial(_extreme, True), _call("greatest"), "the greatest argument, ignoring NULLs", True),
+    ("least", partial(_extreme, False), _call("least"), "the least argument, ignoring NULLs", True),
 ):
     register(
         Overload(
@@ -125,7 +114,7 @@ register(
         _nullif,
         _nullif_sql,
         is_strict=False,
-        takes_types=True,
+        is_made_for_types=True,
         summary="NULL if the two are equal, else the first",
         operation=Operation.NULL_IF,
         digits=Digits.OF_FIRST,

@@ -13,10 +13,11 @@ from decimal import Decimal
 from functools import partial
 from typing import Any
 
+from phantomdb.core._ext.kernels.collections import Count, OrderedSet
 from phantomdb.core._ext.kernels.numerics import NumericVariance, variance_of
 from phantomdb.core._ext.values.moments import MomentSums
 from phantomdb.core.errors.statements import InvalidParameterValue, NumericValueOutOfRange
-from phantomdb.core.functions.aggregates import Count, aggregate
+from phantomdb.core.functions.aggregates import aggregate
 from phantomdb.core.functions.duckdb_sql import EACH, ORDER, TAIL, VARIANCE, once
 from phantomdb.core.functions.numbers.arithmetic import INTEGERS, numeric_root
 from phantomdb.core.functions.properties import Digits, Operation
@@ -78,11 +79,11 @@ class Moments(MomentSums):
 class PairCount(Count):
     """Counts the rows in which neither value is NULL."""
 
-    def add(self, *values: object) -> None:
-        self.count += None not in values
+    def add(self, value: object = None, other: object = None) -> None:
+        self.count += value is not None and other is not None
 
-    def remove(self, *values: object) -> bool:
-        self.count -= None not in values
+    def remove(self, value: object = None, other: object = None) -> bool:
+        self.count -= value is not None and other is not None
         return True
 
 
@@ -221,24 +222,15 @@ def _between(low: Any, high: Any, part: float) -> object:
     return low + (high - low) * part if low != high else low
 
 
-class _Sorted:
-    """The state of a percentile. `fraction` is one number or a list; the values come sorted."""
-
-    def __init__(self) -> None:
-        self.fraction: float | list[float | None] | None = None
-        self.values: list[object] = []
-
-    def add(self, fraction: float | list[float | None] | None, value: object) -> None:
-        self.fraction = fraction
-        if value is not None:
-            self.values.append(value)
+class _Sorted(OrderedSet):
+    """The state of a percentile, whose argument is one fraction or a list."""
 
     def result(self) -> object:
-        if not self.values or self.fraction is None:
+        if not self.values or self.argument is None:
             return None
-        if isinstance(self.fraction, list):
-            return [None if fraction is None else self.pick(_check(fraction)) for fraction in self.fraction]
-        return self.pick(_check(self.fraction))
+        if isinstance(self.argument, list):
+            return [None if fraction is None else self.pick(_check(fraction)) for fraction in self.argument]
+        return self.pick(_check(self.argument))
 
     def pick(self, fraction: float) -> object:
         raise NotImplementedError

@@ -8,9 +8,9 @@ with member({"a": 1}, {b,0}, 2)       {"a": 1, "b": [2]}     a number creates an
 from __future__ import annotations
 
 from phantomdb.core import context
+from phantomdb.core._ext.kernels.documents import inner
 from phantomdb.core.errors.statements import ArraySubscriptError, InvalidParameterValue, NullValueNotAllowed
 from phantomdb.core.functions.arrays import MAX_ITEMS, TEXTS
-from phantomdb.core.functions.json.documents import inner
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Like, Volatility, scalar
 from phantomdb.core.values import INT, JSON

@@ -11,9 +11,11 @@ so may the result.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
 from itertools import groupby, repeat
 from typing import Any
 
+from phantomdb.core._ext.kernels.windows import dense_rank, edge_value, rank, shifted
 from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.core.errors.statements import InvalidArgumentForNthValue, InvalidArgumentForNtile
 from phantomdb.core.functions.duckdb_sql import NULLS, TAIL
@@ -64,17 +66,8 @@ def _peers(groups: Sequence[int]) -> Iterator[tuple[int, int]]:
         before += count
 
 
-def _rank(_rows: Rows, groups: Sequence[int], _frames: Frames) -> Iterator[int]:
-    for before, count in _peers(groups):
-        yield from repeat(before + 1, count)
-
-
-def _dense_rank(_rows: Rows, groups: Sequence[int], _frames: Frames) -> Iterator[int]:
-    return (group + 1 for group in groups)
-
-
 def _percent_rank(rows: Rows, groups: Sequence[int], frames: Frames) -> Iterator[float]:
-    return ((rank - 1) / (len(rows) - 1) if len(rows) > 1 else 0.0 for rank in _rank(rows, groups, frames))
+    return ((place - 1) / (len(rows) - 1) if len(rows) > 1 else 0.0 for place in rank(rows, groups, frames))
 
 
 def _cume_dist(rows: Rows, groups: Sequence[int], _frames: Frames) -> Iterator[float]:
@@ -90,29 +83,6 @@ def _ntile(rows: Rows, _groups: Sequence[int], _frames: Frames) -> Iterable[int 
         raise InvalidArgumentForNtile
     size, larger = divmod(len(rows), count)
     return (number + 1 for number in range(min(count, len(rows))) for _ in range(size + (number < larger)))
-
-
-def _shifted(sign: int) -> Callable[[Rows, Sequence[int], Frames], Iterator[object]]:
-    def compute(rows: Rows, _groups: Sequence[int], _frames: Frames) -> Iterator[object]:
-        for index, (_, *more) in enumerate(rows):
-            offset = more[0] if more else 1
-            other = None if offset is None else index + sign * offset
-            if other is None:
-                yield None
-            elif 0 <= other < len(rows):
-                yield rows[other][0]
-            else:
-                yield more[1] if len(more) > 1 else None
-
-    return compute
-
-
-def _first_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> Iterator[object]:
-    return (rows[frame[0]][0] if frame else None for frame in frames)
-
-
-def _last_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> Iterator[object]:
-    return (rows[frame[-1]][0] if frame else None for frame in frames)
 
 
 def _nth_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> Iterator[object]:
@@ -150,12 +120,12 @@ _window(
     "the number of the row, from 1",
     operation=Operation.RANK,
 )
-_window("rank", (), BIGINT, _rank, "rank(){tail}", "the row number of the first peer", operation=Operation.RANK)
+_window("rank", (), BIGINT, rank, "rank(){tail}", "the row number of the first peer", operation=Operation.RANK)
 _window(
     "dense_rank",
     (),
     BIGINT,
-    _dense_rank,
+    dense_rank,
     "dense_rank(){tail}",
     "the number of the group of peers",
     operation=Operation.RANK,
@@ -176,7 +146,7 @@ for _name, _sign, _where in (("lag", -1, "before"), ("lead", 1, "after")):
         _name,
         (Like.ELEMENT,),
         Like.ELEMENT,
-        _shifted(_sign),
+        partial(shifted, _sign),
         _shifted_sql(_name),
         f"the value of the row {_where}",
         operation=Operation.NEIGHBOUR,
@@ -185,7 +155,7 @@ for _name, _sign, _where in (("lag", -1, "before"), ("lead", 1, "after")):
         _name,
         (Like.ELEMENT, INT),
         lambda types: types[0],
-        _shifted(_sign),
+        partial(shifted, _sign),
         _shifted_sql(_name),
         f"the value n rows {_where}",
         operation=Operation.NEIGHBOUR,
@@ -194,7 +164,7 @@ for _name, _sign, _where in (("lag", -1, "before"), ("lead", 1, "after")):
         _name,
         (Like.ELEMENT, INT, Like.ELEMENT),
         Like.ELEMENT,
-        _shifted(_sign),
+        partial(shifted, _sign),
         _shifted_sql(_name),
         f"the value n rows {_where}, or the default",
         operation=Operation.NEIGHBOUR,
@@ -203,7 +173,7 @@ _window(
     "first_value",
     (Like.ELEMENT,),
     Like.ELEMENT,
-    _first_value,
+    partial(edge_value, False),
     "first_value({0}{nulls}){tail}",
     "the value of the frame's first row",
     operation=Operation.FRAME_VALUE,
@@ -212,7 +182,7 @@ _window(
     "last_value",
     (Like.ELEMENT,),
     Like.ELEMENT,
-    _last_value,
+    partial(edge_value, True),
     "last_value({0}{nulls}){tail}",
     "the value of the frame's last row",
     operation=Operation.FRAME_VALUE,

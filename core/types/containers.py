@@ -19,7 +19,7 @@ from phantomdb.core.types import Cast, Composite, Context, DataType, Kind, Type
 from phantomdb.core.types.keys import Key, joined, key_format, key_of, part_key
 from phantomdb.core.types.registry import register, with_oid
 from phantomdb.core.values import TEXT, array, casts, dimensions_of
-from phantomdb.core.values.arrays import read_array, write_array
+from phantomdb.core.values.arrays import array_writer, read_array
 
 if TYPE_CHECKING:
     from phantomdb.core.values.styles import Styles
@@ -60,12 +60,16 @@ class Array(DataType):
         return read_array(text, self.type, casts.reader)
 
     def format(self, value: list[object]) -> str:
-        return write_array(value, self.type, casts.writer)
+        return self._write(value)
+
+    @cached_property
+    def _write(self) -> Callable[[list[object]], str]:
+        return array_writer(self.type, casts.writer)
 
     def styled_format(self, styles: Styles) -> Callable[[list[Any]], str] | None:
         if self.element.data_type.styled_format(styles) is None:
             return None
-        return partial(write_array, source=self.type, writer=partial(casts.writer, styles=styles))
+        return array_writer(self.type, partial(casts.writer, styles=styles))
 
     def send(self, value: list[Any], encoding: str) -> bytes:
         sizes, items, inner = [len(value)], value, self.element

@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
-from phantomdb.core._ext.text.containers import read_elements, skip_blanks
+from phantomdb.core._ext.text.containers import read_elements, skip_blanks, write_elements
 from phantomdb.core.errors.statements import FeatureNotSupported, InvalidTextRepresentation
-from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import Kind, Type
 
 _BLANKS = " \t\n\r\f\v"
 _NUMBERS = (Kind.INT, Kind.FLOAT, Kind.DECIMAL)
-_MUST_QUOTE = pattern(r'[\s{},"\\]|^$|^null$', re.IGNORECASE | re.ASCII)
 
 
 def read_array(text: str, target: Type, reader: Callable[[Type], Callable[[str], object]]) -> list[object]:
@@ -63,21 +61,11 @@ def _read(
         position += 1
 
 
-def write_array(value: list[Any], source: Type, writer: Callable[[Type], Callable[[Any], str]]) -> str:
+def array_writer(source: Type, writer: Callable[[Type], Callable[[Any], str]]) -> Callable[[list[object]], str]:
+    """The function that writes the arrays of a type. `writer` gives that of their elements."""
     assert source.element is not None
     kind = source.element.kind
     may_quote = kind is not Kind.ARRAY and not (kind in _NUMBERS and source.element.is_primitive)
-    write = writer(source.element)
     # a boolean inside of an array is t or f
-    if kind is Kind.BOOL:
-        write = lambda item: "t" if item else "f"
-    pieces = []
-    for item in value:
-        if item is None:
-            pieces.append("NULL")
-            continue
-        text = write(item)
-        if may_quote and _MUST_QUOTE.search(text):
-            text = '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"'
-        pieces.append(text)
-    return "{" + ",".join(pieces) + "}"
+    write = (lambda item: "t" if item else "f") if kind is Kind.BOOL else writer(source.element)
+    return partial(write_elements, write, may_quote)

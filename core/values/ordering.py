@@ -22,6 +22,7 @@ import datetime
 import math
 from collections.abc import Callable, Sequence
 from decimal import Decimal
+from functools import partial
 from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import float_key, same
@@ -118,8 +119,9 @@ def sort_key(type_: Type) -> Key:
         return type_.data_type.key
     if type_.kind is Kind.ARRAY:
         assert type_.element is not None
-        of_item = sort_key(type_.element)
-        return lambda value: [(1,) if item is None else (0, of_item(item)) for item in value]
+        from phantomdb.core._ext.kernels.collections import array_key
+
+        return partial(array_key, sort_key(type_.element))
     if type_.is_padded:
         return _char_key
     return _KEYS.get(type_.kind, same)

@@ -170,7 +170,6 @@ cdef class WindowRows(Operator):
 
     cdef int read_more(self, Execution execution) except -1:
         cdef list frame = execution.frame
-        cdef RowExpression expression
         cdef Py_ssize_t count = self.buffered.count(), most = 2 * count or self.first_count
         if count:                    # a join goes on with the outer row that it has left in the frame
             restore(frame, self.saved, self.buffered.at(count - 1)[1])
@@ -178,8 +177,7 @@ cdef class WindowRows(Operator):
             if not pull(self.source, execution):
                 self.is_all = True
                 break
-            inputs = tuple([expression.value(frame) for expression in self.expressions])
-            self.buffered.append((admitted(inputs), pick(frame, self.saved)))
+            self.buffered.append((admitted(computed(self.expressions, frame)), pick(frame, self.saved)))
         self.results = islice(self.compute(self.buffered.contents(), self.is_all), self.given_count, None)
         if self.is_all:
             self.buffered = None

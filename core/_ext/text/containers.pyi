@@ -16,3 +16,6 @@ def read_elements(text: str, at: int, read: Callable[[str], object], items: list
 def binary_fields(data: bytes, at: int, count: int, head: int = 0) -> list[bytes | None]:
     """The `count` values from `at` to the end, in PostgreSQL's binary format. If each has `head` bytes before its size,
     these and the values alternate. Raises ValueError."""
+
+def write_elements(write: Callable[[object], str], may_quote: bool, items: Iterable[object]) -> str:
+    """The text of an array. `may_quote`: the text of an element may need quotes."""

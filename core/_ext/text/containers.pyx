@@ -102,3 +102,21 @@ def binary_fields(bytes data not None, Py_ssize_t at, count, Py_ssize_t head=0):
     if at != end or len(fields) != (2 * count if head else count):
         raise ValueError("the fields do not end with the data")
     return fields
+
+
+def write_elements(write, bint may_quote, items):
+    cdef list pieces = []
+    for item in items:
+        text = "NULL" if item is None else write(item)
+        if may_quote and item is not None and must_quote(text if type(text) is str else str.__str__(text)):
+            text = '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"'
+        pieces.append(text)
+    return "{" + ",".join(pieces) + "}"
+
+
+cdef bint must_quote(str text) except -1:
+    cdef Py_UCS4 letter
+    for letter in text:
+        if letter in '{},"\\' or is_blank(letter):
+            return True
+    return not text or (len(text) == 4 and text.isascii() and text.lower() == "null")

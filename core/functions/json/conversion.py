@@ -2,22 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from decimal import Decimal
-from functools import lru_cache
+from functools import lru_cache, partial
 from operator import call
 
 from phantomdb.core._ext.kernels.dates import write_timestamptz
-from phantomdb.core._ext.kernels.numerics import scale_of
+from phantomdb.core._ext.kernels.documents import inner, number_of
 from phantomdb.core._ext.rows.row_expressions import Strict
 from phantomdb.core._ext.values.objects import unchanged
 from phantomdb.core._ext.values.timestamps import write_timestamp
-from phantomdb.core.functions.json.documents import inner
 from phantomdb.core.values import Kind, Type
 from phantomdb.core.values.casts import Caster, fields_reader, writer
 from phantomdb.core.values.dynamic_types import type_of
-
-_INT_DIGITS_MAX = 4300  # Python takes long to make a longer int, and refuses to write it
 
 
 def document_of(value: object, type_: Type) -> object:
@@ -57,11 +52,11 @@ def _converter_of_values(type_: Type, is_exported: bool) -> Caster:
         case Kind.ANY:
             return lambda value: None if inner(value) is None else document_of(value, type_of(value))
         case Kind.FLOAT | Kind.DECIMAL:
-            return _converter_of_numbers(writer(type_))
+            return partial(number_of, writer(type_))
         case Kind.TIMESTAMP:
-            return lambda value: write_timestamp(value, None, True)
+            return partial(write_timestamp, is_for_json=True)
         case Kind.TIMESTAMPTZ:
-            return lambda value: write_timestamptz(value, is_for_json=True)
+            return partial(write_timestamptz, is_for_json=True)
         case Kind.INT if type_.name == "oid":  # it is no number to PostgreSQL
             return str
         case Kind.JSON:
@@ -69,14 +64,3 @@ def _converter_of_values(type_: Type, is_exported: bool) -> Caster:
         case Kind.BOOL | Kind.INT | Kind.TEXT:
             return unchanged
     return writer(type_)
-
-
-def _converter_of_numbers(write: Callable[[object], str]) -> Caster:
-    def convert(value: object) -> int | Decimal | str:
-        text = write(value)
-        number = Decimal(text)
-        if (scale_of(number) if "e" in text else "." in text) or len(text) > _INT_DIGITS_MAX:
-            return number
-        return int(number) if number.is_finite() else text
-
-    return convert

@@ -11,10 +11,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from decimal import Decimal
 from functools import partial
-from operator import call
 from typing import Any
 
+from phantomdb.core._ext.kernels import documents as kernels
+from phantomdb.core._ext.kernels.documents import outer, text_of
 from phantomdb.core._ext.text.json_text import keys_in_order
+from phantomdb.core._ext.values.objects import unchanged
 from phantomdb.core.errors.statements import (
     ArraySubscriptError,
     InvalidParameterValue,
@@ -23,7 +25,6 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions.json import documents
 from phantomdb.core.functions.json.conversion import converter, document_of
-from phantomdb.core.functions.json.documents import inner, outer, text_of
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import (
     DuckDBSql,
@@ -58,13 +59,11 @@ def _register(
 
 
 def _to_json(types: Sequence[Type]) -> Callable[[object], object]:
-    convert = converter(types[0])
-    return lambda value: outer(convert(value))
+    return partial(kernels.to_jsonb, converter(types[0]))
 
 
 def _build_array(types: Sequence[Type]) -> Callable[..., list[object]]:
-    converters = list(map(converter, types))
-    return lambda *values: list(map(call, converters, values))
+    return partial(kernels.build_array, tuple(map(converter, types)))
 
 
 def require_scalar_key(type_: Type) -> None:
@@ -78,19 +77,11 @@ def _key(value: object, type_: Type) -> str:
 
 
 def _build_object(types: Sequence[Type]) -> Callable[..., dict[object, object]]:
-    fields = [(at, types[at].is_text, converter(types[at + 1])) for at in range(0, len(types) - 1, 2)]
-
-    def build(*values: object) -> dict[object, object]:
-        if len(values) % 2:
-            raise InvalidParameterValue("argument list must have even number of elements")
-        built = {}
-        for at, is_text, convert in fields:
-            if (key := values[at]) is None:
-                raise InvalidParameterValue(f"argument {at + 1}: key must not be null")
-            built[key if is_text else _key(key, types[at])] = convert(values[at + 1])
-        return built
-
-    return build
+    converters = [
+        converter(type_) if at % 2 else unchanged if type_.is_text else partial(_key, type_=type_)
+        for at, type_ in enumerate(types)
+    ]
+    return partial(kernels.build_object, tuple(converters))
 
 
 def _with_keys(pairs: Iterable[Sequence[str | None]]) -> Iterator[tuple[str, str | None]]:
@@ -176,41 +167,8 @@ for _arguments, _pairs_of, _summary in (
 # ---- a part of a document
 
 
-def _field(document: object, key: str) -> object:
-    return outer(document[key]) if isinstance(document, dict) and key in document else None
-
-
-def _element(document: object, index: int) -> object:
-    # as in PostgreSQL, a scalar is its own element 0
-    items = document if isinstance(document, list) else [] if isinstance(document, dict) else [inner(document)]
-    return outer(items[index]) if -len(items) <= index < len(items) else None
-
-
-def _at_path(document: object, path: Sequence[str | None]) -> object:
-    node: object = document
-    for step in path:
-        if step is None:
-            return None
-        if isinstance(node, list):
-            index = documents.index_of(step)
-            node = None if index is None else _element(node, index)
-        else:
-            node = _field(node, step)
-        if node is None:
-            return None
-    return node
-
-
 def _at_steps(document: object, *path: str) -> object:
-    return _at_path(document, path)
-
-
-def _as_text(python: Callable[..., object]) -> Callable[..., str | None]:
-    def function(*arguments: object) -> str | None:
-        value = python(*arguments)
-        return None if value is None else text_of(value)
-
-    return function
+    return kernels.at_path(document, path)
 
 
 def _first_step(*path: object) -> Iterable[str] | None:
@@ -218,21 +176,27 @@ def _first_step(*path: object) -> Iterable[str] | None:
     return [step for step in path[:1] if isinstance(step, str)] if path else None
 
 
-for _second, _python in ((TEXT, _field), (INT, _element)):
+for _second, _python in ((TEXT, kernels.field), (INT, kernels.element)):
     _register_step = partial(_register, is_not_longer=True, members=_first_step)
     _summary = "a field of an object, or an element of an array"
     _register_step("->", (JSON, _second), JSON, _python, None, _summary, operation=Operation.FIELD)
     _register_step(
-        "->>", (JSON, _second), TEXT, _as_text(_python), None, "... as text", operation=Operation.FIELD_AS_TEXT
+        "->>",
+        (JSON, _second),
+        TEXT,
+        partial(kernels.as_text, _python),
+        None,
+        "... as text",
+        operation=Operation.FIELD_AS_TEXT,
     )
 _register_path = partial(
     _register, operation=Operation.PATH, is_not_longer=True, members=lambda path: _first_step(*path)
 )
-_register_path("#>", (JSON, TEXTS), JSON, _at_path, None, "the value at a path")
-_register_path("#>>", (JSON, TEXTS), TEXT, _as_text(_at_path), None, "... as text")
+_register_path("#>", (JSON, TEXTS), JSON, kernels.at_path, None, "the value at a path")
+_register_path("#>>", (JSON, TEXTS), TEXT, partial(kernels.as_text, kernels.at_path), None, "... as text")
 _register_steps = partial(_register, operation=Operation.PATH, is_variadic=True, members=_first_step)
 _register_steps("jsonb_extract_path", (JSON, TEXT), JSON, _at_steps, None, "the value at a path")
-_register_steps("jsonb_extract_path_text", (JSON, TEXT), TEXT, _as_text(_at_steps), None, "... as text")
+_register_steps("jsonb_extract_path_text", (JSON, TEXT), TEXT, partial(kernels.as_text, _at_steps), None, "... as text")
 scalar(
     "with quotes",
     (Like.ANY,),
@@ -249,12 +213,6 @@ scalar(
 # ---- tests
 
 
-def _has_key(document: object, key: str) -> bool:
-    if isinstance(document, dict):
-        return key in document
-    return key in document if isinstance(document, list) else document == key
-
-
 def _for_keys(document: object) -> object:
     """An array becomes an object with its texts as keys, so that it is not read again for each key."""
     return dict.fromkeys(_names(document)) if isinstance(document, list) else document
@@ -262,12 +220,12 @@ def _for_keys(document: object) -> object:
 
 def _has_any(document: object, keys: list[str | None]) -> bool:
     document = _for_keys(document)
-    return any(_has_key(document, key) for key in keys if key is not None)
+    return any(kernels.has_key(document, key) for key in keys if key is not None)
 
 
 def _has_all(document: object, keys: list[str | None]) -> bool:
     document = _for_keys(document)
-    return all(_has_key(document, key) for key in keys if key is not None)
+    return all(kernels.has_key(document, key) for key in keys if key is not None)
 
 
 def _names(keys: Iterable[object]) -> list[str]:
@@ -282,7 +240,7 @@ _register(
     "@>",
     (JSON, JSON),
     BOOL,
-    documents.contains,
+    kernels.contains,
     None,
     "whether the first document contains the second",
     operation=Operation.CONTAINS,
@@ -293,20 +251,20 @@ _register(
     "<@",
     (JSON, JSON),
     BOOL,
-    lambda a, b: documents.contains(b, a),
+    lambda a, b: kernels.contains(b, a),
     None,
     "whether the second document contains the first",
     operation=Operation.CONTAINED,
     commutator="@>",
 )
-_register("jsonb_contains", (JSON, JSON), BOOL, documents.contains, None, "the operator @>", members=_keys_of)
-_register("jsonb_contained", (JSON, JSON), BOOL, lambda a, b: documents.contains(b, a), None, "the operator <@")
+_register("jsonb_contains", (JSON, JSON), BOOL, kernels.contains, None, "the operator @>", members=_keys_of)
+_register("jsonb_contained", (JSON, JSON), BOOL, lambda a, b: kernels.contains(b, a), None, "the operator <@")
 for _name in ("?", "jsonb_exists"):
     _register(
         _name,
         (JSON, TEXT),
         BOOL,
-        _has_key,
+        kernels.has_key,
         None,
         "whether the document has the key, or the text as an element",
         operation=Operation.HAS_KEY,
@@ -367,7 +325,7 @@ _register(
     "jsonb_typeof",
     (JSON,),
     TEXT,
-    documents.kind_of,
+    kernels.kind_of,
     None,
     "object, array, string, number, boolean or null",
     operation=Operation.KIND_OF,
@@ -391,17 +349,17 @@ _register(
 # ---- changed documents
 
 _register(
-    ("||", "jsonb_concat"), (JSON, JSON), JSON, documents.concatenate, None, "two objects merged, two arrays joined"
+    ("||", "jsonb_concat"), (JSON, JSON), JSON, kernels.concatenate, None, "two objects merged, two arrays joined"
 )
 _register(
     ("-", "jsonb_delete"),
     (JSON, TEXT),
     JSON,
-    documents.without_key,
+    kernels.without_key,
     None,
     "the document without a key, or without elements equal to the text",
 )
-_register("-", (JSON, TEXTS), JSON, documents.without_keys, None, "the document without the keys")
+_register("-", (JSON, TEXTS), JSON, kernels.without_keys, None, "the document without the keys")
 _register(("-", "jsonb_delete"), (JSON, INT), JSON, documents.without_element, None, "the array without one element")
 _register(
     ("#-", "jsonb_delete_path"),
@@ -478,13 +436,6 @@ _register("jsonb_pretty", (JSON,), TEXT, documents.pretty, None, "the document a
 # ---- documents as rows
 
 
-def _elements(document: object) -> list[object]:
-    if not isinstance(document, list):
-        what = "an object" if isinstance(document, dict) else "a scalar"
-        raise InvalidParameterValue(f"cannot extract elements from {what}")
-    return [outer(item) for item in document]
-
-
 def _pairs(name: str, convert: Callable[[object], object]) -> Callable[[object], list[tuple[str, object]]]:
     def python(document: object) -> list[tuple[str, object]]:
         if not isinstance(document, dict):
@@ -516,10 +467,10 @@ def _table(
     )
 
 
-_table("jsonb_array_elements", _elements, JSON, "a row for each element", Operation.EACH_ELEMENT)
+_table("jsonb_array_elements", kernels.elements, JSON, "a row for each element", Operation.EACH_ELEMENT)
 _table(
     "jsonb_array_elements_text",
-    lambda document: [text_of(item) for item in _elements(document)],
+    kernels.element_texts,
     TEXT,
     "... as text",
     Operation.EACH_ELEMENT,

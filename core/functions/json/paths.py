@@ -20,6 +20,7 @@ from typing import Any, TypeGuard
 from msgspec import Struct
 
 from phantomdb.core import context
+from phantomdb.core._ext.kernels.documents import kind_of, outer
 from phantomdb.core._ext.text.json_text import keys_in_order
 from phantomdb.core.errors.statements import (
     DivisionByZero,
@@ -33,7 +34,6 @@ from phantomdb.core.errors.statements import (
     StatementTooComplex,
     UndefinedObject,
 )
-from phantomdb.core.functions.json.documents import kind_of, outer
 from phantomdb.core.functions.json.path_parser import LAST_LEVEL, Node, like_regex, parse
 from phantomdb.core.functions.numbers.arithmetic import numeric_quotient
 from phantomdb.core.functions.registry import FunctionKind, Overload, register, scalar

@@ -9,9 +9,9 @@ from json.decoder import scanstring  # type: ignore[attr-defined]
 from json.encoder import encode_basestring
 from typing import Any
 
+from phantomdb.core._ext.kernels.documents import index_of
 from phantomdb.core._ext.text.json_text import member, parts
 from phantomdb.core.errors.statements import InvalidParameterValue
-from phantomdb.core.functions.json.documents import index_of
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import FunctionKind, Overload, register, scalar
 from phantomdb.core.values import INT, JSON_TEXT, TEXT, Type, array

@@ -9,13 +9,13 @@ Each function has PostgreSQL's blanks, which differ from one to the next:
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from decimal import Decimal
 from functools import lru_cache, partial
 from json.encoder import encode_basestring
 from operator import call
 from typing import Any
 
-from phantomdb.core._ext.text import json_values
+from phantomdb.core._ext.kernels import documents
+from phantomdb.core._ext.kernels.collections import JsonTextAggregate
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.functions.aggregates import aggregate
 from phantomdb.core.functions.json.conversion import converter, document_of
@@ -35,11 +35,11 @@ from phantomdb.core.values.json_text import store_in_order, store_jsonb, store_s
 Writer = Callable[[Any], str]
 _LINE_FEED = ",\n "
 _FORMS = {
-    Kind.INT: json_values.INTEGER,
-    Kind.BOOL: json_values.BOOLEAN,
-    Kind.DECIMAL: json_values.NUMERIC,
+    Kind.INT: documents.INTEGER,
+    Kind.BOOL: documents.BOOLEAN,
+    Kind.DECIMAL: documents.NUMERIC,
     **dict.fromkeys(
-        (Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL, Kind.UUID), json_values.QUOTED
+        (Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL, Kind.UUID), documents.QUOTED
     ),
 }
 
@@ -51,18 +51,15 @@ def _writer(type_: Type) -> Writer:
 
 @lru_cache(maxsize=1024)
 def _named_writer(type_: Type, _full_name: str) -> Writer:
-    scale = None if type_.precision is None else type_.scale or 0
-    return json_values.ValueWriter(_form(type_), _writer_of_values(type_), scale)
+    return documents.ValueWriter(_form(type_), _writer_of_values(type_))
 
 
 def _form(type_: Type) -> int:
     if type_ == JSON_TEXT:
-        return json_values.JSON
+        return documents.JSON
     if type_.is_text or type_.enumeration is not None:
-        return json_values.TEXT
-    return (
-        _FORMS.get(type_.kind, json_values.OTHER) if type_.is_primitive and type_.name != "oid" else json_values.OTHER
-    )
+        return documents.TEXT
+    return _FORMS.get(type_.kind, documents.OTHER) if type_.is_primitive and type_.name != "oid" else documents.OTHER
 
 
 def _writer_of_values(type_: Type) -> Writer:
@@ -71,13 +68,15 @@ def _writer_of_values(type_: Type) -> Writer:
         return partial(_array, _writer(type_.element), ",")
     if type_.composite is not None:
         return _row_writer(type_.composite, ",")
-    if type_.is_primitive and type_.kind in (Kind.FLOAT, Kind.DECIMAL):
+    if _form(type_) == documents.NUMERIC:
+        return writer(type_)
+    if type_.is_primitive and type_.kind is Kind.FLOAT:
         return partial(_number, writer(type_), type_)
     convert = converter(type_)
-    return convert if _form(type_) == json_values.QUOTED else lambda value: store_jsonb(convert(value))
+    return convert if _form(type_) == documents.QUOTED else lambda value: store_jsonb(convert(value))
 
 
-def _number(write: Writer, type_: Type, value: float | Decimal) -> str:
+def _number(write: Writer, type_: Type, value: float) -> str:
     text = write(value)
     if not text[-1].isdigit():  # NaN, Infinity
         return f'"{text}"'
@@ -123,27 +122,17 @@ def _to_json(types: Sequence[Type]) -> Callable[..., str]:
 
 
 def _of_fields(types: Sequence[Type]) -> Callable[..., str]:
-    writers = list(map(_writer, types[1:]))
-    return lambda template, *fields: template % tuple(map(call, writers, fields))
+    return partial(documents.write_fields, tuple(map(_writer, types[1:])))
 
 
 def _build_array(types: Sequence[Type]) -> Callable[..., str]:
-    writers = list(map(_writer, types))
-    return lambda *values: f"[{', '.join(map(call, writers, values))}]"
+    return partial(documents.write_array, tuple(map(_writer, types)))
 
 
 def _build_object(types: Sequence[Type]) -> Callable[..., str]:
     writers = [(_writer if index % 2 else _key_writer)(type_) for index, type_ in enumerate(types)]
     template = "{" + ", ".join(["%s : %s"] * (len(types) // 2)) + "}"
-
-    def build(*values: object) -> str:
-        if len(values) % 2:
-            raise InvalidParameterValue("argument list must have even number of elements")
-        if None in (keys := values[::2]):
-            raise InvalidParameterValue(f"argument {2 * keys.index(None) + 1} cannot be null")
-        return template % tuple(map(call, writers, values))
-
-    return build
+    return partial(documents.write_object, tuple(writers), template)
 
 
 def _object(pairs_of: Callable[..., Iterable[tuple[str, str | None]]], *arrays: Sequence[object]) -> str:
@@ -216,22 +205,10 @@ for _arguments, _pairs, _summary in (
 # ---- aggregates
 
 
-class _Array:
+def _array_state(types: Sequence[Type], are_rows: bool = False) -> JsonTextAggregate:
     """The state of json_agg(). `are_rows`: the values are rows that have been written as json already."""
-
-    def __init__(self, types: Sequence[Type], are_rows: bool = False) -> None:
-        self.write = _writer(types[0])
-        has_line_feeds = are_rows or types[0].element is not None or types[0].composite is not None
-        self.separator = ", \n " if has_line_feeds else ", "
-        self.pieces: list[str] = []
-
-    def add(self, value: object) -> None:
-        if self.pieces:
-            self.pieces.append(", " if value is None else self.separator)
-        self.pieces.append(self.write(value))
-
-    def result(self) -> str | None:
-        return f"[{''.join(self.pieces)}]" if self.pieces else None
+    has_line_feeds = are_rows or types[0].element is not None or types[0].composite is not None
+    return JsonTextAggregate(_writer(types[0]), ", \n " if has_line_feeds else ", ")
 
 
 class _Object:
@@ -253,7 +230,7 @@ def _aggregated(types: Sequence[Type]) -> Callable[[list[object]], str | None]:
     element = types[0].element
 
     def of_array(items: list[object]) -> str | None:
-        state = _Array([element])
+        state = _array_state([element])
         for item in items:
             state.add(item)
         return state.result()
@@ -270,12 +247,14 @@ _define(
     shown_as="to_json({0})",
 )
 _COLLECTING = {"takes_types": True, "keeps_nulls": True, "operation": Operation.WRITE_JSON}
-aggregate("json_agg", (Like.ANY,), JSON_TEXT, _Array, None, "the values as a json array, NULLs included", **_COLLECTING)
+aggregate(
+    "json_agg", (Like.ANY,), JSON_TEXT, _array_state, None, "the values as a json array, NULLs included", **_COLLECTING
+)
 aggregate(
     "json_agg of rows",
     (JSON_TEXT,),
     JSON_TEXT,
-    partial(_Array, are_rows=True),
+    partial(_array_state, are_rows=True),
     None,
     "json_agg() of the results of row_to_json()",
     is_internal=True,

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from copy import copy
 from functools import partial
 from itertools import tee, zip_longest
 from typing import Any
 
+from phantomdb.core._ext.rows.row_expressions import FunctionValue
 from phantomdb.core._ext.rows.row_operators import INNER, FunctionRows, NestedLoop, Operator
 from phantomdb.core.errors.statements import DatetimeOutOfRange, QueryError
 from phantomdb.core.functions.properties import Operation
@@ -40,23 +42,21 @@ def _caller(node: plan.TableFunction, *, is_in_from: bool) -> Callable[[Assembly
         raise NotForRows
     python, is_strict, has_columns = overload.python, overload.is_strict, bool(overload.columns)
 
-    def rows(values: Sequence[object]) -> Iterable[tuple[object, ...]]:
+    def rows(*values: object) -> Iterable[tuple[object, ...]]:
         if is_strict and None in values:
             return ()
         produced: Iterable[Any] = python(*values)
         if node.ordinality is None:
-            return map(tuple, produced) if has_columns else ((value,) for value in produced)
-        return ((*row, number) if has_columns else (row, number) for number, row in enumerate(produced, 1))
+            return map(tuple, produced) if has_columns else zip(produced)
+        numbered = zip(produced, itertools.count(1), strict=False)
+        return ((*row, number) for row, number in numbered) if has_columns else numbered
 
     is_users = node.operation in (Operation.ROUTINE, Operation.DYNAMIC_QUERY) or plan.calls_python(node)
     is_once = is_in_from and is_users and not facts(node).columns  # however many rows it is joined to
 
     def compiled(assembly: Assembly) -> Call:
         arguments = assembly.expressions(node.arguments)
-
-        def call(frame: Sequence[object]) -> Iterable[Row]:
-            return rows([argument(frame) for argument in arguments])
-
+        call = FunctionValue(rows, arguments, False)
         return _once(assembly, call) if is_once else call
 
     return compiled

@@ -1,6 +1,6 @@
 """Window functions of the row executor.
 
-    Window                 reads all its input, and sorts it for each call
+    Window                 reads all its input, and sorts it for each order of its calls
     Incremental Window     gets its input in the order of all calls, and reads about as far as its own rows are read
 
 The second serves a LIMIT, and a bound on a rank such as `WHERE rn <= 20`, which ends the rows (a run condition).
@@ -8,9 +8,10 @@ The second serves a LIMIT, and a bound on a rank such as `WHERE rn <= 20`, which
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
-from itertools import islice
+from collections.abc import Sequence
+from functools import partial
 
+from phantomdb.core._ext.kernels.windows import windowed
 from phantomdb.core._ext.rows.row_collectors import WindowRows
 from phantomdb.core._ext.rows.row_operators import Operator
 from phantomdb.core.functions.properties import RANGE_COMPARISONS, Operation
@@ -30,7 +31,7 @@ from phantomdb.core.query.rows.parts import (
     cost_of_all,
 )
 from phantomdb.core.query.rows.sorts import estimated_count, order_of, sorted_by
-from phantomdb.core.query.rows.window_calls import Item, Row, WindowFunction
+from phantomdb.core.query.rows.window_calls import WindowFunction
 from phantomdb.core.values import BOOL
 
 MOVED_COST = 0.05  # for each row of a frame that does not only grow, at each row
@@ -48,7 +49,9 @@ def window(preparer: Preparer, node: plan.Window, conditions: Conditions, wanted
 class _Window:
     def __init__(self, preparer: Preparer, node: plan.Window, conditions: Conditions) -> None:
         self._preparer, self._node, self._conditions = preparer, node, conditions
-        self._functions = [WindowFunction(item.expression) for item in node.items]
+        self._functions: list[WindowFunction] = []
+        for item in node.items:
+            self._functions.append(WindowFunction(item.expression, self._functions[-1] if self._functions else None))
         self._calls = {
             item.column.id: item.expression for item in node.items if isinstance(item.expression, plan.WindowCall)
         }
@@ -118,15 +121,7 @@ class _Window:
         functions = self._functions
         columns = tuple([item.column for item in self._node.items])
         expressions = [expression for function in functions for expression in function.expressions]
-
-        def compute(rows: Sequence[tuple[Row, Row]], is_all: bool) -> Iterator[tuple[Row, Row]]:
-            items: Iterable[Item] = ((number, inputs, saved, ()) for number, (inputs, saved) in enumerate(rows))
-            first, known = 0, len(rows)
-            for function in functions:
-                items = function.of(items, first, is_sorted=first_count > 0)
-                known = known if is_all else min(known, function.known_count(rows, first))
-                first += len(function.expressions)
-            return ((saved, values) for _, _, saved, values in islice(items, known))
+        compute = partial(windowed, functions, first_count > 0)
 
         def make(assembly: Assembly) -> Operator:
             operator = assembly.lazy_operator(below)

@@ -179,7 +179,7 @@ def _element_counts(of_row: Definition, columns: Sequence[pa.ChunkedArray]) -> p
 
 def _members(operation: Operation, type_: Type, of_row: Definition, columns: Sequence[pa.ChunkedArray]) -> pa.Array:
     """For each document, a column of a table function as a list."""
-    from phantomdb.core.functions.json.documents import text_of
+    from phantomdb.core._ext.kernels.documents import text_of
 
     def defined_text(value: bytes) -> bytes | None:
         text = text_of(read_document(value))

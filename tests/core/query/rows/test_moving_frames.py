@@ -10,6 +10,7 @@ import pytest
 import phantomdb
 from phantomdb.core._ext.kernels.numerics import NumericAverage, NumericVariance
 from phantomdb.core.functions import aggregates
+from phantomdb.core.query.rows import window_calls
 
 NUMBERS = ("sum", "avg", "min", "max", "count")
 SPECIAL = ["NaN", "Infinity", "-Infinity"]
@@ -48,7 +49,6 @@ def test_rows_that_have_left_leave_no_trace(db, type_, values, names):
 @pytest.mark.parametrize(
     ("state", "call"),
     [
-        (aggregates.Count, "count(*)"),
         (aggregates.DoubleSum, "sum(n::float8)"),
         (aggregates.MovingExtreme, "min(n)"),
         (aggregates.MovingExtreme, "max(n * 0)"),
@@ -71,18 +71,23 @@ def test_an_exact_sum_gives_up_its_rows_while_a_later_one_has_as_many_digits(mak
 
 
 @pytest.mark.parametrize(
-    ("state", "call", "expected"),
+    ("call", "expected"),
     [
-        (aggregates.Fold, "bit_xor(n)", [1, 3, 0]),
-        (aggregates.StringAggregate, "string_agg(repeat('x', n - 1), ',')", ["", ",x", ",x,xx"]),
-        (aggregates.ArrayAggregate, "array_agg(n)", [[1], [1, 2], [1, 2, 3]]),
+        ("bit_xor(n)", [1, 3, 0]),
+        ("count(*)", [1, 2, 3]),
+        ("string_agg(repeat('x', n - 1), ',')", ["", ",x", ",x,xx"]),
+        ("array_agg(n)", [[1], [1, 2], [1, 2, 3]]),
     ],
 )
-def test_a_growing_frame_goes_on_from_the_row_before(db, monkeypatch, state, call, expected):
-    added, add = [], state.add
-    monkeypatch.setattr(state, "add", lambda *arguments: added.append(add(*arguments)))
+def test_a_growing_frame_goes_on_from_the_row_before(db, monkeypatch, call, expected):
+    made, maker = [], window_calls.state_maker
+
+    def counting(*arguments, **options):
+        return lambda: made.append(call) or maker(*arguments, **options)()
+
+    monkeypatch.setattr(window_calls, "state_maker", counting)
     assert [value for (value,) in db.sql(f"SELECT {call} OVER (ORDER BY n) FROM generate_series(1, 3) n")] == expected
-    assert len(added) == 3
+    assert len(made) == 1
 
 
 def test_a_running_sum_of_floats_does_not_begin_again_at_each_row(db, monkeypatch):

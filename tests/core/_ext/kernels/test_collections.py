@@ -1,0 +1,65 @@
+"""The kernels over many values give the results of their plain definitions."""
+
+from __future__ import annotations
+
+from decimal import Decimal
+from functools import partial
+from operator import gt, lt
+from random import Random
+
+import pytest
+
+from phantomdb.core._ext.kernels import collections
+from phantomdb.core.values import NUMERIC, TEXT, array
+from phantomdb.core.values.casts import to_text
+from phantomdb.core.values.ordering import sort_key
+from tests.support.oracles import collections as oracle
+from tests.support.oracles.outcomes import assert_same
+
+pytestmark = pytest.mark.seeds(3)
+
+NUMBERS = [None, *map(Decimal, ["1", "1.0", "1.00", "2", "-3.5", "NaN", "Infinity"])]
+TEXTS = [None, "", "a", "b", "NuLl", "nulls", "a b", "\v", "\xa0", '"', "\\", "{", ","]
+BY_NUMBER, BY_TEXT = sort_key(NUMERIC), sort_key(TEXT)
+
+
+def folded(make, rows):
+    state = make()
+    for row in rows:
+        state.add(*row)
+    return state.result()
+
+
+def test_one_of_the_values_is_chosen(seed):
+    chance = Random(seed)
+    for _ in range(300):
+        values = chance.choices(NUMBERS, k=chance.randint(2, 5))
+        assert_same(partial(collections.nullif, BY_NUMBER), partial(oracle.nullif, [NUMERIC]), *values[:2])
+        for precedes in (lt, gt):
+            plain = oracle.extreme(precedes, [NUMERIC])
+            assert_same(partial(collections.extreme, precedes is gt, BY_NUMBER), plain, *values)
+            states = (
+                partial(collections.Extreme, precedes is gt, BY_NUMBER),
+                partial(oracle.Extreme, precedes, [NUMERIC]),
+            )
+            assert_same(*[partial(folded, make) for make in states], list(zip(values)))
+
+
+def test_values_are_collected_in_their_order(seed):
+    chance = Random(seed)
+    for _ in range(300):
+        rows = [(*chance.choices(TEXTS[:4], k=2), chance.choice(NUMBERS)) for _ in range(chance.randint(0, 9))]
+        name, count, *given = chance.choice([("Count", 1), ("ArrayAggregate", 1), ("StringAggregate", 2, "")])
+        orders = [(at, key, *chance.choices([False, True], k=2)) for at, key in [(2, BY_NUMBER), (1, BY_TEXT)]]
+        orders = orders[: chance.randint(0, 2)]
+        distinct = [(at, BY_TEXT, False, False) for at in range(count * chance.randint(0, 1))]
+        make, make_plain = (partial(getattr(module, name), *given) for module in (collections, oracle))
+        kernel = partial(collections.SortedAggregate, make, count, tuple(orders), tuple(distinct))
+        as_orders = [[oracle.Order(*one) for one in each] for each in (orders, distinct)]
+        plain = partial(oracle.SortedAggregate, make_plain, count, *as_orders)
+        assert_same(partial(folded, kernel), partial(folded, plain), rows)
+
+
+def test_the_text_of_an_array_has_quotes_where_needed(seed):
+    items = Random(seed).choices(TEXTS, k=60)
+    assert to_text(items, array(TEXT)) == oracle.write_texts(items)

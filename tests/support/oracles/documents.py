@@ -1,0 +1,172 @@
+"""The operators of jsonb on plain Python values."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Sequence
+from contextvars import ContextVar
+from decimal import Decimal
+from typing import TypeVar
+
+from phantomdb.core._ext.kernels.numerics import scale_of
+from phantomdb.core.errors.statements import InvalidParameterValue
+from phantomdb.core.support.pattern import pattern
+from phantomdb.core.values import JSON_NULL, JsonNull
+from phantomdb.core.values.casts import Caster
+from phantomdb.core.values.json import write_json
+from phantomdb.core.values.order_bytes import json_bytes
+
+T = TypeVar("T")
+_NUMBERS = (int, float, Decimal)
+
+
+def _is_container(value: object) -> bool:
+    return isinstance(value, dict | list)
+
+
+_INDEX = pattern(r"[ \t\n\r\f\v]*[+-]?[0-9]+", re.ASCII)
+
+
+_FEW_ELEMENTS = 8
+
+
+_KEEPS_QUOTES = ContextVar("keeps_quotes", default=False)
+
+
+def inner(value: T | JsonNull) -> T | None:
+    return None if isinstance(value, JsonNull) else value
+
+
+def outer(value: T | None) -> T | JsonNull:
+    return JSON_NULL if value is None else value
+
+
+def text_of(value: object) -> str | None:
+    """The result of ->>: a string without quotes; None for JSON null."""
+    if isinstance(value, str):
+        return value
+    if value is None or isinstance(value, JsonNull):
+        return None
+    text = write_json(value)
+    return json.loads(text) if text.startswith('"') and not _KEEPS_QUOTES.get() else text
+
+
+def kind_of(value: object) -> str:
+    if isinstance(value, bool):
+        return "boolean"
+    if isinstance(value, _NUMBERS):
+        return "number"
+    return {dict: "object", list: "array", JsonNull: "null", type(None): "null"}.get(type(value), "string")
+
+
+def index_of(step: str) -> int | None:
+    """A step of a path as an array index; None: the step is not a number."""
+    if not _INDEX.fullmatch(step) or len(step) > 20:
+        return None
+    index = int(step)
+    return index if -(1 << 31) <= index < 1 << 31 else None
+
+
+def contains(document: object, part: object) -> bool:
+    """Whether `document` contains `part`. An array contains a scalar among its elements, but only at the top level."""
+    if isinstance(document, list) and not _is_container(part):
+        return _has_element(document, inner(part))
+    return _contains(inner(document), inner(part))
+
+
+def _contains(document: object, part: object) -> bool:
+    if isinstance(part, dict):
+        if not isinstance(document, dict):
+            return False
+        for key, value in part.items():  # noqa: SIM110 (a generator takes twice as long)
+            if key not in document or not _contains(document[key], value):
+                return False
+        return True
+    if isinstance(part, list):
+        if isinstance(document, list) and len(part) > _FEW_ELEMENTS:  # only those without an equal need a search
+            there = {json_bytes(item) for item in document}
+            part = [wanted for wanted in part if json_bytes(wanted) not in there]
+        return isinstance(document, list) and all(
+            any(_is_container(item) and _contains(item, wanted) for item in document)
+            if _is_container(wanted)
+            else _has_element(document, wanted)
+            for wanted in part
+        )
+    if type(document) is type(part) and type(part) in (str, int, bool):
+        return document == part
+    return not _is_container(document) and bool(json_bytes(document) == json_bytes(part))
+
+
+def _has_element(items: list[object], scalar: object) -> bool:
+    if type(scalar) is str and set(map(type, items)) == {str}:
+        return scalar in items
+    key = json_bytes(scalar)
+    return any(not _is_container(item) and json_bytes(item) == key for item in items)
+
+
+def concatenate(a: object, b: object) -> dict[str, object] | list[object]:
+    if isinstance(a, dict) and isinstance(b, dict):
+        return a | b
+    return [*(a if isinstance(a, list) else [inner(a)]), *(b if isinstance(b, list) else [inner(b)])]
+
+
+def without_keys(document: object, keys: Sequence[str | None]) -> object:
+    if not _is_container(document):
+        raise InvalidParameterValue("cannot delete from scalar")
+    gone = {key for key in keys if key is not None}
+    if isinstance(document, list):
+        return [item for item in document if not (isinstance(item, str) and item in gone)]
+    return {key: value for key, value in document.items() if key not in gone}
+
+
+def field(document: object, key: str) -> object:
+    return outer(document[key]) if isinstance(document, dict) and key in document else None
+
+
+def element(document: object, index: int) -> object:
+    # as in PostgreSQL, a scalar is its own element 0
+    items = document if isinstance(document, list) else [] if isinstance(document, dict) else [inner(document)]
+    return outer(items[index]) if -len(items) <= index < len(items) else None
+
+
+def at_path(document: object, path: Sequence[str | None]) -> object:
+    node: object = document
+    for step in path:
+        if step is None:
+            return None
+        if isinstance(node, list):
+            index = index_of(step)
+            node = None if index is None else element(node, index)
+        else:
+            node = field(node, step)
+        if node is None:
+            return None
+    return node
+
+
+def has_key(document: object, key: str) -> bool:
+    if isinstance(document, dict):
+        return key in document
+    return key in document if isinstance(document, list) else document == key
+
+
+def elements(document: object) -> list[object]:
+    if not isinstance(document, list):
+        what = "an object" if isinstance(document, dict) else "a scalar"
+        raise InvalidParameterValue(f"cannot extract elements from {what}")
+    return [outer(item) for item in document]
+
+
+_INT_DIGITS_MAX = 4300  # Python takes long to make a longer int, and refuses to write it
+
+
+def converter_of_numbers(write: Callable[[object], str]) -> Caster:
+    def convert(value: object) -> int | Decimal | str:
+        text = write(value)
+        number = Decimal(text)
+        if (scale_of(number) if "e" in text else "." in text) or len(text) > _INT_DIGITS_MAX:
+            return number
+        return int(number) if number.is_finite() else text
+
+    return convert
