@@ -334,7 +334,8 @@ class Collection:
                 )
             for index in () if table is None else described_search_indexes(table):
                 new.create_search_index(SearchIndexModel(index["latestDefinition"], index["name"], index["type"]))
-            new.insert_many(documents)
+            for part in parts.of_documents(core, documents):
+                new.insert_many(part)
             new.rename(name, dropTarget=True)
         except BaseException:
             with suppress(Exception):

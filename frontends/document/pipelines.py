@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 from bson import ObjectId
 
 from phantomdb.core._ext.rows.documents.groups import Grouping
+from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.core.errors.statements import InsufficientPrivilege, StatementTimeout
 from phantomdb.frontends.document.calls.limits import check_of, limited
 from phantomdb.frontends.document.collation import collated, each_collated
@@ -91,15 +92,17 @@ class PlainGroup:
     ) -> None:
         self._key_path, self._names, self._paths, self._averages = key_path, names, paths, averages
 
-    def run(self, documents: PlainDocuments, filter_: Filter, hint: Hint) -> list[Document]:
-        """Groups the matching documents during the scan. Raises ValueError if the values need the general $group
-        stage."""
+    def run(self, documents: PlainDocuments, filter_: Filter, hint: Hint) -> Iterator[Document]:
+        """Groups the matching documents during the scan. Raises ValueError if the values, or the number of groups,
+        need the general $group stage."""
         access = documents.access_path(filter_, (), 0, hint)
         if access.parts:
             raise ValueError("there are several access paths")
         grouping = Grouping(self._key_path, self._paths)
         documents.scan(access, filter_).group(grouping)
-        results = []
+        return self._results(grouping)
+
+    def _results(self, grouping: Grouping) -> Iterator[Document]:
         for key, sums in grouping.groups():
             document: Document = {ID: decode_value(key)}
             for name, is_average, (total, count, has_long) in zip(self._names, self._averages, sums, strict=True):
@@ -107,8 +110,7 @@ class PlainGroup:
                     document[name] = None if count == 0 else total / count
                 else:
                     document[name] = long(total) if has_long and isinstance(total, int) else total
-            results.append(document)
-        return results
+            yield document
 
 
 def plain_group(stage: Mapping[str, object]) -> PlainGroup | None:
@@ -307,7 +309,7 @@ class Aggregation:
             check()
             yield item.document
 
-    def _planned(self, rows: RowTransaction, hint: Hint) -> tuple[list[Document], PipelinePlan] | None:
+    def _planned(self, rows: RowTransaction, hint: Hint) -> tuple[Iterable[Document], PipelinePlan] | None:
         """The result of a plan; None: there is a faster path, or no plan."""
         if (
             self._has_source
@@ -440,7 +442,7 @@ class Aggregation:
         return documents_to_change(session, rows, table)
 
     def _out(self, target_name: object, documents: Iterable[Document]) -> None:
-        kept = list(documents)  # it may read the collection that it replaces
+        kept = spooled(documents, "pipeline")  # it may read the collection that it replaces
         target = self._target(target_name, "$out")
         assert self._rows is not None
         table, rights = target.table.table, self.session.identity.limited_rights(self._rows.catalog)
@@ -465,7 +467,7 @@ class Aggregation:
     def _merge(self, specification: Mapping[str, Any], documents: Iterable[Document]) -> None:
         on = specification.get("on", ID)
         paths = [on] if isinstance(on, str) else list(on)
-        kept = list(documents)
+        kept = spooled(documents, "pipeline")
         target = self._target(specification["into"], "$merge")
         if paths != [ID] and not target.table.has_unique_index(paths):
             raise ExpressionError(51183, "Cannot find index to verify that join fields will be unique")

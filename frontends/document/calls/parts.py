@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, TypeVar
 
+from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.core.errors import LimitExceeded
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.calls.operations import Delete, Insert, Outcome, Update
@@ -42,6 +43,10 @@ def parts_of(session: Session, items: Iterable[T], size_of: Callable[[T], int]) 
             part, size = [], 0
     if part:
         yield part
+
+
+def of_documents(session: Session, documents: Iterable[Document]) -> Iterator[list[Document]]:
+    return parts_of(session, documents, lambda document: len(values.encode(document)) + OPERATION_BYTES)
 
 
 def run_part(part: list[T], run: Callable[[list[T]], None]) -> None:
@@ -99,7 +104,8 @@ def aggregate(
     `max_time_ms` limits computing the result; once parts of it are written, the rest follows."""
     session, (verb, argument) = runner.session(None), next(iter(pipeline[-1].items()))
     with runner.read_tables() as rows:
-        documents = list(Aggregation(session, runner.name, pipeline[:-1], let, max_time_ms, locale).run(rows, hint))
+        aggregation = Aggregation(session, runner.name, pipeline[:-1], let, max_time_ms, locale)
+        documents = spooled(aggregation.run(rows, hint), "pipeline")
     if verb == "$out":
         name = argument if isinstance(argument, str) else argument["coll"]
         table = find(session, session.catalog, name)
@@ -115,5 +121,5 @@ def aggregate(
         stages = [{"$documents": [{"$literal": document} for document in part]}, pipeline[-1]]
         session.run(lambda rows: list(Aggregation(session, runner.name, stages, let, None, locale).run(rows)))
 
-    for part in parts_of(session, documents, lambda document: len(values.encode(document)) + OPERATION_BYTES):
+    for part in of_documents(session, documents):
         run_part(part, merge)

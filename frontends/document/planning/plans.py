@@ -13,16 +13,17 @@ A plan adds floats in another order than that of the documents, so that the last
 from __future__ import annotations
 
 import datetime
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from msgspec import Struct
 
+from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.errors.statements import QueryError, StatementCancelled
 from phantomdb.core.plans import plan
 from phantomdb.core.support.bounded import Bounded
-from phantomdb.core.values import BIGINT, BOOL
+from phantomdb.core.values import BOOL
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.planning.stages import StageRows, Stages
 from phantomdb.frontends.document.planning.values import Binding, Mixed, NotPlanned, ObjectShape, Value
@@ -39,7 +40,6 @@ if TYPE_CHECKING:
 
 LEAST_ROWS = 2000  # with fewer documents the stages are faster than planning
 LOADING_ROWS = 5  # times as many if DuckDB must be loaded first
-MOST_ROWS = 200_000  # of a result, which stays in memory; the stages can use files
 KEPT_PLANS = 200
 
 
@@ -60,7 +60,7 @@ class _Plans(Bounded[Hashable, "PipelinePlan | None"]):
 
 def run(
     session: Session, rows: RowTransaction, table: Table, pipeline: Pipeline
-) -> tuple[list[Document], PipelinePlan] | None:
+) -> tuple[Iterable[Document], PipelinePlan] | None:
     """The documents after the plan's stages; None: the stages themselves have to run."""
     engine = session.engine
     least = LEAST_ROWS if engine.has_vector else LEAST_ROWS * LOADING_ROWS
@@ -125,9 +125,9 @@ def _query(stages: Stages, rows: StageRows) -> tuple[plan.Query, Callable[[Seque
         return plan.Query(rows.ordered(), ("key",), (stages.row_key,)), None
     items: list[plan.Item] = []
     read = _reader(stages, rows.origin, items)
-    most = plan.Limit(rows.ordered(), plan.Literal(BIGINT, MOST_ROWS + 1))
+    ordered = rows.ordered()
     columns = tuple(item.column for item in items)
-    return plan.Query(plan.Project(most, tuple(items)), tuple(column.name for column in columns), columns), read
+    return plan.Query(plan.Project(ordered, tuple(items)), tuple(column.name for column in columns), columns), read
 
 
 def _reader(stages: Stages, binding: Binding | None, items: list[plan.Item]) -> Callable[[Sequence[Any]], Any]:
@@ -161,11 +161,10 @@ def _as_document(value: object) -> object:
     return value.astimezone(datetime.UTC).replace(tzinfo=None) if isinstance(value, datetime.datetime) else value
 
 
-def _documents(session: Session, rows: RowTransaction, table: Table, planned: PipelinePlan) -> list[Document]:
-    results = session.executor.query(planned.query, rows, ()).fetchall()
-    if len(results) > MOST_ROWS:
-        raise NotPlanned
+def _documents(session: Session, rows: RowTransaction, table: Table, planned: PipelinePlan) -> Iterable[Document]:
+    """The plan runs to its end first, since any row may show that the stages must run instead."""
+    results = spooled(session.executor.source_rows(planned.query, rows, ()), "pipeline")
     if planned.document is not None:
-        return [planned.document(row) for row in results]
+        return map(planned.document, results)
     layout, encoded = rows.layout(table.id), document_table(session.engine, table).encoded
     return [values.decode(encoded(key, row)) for (key,) in results if (row := rows.get(layout, key)) is not None]

@@ -30,6 +30,7 @@ from phantomdb.frontends.document.sorting import compile_sort_key
 class Accumulator(Struct, frozen=True):
     evaluate: Evaluate  # the value a document adds
     start: Callable[[], State]
+    gathers: bool = False  # its state grows with each document
 
 
 _COUNTED = ("$firstN", "$lastN", "$minN", "$maxN")
@@ -51,7 +52,7 @@ def compile_accumulator(
             if len(argument) != 1:
                 raise fail(40237, f"The {name} accumulator is a unary operator")
             argument = argument[0]
-        return Accumulator(compile_evaluate(argument, names), SIMPLE[name])
+        return Accumulator(compile_evaluate(argument, names), SIMPLE[name], name in ("$push", "$addToSet"))
     if name == "$count":
         if argument != {}:
             raise fail(9, "$count takes no arguments, i.e. $count:{}")
@@ -71,7 +72,7 @@ def compile_accumulator(
         return _compile_sorted(name, argument, names, variables)
     _check_names(name, argument, ("input", "method") if name == "$median" else ("input", "method", "p"), ())
     wanted = percentile_shares(name, argument)
-    return Accumulator(compile_evaluate(argument["input"], names), lambda: Percentile(wanted, name == "$median"))
+    return Accumulator(compile_evaluate(argument["input"], names), lambda: Percentile(wanted, name == "$median"), True)
 
 
 def _check_names(

@@ -72,6 +72,10 @@ class Context(Struct, dict=True):
         """How a stage writes documents to the workspace, and reads them back."""
         return (scores.pack, scores.unpack) if self.has_scores else (pack, decode)
 
+    def sort(self, documents: Iterable[Document], key: Callable[[Document], Any], limit: int = 0) -> Iterator[Document]:
+        """A stable sort within the budget of memory."""
+        return self.workspace.sort(documents, key, *self.packing, limit)
+
     def run_over(self, collection: str, pipeline: Pipeline) -> Iterator[Document]:
         if self.aggregate is None:
             raise CommandNotSupported("a search is not supported where no collection can be read")
@@ -213,7 +217,7 @@ def sort_stage(argument: object, limit: int | None, context: Context) -> Stage:
     if not isinstance(argument, Mapping):
         raise fail(15973, "the $sort key specification must be an object")
     key = compile_sort_key(argument)
-    return lambda documents: context.workspace.sort(documents, key, *context.packing, limit or 0)
+    return lambda documents: context.sort(documents, key, limit or 0)
 
 
 def evaluated(evaluate: Evaluate, document: Document, context: Context) -> Any:

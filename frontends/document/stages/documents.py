@@ -7,6 +7,7 @@ import random
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
+from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import CommandNotSupported, FailedToParse
 from phantomdb.frontends.document.expressions.base import fail, is_null
@@ -259,7 +260,7 @@ def facet_stage(argument: object, context: Context) -> Stage:
     pipelines = {name: compile_pipeline(pipeline, context) for name, pipeline in argument.items()}
 
     def run(documents: Iterable[Document]) -> Iterator[Document]:
-        held = list(documents)
+        held = spooled(documents, "pipeline")
         yield {name: list(map(unscored, pipeline(held))) for name, pipeline in pipelines.items()}
 
     return run

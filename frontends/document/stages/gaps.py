@@ -7,6 +7,7 @@ import itertools
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
+from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import FailedToParse
 from phantomdb.frontends.document.expressions.base import fail, is_null
@@ -17,8 +18,8 @@ from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.paths import Route
 from phantomdb.frontends.document.sorting import compile_sort_key
 from phantomdb.frontends.document.stages.base import Context, Stage, compile_pipeline, stage
-from phantomdb.frontends.document.stages.windows import partitions, set_window_fields_stage
-from phantomdb.frontends.document.values import MISSING, Document, order_key
+from phantomdb.frontends.document.stages.windows import Rows, partitions, set_window_fields_stage
+from phantomdb.frontends.document.values import MISSING, Document, OrderKey, order_key
 
 _DOCUMENTS_MAX = 500_000  # that $densify may add, as in MongoDB
 
@@ -58,6 +59,18 @@ def densify_stage(argument: object, context: Context) -> Stage:
             raise fail(5733201 if unit is None else 6053600, "Densify field type must be numeric, with a unit a date")
         return value
 
+    def key_of(document: Document) -> OrderKey:
+        return order_key(value_of(document))
+
+    def extremes(rows: Rows) -> tuple[object, object] | None:
+        """The least and the greatest value; None: there is none."""
+        if all(value_of(document) is None for document in rows):
+            return None
+        low, high = (
+            pick((value for value in map(value_of, rows) if value is not None), key=order_key) for pick in (min, max)
+        )
+        return low, high
+
     def at(start: Any, index: int) -> Any:
         if unit is not None:
             return add_units(start, unit, index * int(values.number_of(step)))
@@ -72,45 +85,40 @@ def densify_stage(argument: object, context: Context) -> Stage:
                 raise fail(5897900, f"Generated {_DOCUMENTS_MAX} documents in $densify, which is over the limit")
             yield value
 
-    def fill(rows: list[Document], low: Any, high: Any, is_closed: bool) -> Iterator[Document]:
+    def fill(rows: Rows, low: Any, high: Any, is_closed: bool) -> Iterator[Document]:
         partition = {}
         for path in by_fields:
             value = get_path(rows[0], tuple(path.split("."))) if rows else MISSING
             if value is not MISSING:
                 partition[path] = value
-        ordered = sorted(
-            ((order_key(value), document) for document in rows if (value := value_of(document)) is not None),
-            key=lambda item: item[0],
-        )
+        valued = (document for document in rows if value_of(document) is not None)
+        ordered = context.sort(valued, key_of)
+        following = next(ordered, None)
         yield from (document for document in rows if value_of(document) is None)
-        position = 0
         for value in series(low, high, is_closed):
             key = order_key(value)
-            while position < len(ordered) and ordered[position][0] < key:
-                yield ordered[position][1]
-                position += 1
-            if position < len(ordered) and ordered[position][0] == key:
+            while following is not None and key_of(following) < key:
+                yield following
+                following = next(ordered, None)
+            if following is not None and key_of(following) == key:
                 continue
             added: Document = {}
             for path, item in partition.items():
                 route = Route(tuple(path.split(".")), {}, True)
                 added = route.change(added, lambda _old, item=item: item)  # type: ignore[misc]
             yield put.change(added, lambda _old, value=value: value)  # type: ignore[misc]
-        yield from (document for _, document in ordered[position:])
+        if following is not None:
+            yield following
+            yield from ordered
 
     def run(documents: Iterable[Document]) -> Iterator[Document]:
-        groups = list(partitions(documents, by, context))
-        present = [value for rows in groups for document in rows if (value := value_of(document)) is not None]
-        for rows in groups:
-            inside = (
-                present
-                if bounds == "full"
-                else [value for document in rows if (value := value_of(document)) is not None]
-            )
+        held = spooled(documents, "pipeline")
+        of_all = extremes(held)  # which also checks all values before any result
+        for rows in partitions(held, by, context):
             if isinstance(bounds, list | tuple):
                 yield from fill(rows, bounds[0], bounds[1], False)
-            elif inside:
-                yield from fill(rows, min(inside, key=order_key), max(inside, key=order_key), True)
+            elif (ends := of_all if bounds == "full" else extremes(rows)) is not None:
+                yield from fill(rows, *ends, True)
             else:
                 yield from rows
 
@@ -151,7 +159,7 @@ def fill_stage(argument: Any, context: Context) -> Stage:
         steps.append(set_window_fields_stage(specification, context))
     elif "sortBy" in argument:
         key = compile_sort_key(argument["sortBy"])
-        steps.append(lambda documents: iter(sorted(documents, key=key)))
+        steps.append(lambda documents: context.sort(documents, key))
     if constants:
         steps.append(compile_pipeline([{"$addFields": constants}], context))
 

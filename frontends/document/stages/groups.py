@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import math
-import sys
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Mapping
+from itertools import chain
 
+from phantomdb.core._ext.rows.spilling.holding import size_of
+from phantomdb.core._ext.rows.spilling.keyed import KeyCounts, KeyedSpool
+from phantomdb.core._ext.rows.spilling.sorter import Sorter
+from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.core.query.workspace import SpillPartitions
 from phantomdb.frontends.document.errors import CommandNotSupported
-from phantomdb.frontends.document.expressions.accumulator_states import First, State
+from phantomdb.frontends.document.expressions.accumulator_states import Count, Deviation, First, State, Sum
 from phantomdb.frontends.document.expressions.base import fail
 from phantomdb.frontends.document.expressions.compiler import compile_evaluate
 from phantomdb.frontends.document.operands import whole
@@ -33,6 +37,8 @@ class Gatherer:
             if name.startswith("$"):
                 raise fail(40236, f"The field name '{name}' cannot be an operator name")
             self.accumulators.append((name, compile_accumulator(specification, context.variables, context.variables)))
+        self._fresh = self.start()
+        self.keeps_values = not all(isinstance(state, Sum | Count | Deviation) for state in self._fresh)
 
     def start(self) -> list[State]:
         return [accumulator.start() for _, accumulator in self.accumulators]
@@ -42,6 +48,14 @@ class Gatherer:
         for (_, accumulator), state in zip(self.accumulators, states, strict=True):
             if not isinstance(state, First) or not state.is_set:  # it may fail for later documents
                 state.add(accumulator.evaluate(document, scope))
+
+    def values(self, document: Document, is_first: bool) -> list[object]:
+        """What add() would add to each state."""
+        scope = self.context.scope(document)
+        return [
+            accumulator.evaluate(document, scope) if is_first or not isinstance(state, First) else None
+            for (_, accumulator), state in zip(self.accumulators, self._fresh, strict=True)
+        ]
 
     def result(self, group: object, states: list[State]) -> Document:
         document = {"_id": group}
@@ -84,14 +98,31 @@ def group_stage(argument: object, context: Context) -> Stage:
                     spilled.add(hash((depth, key)), pack(document))
                     continue
                 group = groups[key] = (value, gatherer.start())
-                size += least_bytes + sys.getsizeof(value)
-            gatherer.add(group[1], document)
+                gatherer.add(group[1], document)
+                size += least_bytes + size_of(value) + (size_of(document) if gatherer.keeps_values else 0)
+            else:
+                gatherer.add(group[1], document)
         for key in list(groups):
             yield gatherer.result(*groups.pop(key))
         for part in spilled.parts() if spilled is not None else ():
             yield from run(map(unpack, part), depth + 1)
 
-    return run
+    def run_in_turn(documents: Iterable[Document]) -> Iterator[Document]:
+        """Puts the values of all groups aside, and then computes one group at a time."""
+        values: KeyedSpool[OrderKey, list[object]] = KeyedSpool("groups")
+        keys: KeyCounts[OrderKey] = KeyCounts("groups")
+        for document in documents:
+            key = order_key(value := evaluated(group_by, document, context))
+            is_first = not keys.add(key)
+            values.append(key, [value if is_first else None, *gatherer.values(document, is_first)])
+        for _, rows in values.items():
+            first, states = next(rows), gatherer.start()
+            for _, *added in chain([first], rows):
+                for state, item in zip(states, added, strict=True):
+                    state.add(item)
+            yield gatherer.result(first[0], states)
+
+    return run_in_turn if any(accumulator.gathers for _, accumulator in gatherer.accumulators) else run
 
 
 @stage("$sortByCount")
@@ -102,10 +133,7 @@ def sort_by_count_stage(argument: object, context: Context) -> Stage:
         raise fail(40149, "the sortByCount field must be specified as an expression or a path with '$' in front")
     group = group_stage({"_id": argument, "count": {"$sum": 1}}, context)
 
-    def run(documents: Iterable[Document]) -> Iterator[Document]:
-        yield from sorted(group(documents), key=lambda document: -document["count"])
-
-    return run
+    return lambda documents: context.sort(group(documents), lambda document: -document["count"])
 
 
 def _output(argument: Mapping[str, object]) -> Mapping[str, object]:
@@ -193,12 +221,11 @@ def bucket_auto_stage(argument: object, context: Context) -> Stage:
     gatherer = Gatherer(_output(argument), context)
 
     def run(documents: Iterable[Document]) -> Iterator[Document]:
-        held = [
-            (order_key(value), value, document)
-            for document in documents
-            for value in (evaluated(group_by, document, context),)
-        ]
-        held.sort(key=lambda item: item[0])
+        sorter: Sorter[tuple[OrderKey, object, Document]] = Sorter([(False, False)], "sort")
+        for document in documents:
+            key = order_key(value := evaluated(group_by, document, context))
+            sorter.add([key], (key, value, document))
+        held = spooled(sorter, "pipeline")
         start, number, size = 0, 0, max(math.floor(len(held) / count + 0.5), 1)
         buckets: list[tuple[object, object, list[State]]] = []
         while start < len(held):
@@ -206,8 +233,8 @@ def bucket_auto_stage(argument: object, context: Context) -> Stage:
             while end < len(held) and held[end][0] == held[end - 1][0]:
                 end += 1
             states = gatherer.start()
-            for _, _, document in held[start:end]:
-                gatherer.add(states, document)
+            for position in range(start, end):
+                gatherer.add(states, held[position][2])
             buckets.append((held[start][1], held[end - 1][1], states))
             start, number = end, number + 1
         for index, (low, high, states) in enumerate(buckets):

@@ -9,12 +9,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 
+from phantomdb.core._ext.rows.spilling.spool import Spool
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.filters.conjuncts import is_regex
 from phantomdb.frontends.document.values import Document, OrderKey, order_key
 
-MOST_DOCUMENTS = 100_000  # kept, as bytes
+MOST_DOCUMENTS = 100_000
 
 
 class DocumentsByField:
@@ -23,7 +24,7 @@ class DocumentsByField:
 
     def __init__(self, documents: Iterable[Document], path: str) -> None:
         self._steps = tuple(path.split("."))
-        self._documents: list[bytes] = []
+        self._documents: Spool[bytes] = Spool("hash join")
         self._by_key: dict[OrderKey, list[int]] = {}
         self._ambiguous: set[int] = set()  # documents with arrays or objects at the path
         self.is_whole = not any(step.isdigit() for step in self._steps)

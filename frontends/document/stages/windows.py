@@ -9,10 +9,14 @@ import datetime
 import math
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import groupby
+from operator import itemgetter
 from typing import Any
 
 from msgspec import Struct
 
+from phantomdb.core._ext.rows.spilling.sorter import Sorter
+from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import CommandNotSupported, FailedToParse
 from phantomdb.frontends.document.expressions.base import Evaluate, fail, is_null
@@ -37,7 +41,7 @@ _UNIT_MS = {
     "millisecond": 1,
 }
 
-Rows = list[Document]
+Rows = Sequence[Document]  # it may be in a file
 Compute = Callable[[Rows], Sequence[object]]  # sorted partition -> a value for each document
 
 
@@ -418,14 +422,14 @@ def compile_output(specification: object, output: Output) -> Compute:
 
 def partitions(documents: Iterable[Document], by: Evaluate, context: Context) -> Iterator[Rows]:
     """The partitions in the order of their keys."""
-    groups: dict[OrderKey, Rows] = {}
+    sorter: Sorter[tuple[OrderKey, Document]] = Sorter([(False, False)], "window")
     for document in documents:
         value = evaluated(by, document, context)
         if isinstance(value, list):
             raise fail(14, "An expression used to partition cannot evaluate to value of type array")
-        groups.setdefault(order_key(value), []).append(document)
-    for key in sorted(groups):
-        yield groups[key]
+        sorter.add([key := order_key(value)], (key, document))
+    for _, equal in groupby(sorter, itemgetter(0)):
+        yield spooled(map(itemgetter(1), equal), "window")
 
 
 @stage("$setWindowFields")
@@ -446,11 +450,12 @@ def set_window_fields_stage(argument: Any, context: Context) -> Stage:
 
     def run(documents: Iterable[Document]) -> Iterator[Document]:
         for rows in partitions(documents, by, context):
-            ordered = sorted(rows, key=key) if key is not None else rows
+            ordered = spooled(context.sort(rows, key), "window") if key is not None else rows
             computed = [(route, compute(ordered)) for route, compute in fields]
-            for index, document in enumerate(ordered):
+            for index, original in enumerate(ordered):
+                document = original
                 for route, results in computed:
                     document = route.change(document, lambda _old, value=results[index]: value)  # type: ignore[misc]
-                yield scored_like(ordered[index], document)
+                yield scored_like(original, document)
 
     return run

@@ -93,6 +93,39 @@ def test_a_query_that_spills_gives_the_same_rows(sql: SqlSession, purpose: str, 
     assert purpose in spilled
 
 
+MOVING = {"$sum": "$f", "window": {"range": [-3, 0]}}
+PIPELINES = [
+    ("groups", [{"$group": {"_id": "$many", "all": {"$push": "$doc"}, "first": {"$first": "$price"}}}]),
+    ("groups", [{"$group": {"_id": "$few", "set": {"$addToSet": "$missing"}, "n": {"$sum": "$many"}}}]),
+    ("sort", [{"$bucketAuto": {"groupBy": "$few", "buckets": 3, "output": {"last": {"$last": "$body"}}}}]),
+    ("window", [{"$setWindowFields": {"partitionBy": "$few", "sortBy": {"many": 1}, "output": {"s": MOVING}}}]),
+    ("window", [{"$fill": {"sortBy": {"f": -1}, "output": {"few": {"method": "locf"}}}}]),
+    ("window", [{"$densify": {"field": "many", "partitionByFields": ["few"], "range": {"step": 9, "bounds": "full"}}}]),
+    ("pipeline", [{"$skip": 1}, {"$facet": {"n": [{"$count": "n"}], "some": [{"$skip": 590}]}}]),
+]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("purpose", "pipeline"), PIPELINES)
+def test_a_pipeline_that_spills_gives_the_same_documents(purpose: str, pipeline: list[dict[str, object]]) -> None:
+    with phantomdb.open(":memory:") as db:
+        db.sql(SCHEMA)
+        expected = repr(list(db.collection("part").aggregate(pipeline)))
+        with little_memory(200) as spilled:
+            assert repr(list(db.collection("part").aggregate(pipeline))) == expected
+        assert purpose in spilled
+
+
+@pytest.mark.slow
+def test_groups_beyond_the_budget_and_their_output_go_by_files() -> None:
+    with phantomdb.open(":memory:") as db:
+        db.collection("c").insert_many([{"key": n % 150, "n": n} for n in range(300)])
+        with little_memory(200) as spilled:
+            db.collection("c").aggregate([{"$group": {"_id": "$key", "n": {"$sum": "$n"}}}, {"$out": "sums"}])
+        assert list(db.collection("sums").find()) == [{"_id": key, "n": 2 * key + 150} for key in range(150)]
+        assert "pipeline" in spilled
+
+
 @pytest.mark.slow
 def test_values_of_every_type_return_from_files_as_they_were(sql: SqlSession) -> None:
     for type_, samples in SAMPLES.items():

@@ -2,6 +2,7 @@
 from libc.stdint cimport int64_t
 from libc.stddef cimport size_t
 
+from ..spilling.holding cimport Holding
 from ...values.field_path cimport FieldPath
 from ...values.scalars cimport Buffer
 
@@ -12,7 +13,7 @@ cdef struct GroupState:              # what one accumulator has gathered
     bint is_real
     bint is_long                     # one of the numbers is
 
-cdef class Grouping:
+cdef class Grouping(Holding):
     cdef FieldPath key_path
     cdef list paths                  # FieldPath of each accumulator, None: it adds 1
     cdef dict numbers                # normalized key -> number of the group

@@ -2,8 +2,8 @@
 
     {"$group": {"_id": "$city", "n": {"$sum": 1}, "age": {"$avg": "$age"}}}
 
-A key that cannot be compared by its bytes, or a sum that needs more than an int or a double, raises ValueError. The
-stage then does the work itself (frontends/document/stages/groups.py).
+A key that cannot be compared by its bytes, a sum that needs more than an int or a double, or more groups than the
+budget has room for raise ValueError. The stage then does the work itself (frontends/document/stages/groups.py).
 """
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport int64_t, uint8_t
@@ -19,6 +19,7 @@ from ...values.scalars cimport (VALUE_ANY, VALUE_DECIMAL, VALUE_FLOAT, VALUE_INT
 from ...values import document as _document
 
 cdef object document_encode = _document.encode
+cdef size_t GROUP_BYTES = 200        # in Python's objects, beside the key's bytes
 
 
 cdef inline int find(FieldPath path, const char *fields, size_t size, const char **value, size_t *value_size) except -1:
@@ -27,7 +28,7 @@ cdef inline int find(FieldPath path, const char *fields, size_t size, const char
     return raise_status(state) if state < 0 else state
 
 
-cdef class Grouping:
+cdef class Grouping(Holding):
     """The groups so far."""
 
     def __cinit__(self, key_path, paths):
@@ -35,6 +36,9 @@ cdef class Grouping:
         self.paths = [None if path is None else FieldPath(path, VALUE_ANY, reading=READING_EXACT) for path in paths]
         self.numbers, self.keys = {}, []
         buffer_init(&self.states, NULL, 0)
+
+    def __init__(self, key_path, paths):
+        self.purpose = "groups"
 
     def __dealloc__(self):
         buffer_free(&self.states)
@@ -68,6 +72,8 @@ cdef class Grouping:
                     key = document_encode(<int64_t> real)
         group = self.numbers.get(key)
         if group is None:
+            if not self.take(GROUP_BYTES + 2 * len(key) + width):
+                raise ValueError("the groups need files")
             group = self.numbers[key] = len(self.keys)
             self.keys.append(b"\0" if key_state == FIELD_NULL else PyBytes_FromStringAndSize(p, value_size))
             checked(buffer_reserve(&self.states, width))
@@ -106,11 +112,10 @@ cdef class Grouping:
     def groups(self):
         """(encoded key, (sum, count, whether it has a long) of each accumulator) of each group, as they came."""
         cdef GroupState *state = <GroupState *> self.states.data
-        cdef list groups = [], sums
+        cdef list sums
         for key in self.keys:
             sums = []
             for _ in self.paths:
                 sums.append((state.real if state.is_real else state.whole, state.count, state.is_long))
                 state += 1
-            groups.append((key, sums))
-        return groups
+            yield key, sums

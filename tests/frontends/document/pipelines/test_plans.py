@@ -227,14 +227,3 @@ def test_the_row_estimate_of_a_large_collection_is_within_a_tenth(db: phantomdb.
     table = core.catalog.find_table("main", "public", "many")
     assert table is not None
     assert core.engine.statistics.of(table).row_count == pytest.approx(60_000, rel=0.1)
-
-
-def test_a_result_of_too_many_groups_is_left_to_the_stages(
-    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(plans, "LEAST_ROWS", 0)
-    monkeypatch.setattr(plans, "MOST_ROWS", 3)
-    for key, is_planned in (("$line.kind", True), ("$amount", False)):
-        cursor = db.collection("sale").aggregate([{"$group": {"_id": key, "last": {"$last": "$_id"}}}])
-        assert ("$plan" in cursor.explain()["stages"][0]) is is_planned
-        assert max(group["last"] for group in cursor) == 199
