@@ -21,7 +21,6 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from operator import attrgetter
 from typing import TYPE_CHECKING
 
-from msgspec import Struct
 from msgspec.structs import astuple, replace
 
 from phantomdb.core._ext.rows.parents import refer_to
@@ -41,7 +40,7 @@ from phantomdb.core.indexes.terms import have_same_keys
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.storage.locks import RowMode
 from phantomdb.core.tables import violations
-from phantomdb.core.tables.rows import RowTransaction, cover_validated
+from phantomdb.core.tables.rows import DeferrableCheck, RowTransaction, cover_validated
 from phantomdb.core.tables.unique_keys import beginning_with, holder, in_one_spelling
 from phantomdb.core.values import Type, Value
 from phantomdb.core.values.casts import caster
@@ -329,7 +328,7 @@ def reference_of(rows: RowTransaction, table: Table, key: ForeignKey, maker: Ref
     return reference
 
 
-class Orphan(Struct, frozen=True):
+class Orphan(DeferrableCheck, frozen=True):
     """A row that had no parent when it was written."""
 
     table: int
@@ -348,7 +347,7 @@ class Orphan(Struct, frozen=True):
             reference_of(rows, *foreign_key, self.maker).verify_orphan(rows.transaction.core, rows, self.row_key)
 
 
-class Departure(Struct, frozen=True):
+class Departure(DeferrableCheck, frozen=True):
     """Values that no longer belong to a parent; `became`: the values that replaced them in that row."""
 
     table: int  # of the children
@@ -380,7 +379,7 @@ class Departure(Struct, frozen=True):
 # -------------------------------------------------------------------- unique keys
 
 
-class SharedKey(Struct, frozen=True):
+class SharedKey(DeferrableCheck, frozen=True):
     """A key of a deferrable unique index that another row had, too, when it was written."""
 
     table: int

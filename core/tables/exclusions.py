@@ -32,7 +32,7 @@ from phantomdb.core.indexes.quoted_texts import index_as_written
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
 from phantomdb.core.tables import violations
-from phantomdb.core.tables.rows import RowTransaction, cover_validated
+from phantomdb.core.tables.rows import DeferrableCheck, RowTransaction, cover_validated
 from phantomdb.core.tables.unique_keys import await_deleter
 from phantomdb.core.values import Value
 
@@ -173,7 +173,7 @@ class Exclusion:
         return [(prefix, after(prefix))]
 
 
-class ExcludedRow(Struct, frozen=True):
+class ExcludedRow(DeferrableCheck, frozen=True):
     """A written row whose check against an exclusion constraint is deferred."""
 
     table: int

@@ -11,13 +11,15 @@ import datetime
 import time
 from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping, Sequence
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from msgspec import Struct
+from msgspec.structs import astuple
 
 from phantomdb.core import context
 from phantomdb.core._ext.rows.rows_fields import RowsFields
-from phantomdb.core._ext.rows.spilling.spool import Spool
+from phantomdb.core._ext.rows.spilling.keyed import KeyCounts
+from phantomdb.core._ext.rows.spilling.spool import Spool, spooled
 from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
@@ -398,14 +400,20 @@ class RowTransaction(RowsFields):
             self.space.delete_range(start, stop)
 
 
-class DeferrableCheck(Protocol):
+class DeferrableCheck(Struct, frozen=True):
     """One that constraints.py records; equal ones are the same check."""
+
+    def spilled_as(self) -> tuple[object, tuple[object, ...]]:
+        """For temporary files: core/_ext/rows/spilling/codec.pyx."""
+        return type(self), astuple(self)
 
     def constraint(self, rows: RowTransaction) -> tuple[Table, ForeignKey | Index] | None:
         """Returns the constraint with its table, or None if the constraint was dropped in the meantime."""
+        raise NotImplementedError
 
     def verify(self, rows: RowTransaction) -> None:
         """Raises IntegrityViolation if the constraint does not hold."""
+        raise NotImplementedError
 
 
 class PendingChecks:
@@ -419,7 +427,7 @@ class PendingChecks:
 
     def __init__(self, rows: RowTransaction) -> None:
         self._rows = rows
-        self._checks: dict[DeferrableCheck, None] = {}
+        self._checks: KeyCounts[DeferrableCheck] = KeyCounts("constraints")
         self._triggers: list[DeferredTrigger] = []
         self._trigger_rows: Spool[tuple[Row | None, Row | None]] = Spool("triggers")
         self.ranges: set[tuple[bytes, bytes]] = set()  # of RowTransaction.cover_children()
@@ -443,7 +451,7 @@ class PendingChecks:
             return False
         if not self._is_deferred(*constraint):
             return False
-        self._checks[check] = None
+        self._checks.add(check)
         return True
 
     def _is_deferred(self, table: Table, definition: ForeignKey | Index | Trigger) -> bool:
@@ -489,7 +497,7 @@ class PendingChecks:
     def check_now(self, names: Collection[tuple[int, str]] | None = None) -> None:
         """Runs the deferred checks: all, or those of the given (table, constraint name) pairs. May raise
         IntegrityViolation."""
-        for pending in list(self._checks):
+        for pending in spooled(self._checks, "constraints"):
             if names is None or (
                 (constraint := pending.constraint(self._rows)) is not None
                 and (constraint[0].id, constraint[1].name) in names

@@ -318,7 +318,7 @@ class Cursor:
             projection.variables[CHECK] = documents.check
         return self._found(documents, self._filter, projection)
 
-    def _by_plan(self, documents: Documents, filter_: Filter, limit: int) -> list[Document] | None:
+    def _by_plan(self, documents: Documents, filter_: Filter, limit: int) -> Iterable[Document] | None:
         """The first documents in an order that no index has, by a plan. None: there is no plan, or another path is
         better."""
         if (

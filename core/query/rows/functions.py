@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from copy import copy
 from functools import partial
-from itertools import tee, zip_longest
+from itertools import zip_longest
 from typing import Any
 
 from phantomdb.core._ext.rows.row_operators import INNER, FunctionRows, NestedLoop, Operator
+from phantomdb.core._ext.rows.spilling.spool import Spool
 from phantomdb.core.errors.statements import DatetimeOutOfRange, QueryError
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import FunctionKind, Volatility, resolve
@@ -159,12 +159,26 @@ def _once(assembly: Assembly, call: Call) -> Call:
     """Makes the call once in a run, and keeps its rows. It computes no more of them than are read."""
     kept, key = assembly.context.kept, object()
 
-    def rows(frame: Sequence[Any]) -> Any:
+    def rows(frame: Sequence[object]) -> Iterator[Row]:
         if key not in kept:
-            (kept[key],) = tee(call(frame), 1)
-        return copy(kept[key])
+            kept[key] = iter(call(frame)), Spool("function")
+        return _replayed(*kept[key])
 
     return rows
+
+
+def _replayed(rest: Iterator[Row], spool: Spool[Row]) -> Iterator[Row]:
+    """The rows in the spool, and then the rest, which it adds. Several readers may take turns."""
+    position = 0
+    while True:
+        while position < (stop := len(spool)):
+            yield from spool.between(position, stop)
+            position = stop
+        if (row := next(rest, None)) is None:
+            return
+        spool.append(row)
+        position += 1
+        yield row
 
 
 def _row_count(node: plan.TableFunction) -> float:

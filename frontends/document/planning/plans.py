@@ -167,4 +167,5 @@ def _documents(session: Session, rows: RowTransaction, table: Table, planned: Pi
     if planned.document is not None:
         return map(planned.document, results)
     layout, encoded = rows.layout(table.id), document_table(session.engine, table).encoded
-    return [values.decode(encoded(key, row)) for (key,) in results if (row := rows.get(layout, key)) is not None]
+    found = (values.decode(encoded(key, row)) for (key,) in results if (row := rows.get(layout, key)) is not None)
+    return spooled(found, "pipeline")

@@ -7,7 +7,7 @@ cdef class FrameFields:
     cdef readonly object sql, session, result
     cdef public object rows, function, tables
     cdef readonly list values, types, errors
-    cdef public list returned
+    cdef public object returned
     cdef readonly dict domains
     cdef public str place
     cdef public Py_ssize_t row_count

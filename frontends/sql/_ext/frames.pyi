@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from phantomdb.core._ext.rows.spilling.spool import Spool
 from phantomdb.core.catalog.objects import Function
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.query.sessions.session import Session
@@ -21,7 +22,7 @@ class FrameFields:
     types: list[Type | None]  # likewise; None for a record without a row
     domains: dict[int, int | None]  # by the slots whose assignments are tested
     result: Type  # the type to return
-    returned: list[Any]  # the values of RETURN and RETURN NEXT
+    returned: list[Any] | Spool[Any]  # the values of RETURN and RETURN NEXT
     place: str  # the running statement of PL/pgSQL, as "line 3 at RAISE"
     tables: Mapping[str, tuple[bool, Composite]]  # of REFERENCING, as Variables.table() has them
     row_count: int  # of the last statement

@@ -1,4 +1,6 @@
 """The calls of a function, from its arguments to its result: the base of Entry (routines/run.py)."""
+from phantomdb.core._ext.rows.spilling.spool cimport new_spool
+
 from .frames cimport FrameFields
 
 
@@ -17,16 +19,17 @@ cdef class FunctionRuns:
     cdef public bint _is_strict, _is_set, _is_scalar, _takes_as_passed, _has_domains
 
     cpdef call(self, sql, arguments, columns):
-        cdef list values
         if self._is_strict and has_null(arguments):
             values = [] if self._is_set else [None]
         else:
             values = self.results(sql, arguments)
         return values[0] if columns is None and self._is_scalar else self._shaped(values, columns)
 
-    cdef list results(self, sql, arguments):
+    cdef object results(self, sql, arguments):
         values = [False, *(arguments if self._takes_as_passed else self._held(arguments)), *self._declared]
         cdef FrameFields frame = self._frame_class(sql, values, self._types[:], self._result)
+        if self._is_set:
+            frame.returned = new_spool("function")
         if self._has_domains:
             self._guard(frame)
         self._run(frame)

@@ -28,7 +28,7 @@ from phantomdb.core.errors.statements import (
     UndefinedFunction,
 )
 from phantomdb.core.plans import plan
-from phantomdb.core.query.result import Result
+from phantomdb.core.query.result import PART_ROWS, Result
 from phantomdb.core.query.sessions.session import Session
 from phantomdb.core.roles import Role
 from phantomdb.core.support.bounded import Bounded
@@ -138,19 +138,19 @@ class Entry(FunctionRuns):
             for value in frame.returned:
                 frame.require_domains(value, signature.result, signature.result_domain)
 
-    def _shaped(self, values: list[Any], columns: Sequence[Type] | None) -> object:
+    def _shaped(self, values: Sequence[Any], columns: Sequence[Type] | None) -> object:
         """Returns the results of a call as one value of SQL, or as rows of these columns."""
         result = self._result
         if columns is None:
             return sql_value(values[0], result)
         if result.composite is None:
-            return [(value,) for value in values]
+            return zip(values)
         count = len(columns)  # a view keeps the columns that a table had
         if [type_.kind for type_ in result.composite.types[:count]] != [type_.kind for type_ in columns]:
             raise DatatypeMismatch(
                 f"the rows of function {self.function.name} have other columns now; create the view again"
             )
-        return [(None,) * count if value is None else value[:count] for value in values]
+        return ((None,) * count if value is None else value[:count] for value in values)
 
 
 class Programs(Bounded[Hashable, Entry]):
@@ -253,8 +253,13 @@ def _of_sql(function: Function, signature: Signature, text: str) -> Program:
             return
         if (cached := fitting)[0] is not row:
             cached = fitting = row, _result_of_row(function, signature, result, row)
-        rows, convert = result.fetchall(), cached[1]
-        frame.returned = list(map(convert, rows)) if function.is_set else [convert(rows[0]) if rows else None]
+        convert = cached[1]
+        if function.is_set:
+            for part in result.parts(PART_ROWS):
+                for value in map(convert, part):
+                    frame.returned.append(value)
+        else:
+            frame.returned = [convert(rows[0]) if (rows := result.fetchall()) else None]
 
     return Program(run, 1 + len(signature.parameters) + function.is_generic)
 
@@ -349,8 +354,7 @@ def call_procedure(sql: BaseSqlSession, procedure: Function, arguments: Sequence
 
     def work() -> list[Row]:
         entry = sql.session.engine.shared(Programs).of(procedure, sql.session.transaction_state.current()[1].catalog)
-        rows: list[Row] = entry.call(sql, arguments, columns)
-        return rows
+        return list(entry.call(sql, arguments, columns))
 
     (outputs,) = sql.session.run_routine(work)
     return outputs if columns else ()

@@ -10,8 +10,9 @@ Jump with which it leaves the statements around it.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterator, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from functools import partial
+from itertools import chain
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from phantomdb.core.errors.statements import (
@@ -27,7 +28,7 @@ from phantomdb.core.errors.statements import (
     UndefinedObject,
     of_both,
 )
-from phantomdb.core.query.result import Result
+from phantomdb.core.query.result import PART_ROWS, Result
 from phantomdb.core.query.rows.paused import LazyRows
 from phantomdb.core.values import INT, RECORD, TEXT, Type
 from phantomdb.frontends.sql._ext import steps
@@ -337,9 +338,13 @@ class Compiler:
                 if outputs
                 else SyntaxFailure('missing expression at or near ";"')
             )
-        if outputs:
-            return lambda frame: frame.returned.append(outputs_of(frame, outputs))
-        return steps.Return(_expression(node["expr"], names), is_next=True)
+        if not outputs:
+            return steps.Return(_expression(node["expr"], names), is_next=True)
+
+        def run(frame: Frame) -> None:
+            frame.returned.append(outputs_of(frame, outputs))
+
+        return run
 
     def _return_query(self, node: pl.StmtReturnQuery, names: Namespace) -> Run:
         self._require_set("QUERY")
@@ -349,11 +354,12 @@ class Compiler:
             results = query.run(frame) if isinstance(query, Dynamic) else [query.run(frame)]
             if not results[-1][0].has_rows:
                 raise SyntaxFailure("RETURN QUERY needs a statement that returns rows")
-            rows = list[object]()
+            before, append = len(frame.returned), frame.returned.append
             for result, row in results:
-                rows += _as_results(frame, result, row) if result.has_rows else ()
-            frame.returned += rows
-            frame.row_count, frame.values[FOUND] = len(rows), bool(rows)
+                for value in _as_results(frame, result, row) if result.has_rows else ():
+                    append(value)
+            count = frame.row_count = len(frame.returned) - before
+            frame.values[FOUND] = count > 0
 
         return run
 
@@ -665,7 +671,7 @@ def _assigning(target: Target, expression: EmbeddedExpression) -> Run:
     return steps.Assignment(target, expression)
 
 
-def _as_results(frame: Frame, result: Result, row: Type) -> list[object]:
+def _as_results(frame: Frame, result: Result, row: Type) -> Iterable[object]:
     """Returns the rows of RETURN QUERY as results of the function."""
     wanted = frame.result
     if wanted == RECORD:
@@ -675,10 +681,10 @@ def _as_results(frame: Frame, result: Result, row: Type) -> list[object]:
         raise InvalidParameterValue(f"the query must return ({', '.join(map(str, wanted.composite.types))})")
     if len(result.types) != (1 if wanted.composite is None else len(wanted.composite.types)):
         raise DatatypeMismatch("structure of query does not match function result type")
-    rows, first = result.fetchall(), result.types[0]
+    rows, first = chain.from_iterable(result.parts(PART_ROWS)), result.types[0]
     if wanted.composite is None:
-        return [converted(held_value(value, first), first, wanted) for (value,) in rows]
-    return list(map(converter(row, wanted), rows))
+        return (converted(held_value(value, first), first, wanted) for (value,) in rows)
+    return map(converter(row, wanted), rows)
 
 
 def _no_case(_frame: Frame) -> None:

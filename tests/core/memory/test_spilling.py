@@ -18,6 +18,7 @@ from phantomdb.core._ext.rows.spilling.holding import set_free_bytes
 from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.core.memory import account
 from phantomdb.core.values import JSON_NULL, Interval
+from phantomdb.errors import IntegrityViolation
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
 from tests.support.type_samples import SAMPLES, SETUP
@@ -49,6 +50,9 @@ def little_memory(free_bytes: int) -> Iterator[list[str]]:
 def sql() -> Iterator[SqlSession]:
     with sql_database() as session:
         session.execute(f"{SCHEMA}; {SETUP}")
+        session.execute("""CREATE FUNCTION parts() RETURNS SETOF part LANGUAGE sql AS 'SELECT * FROM part';
+            CREATE FUNCTION numbers() RETURNS SETOF int LANGUAGE plpgsql
+            AS 'BEGIN RETURN NEXT 0; RETURN QUERY SELECT many FROM part; RETURN NEXT -1; END'""")
         session.execute("; ".join(f"CREATE EXTENSION {name}" for name in ("citext", "hstore", "ltree", "vector")))
         session.session.settings.only_executor = "row"
         yield session
@@ -75,6 +79,8 @@ QUERIES = [
     ("window", "SELECT id, sum(f) OVER (ORDER BY many DESC RANGE 3 PRECEDING), ntile(7) OVER () FROM part"),
     ("window", "SELECT id, sum(id) OVER (ORDER BY many GROUPS 1 PRECEDING EXCLUDE TIES) FROM part"),
     ("window", "SELECT * FROM (SELECT id, row_number() OVER (ORDER BY id) n FROM part) i WHERE n <= 100"),
+    ("function", "SELECT * FROM parts()"),
+    ("function", "SELECT * FROM generate_series(1, 3) n LEFT JOIN numbers() m ON m % 100 < n"),
     ("with", "WITH w AS MATERIALIZED (SELECT * FROM part) SELECT * FROM w a JOIN w b ON a.id = b.many"),
     (
         "with",
@@ -154,6 +160,26 @@ def test_values_in_files_do_not_stay_in_memory() -> None:
     assert (repr(spool[0]), spool[1]) == (repr(written), JSON_NULL)
     kept = [one for one, other in zip(spool[0], written, strict=True) if one is other]
     assert kept == [True, None, ""]  # of which Python has only one
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("broken", "mended"),
+    [
+        ("UPDATE t SET parent = id + 1000", "INSERT INTO t SELECT parent, NULL, parent FROM t WHERE id <> {}"),
+        ("DELETE FROM t WHERE id > 100", "UPDATE t SET parent = NULL WHERE id <> {}"),
+        ("UPDATE t SET n = n + 100 WHERE id <= 100", "UPDATE t SET n = id WHERE id <> {}"),
+    ],
+)
+def test_deferred_checks_that_spill_are_all_made(broken: str, mended: str) -> None:
+    with phantomdb.open(":memory:") as db, little_memory(200) as spilled:
+        db.sql("""CREATE TABLE t (id int PRIMARY KEY, parent int REFERENCES t INITIALLY DEFERRED,
+            n int UNIQUE INITIALLY DEFERRED);
+            INSERT INTO t SELECT i, (i + 99) % 200 + 1, i FROM generate_series(1, 200) i""")
+        with pytest.raises(IntegrityViolation):
+            db.sql(f"{broken}; {mended.format(90)}")
+        assert "constraints" in spilled
+        db.sql(f"{broken}; {mended.format(0)}")
 
 
 def test_a_long_sum_of_floats_is_rounded_once(sql: SqlSession) -> None:
