@@ -56,18 +56,21 @@ def tables_of(query: plan.Query) -> set[int]:
 
 
 def uses_column(view: View, table: int, column: int) -> bool:
-    """Whether the view uses the column explicitly; a scan does not count, since it lists all columns of its table.
-    Nor does a partition, which follows its table."""
+    return (table, column) in used_columns(view)
+
+
+def used_columns(view: View) -> set[tuple[int, int]]:
+    """(table, column) of those that the view uses explicitly; a scan does not count, since it lists all columns of its
+    table. Nor does a partition, which follows its table."""
     if view.partition is not None:
-        return False
-    scanned: set[int] = set()
+        return set()
+    scanned: list[tuple[int, int, int]] = []
     named: set[int] = set()
     waiting: list[object] = [view.query]
     while waiting:
         item = waiting.pop()
         if isinstance(item, plan.Scan):
-            if item.table == table:
-                scanned |= {part.column.id for part in item.columns if part.source == column}
+            scanned += [(one.column.id, item.table, one.source) for one in item.columns if isinstance(one.source, int)]
             item = item.as_of
         if isinstance(item, plan.Column):
             named.add(item.id)
@@ -75,7 +78,7 @@ def uses_column(view: View, table: int, column: int) -> bool:
             waiting += item
         elif isinstance(item, Struct):
             waiting += astuple(item)
-    return not scanned.isdisjoint(named)
+    return {(table, column) for number, table, column in scanned if number in named}
 
 
 # -------------------------------------------------------------------- keys that others refer to

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from functools import partial
 
 from phantomdb.core.access.privileges import PRIVILEGES
-from phantomdb.core.catalog.dependencies import uses_column
+from phantomdb.core.catalog.dependencies import used_columns
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Column, Domain, Function, Sequence, Table, View
 from phantomdb.core.catalog.system import definitions, lookup, oids
 from phantomdb.core.catalog.system.expressions import expression_text
@@ -246,8 +246,9 @@ def _view_columns(context: VirtualContext) -> Iterator[Row]:
         names | {"column_name": column.name}
         for view, used, names in _used_by_views(context)
         if isinstance(used, Table)
+        for named in [used_columns(view)]
         for column in used.columns
-        if uses_column(view, used.id, column.id)
+        if (used.id, column.id) in named
     )
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from functools import lru_cache
 
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.dependencies import index_columns_of, parts, uses_column
+from phantomdb.core.catalog.dependencies import index_columns_of, parts, used_columns
 from phantomdb.core.catalog.extensions import EXTENSIONS
 from phantomdb.core.catalog.kinds import dependencies as uses
 from phantomdb.core.catalog.kinds import kind_of
@@ -147,10 +147,9 @@ def _of_view(directory: Directory, view: View) -> Iterator[Dependency]:
     rule, catalog = address("rewrite", oid(view.id)), directory.catalog
     yield rule, _relation(view.id), "i"
     used = used_by(directory, view.query) | set(map(_relation, view.depends_on))
+    named = used_columns(view)
     for of in map(catalog.get, view.depends_on):
-        if isinstance(of, Table) and (
-            columns := [column for column in of.columns if uses_column(view, of.id, column.id)]
-        ):
+        if isinstance(of, Table) and (columns := [column for column in of.columns if (of.id, column.id) in named]):
             used = used - {_relation(of.id)} | {_relation(of.id, column.id) for column in columns}
     if grouped := _grouped_by_key(catalog, view):
         used |= {address("constraint", item.oid) for item in directory.select(grouped).constraints if item.kind == "p"}
