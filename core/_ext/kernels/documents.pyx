@@ -203,7 +203,14 @@ def to_jsonb(convert, value):
     return outer(convert(value))
 
 
+cdef int require_enough(tuple functions, tuple values) except -1:
+    if len(values) > len(functions):
+        raise TypeError("a value has no function")
+    return 0
+
+
 def build_array(tuple converters not None, *values):
+    require_enough(converters, values)
     return [converters[at](values[at]) for at in range(len(values))]
 
 
@@ -217,6 +224,7 @@ def build_object(tuple converters not None, *values):
     cdef dict built = {}
     cdef Py_ssize_t at
     require_pairs(values)
+    require_enough(converters, values)
     for at in range(0, len(values), 2):
         if values[at] is None:
             raise InvalidParameterValue(f"argument {at + 1}: key must not be null")
@@ -261,6 +269,7 @@ cdef class ValueWriter:
 
 
 cdef tuple texts_of(tuple writers, tuple values):
+    require_enough(writers, values)
     return tuple([(<ValueWriter> writers[at]).write(values[at]) if type(writers[at]) is ValueWriter
                   else writers[at](values[at]) for at in range(len(values))])
 

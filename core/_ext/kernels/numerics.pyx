@@ -380,7 +380,13 @@ cdef class NumericKernel:
     cdef int scale
     cdef object target               # the type, for messages
 
+    cdef int require(self, object second) except -1:
+        if second is None and self.body in (add, subtract, multiply, divide, remainder):
+            raise TypeError("an operator takes two numerics")
+        return 0
+
     def __call__(self, first, second=None):
+        self.require(second)
         return boxed(self.body(self, numeric_of(first), None if second is None else numeric_of(second)))
 
 
@@ -531,6 +537,7 @@ cdef class NumericCall(RowExpression):
     cdef bint gives_numeric          # in place of a Decimal
 
     def __init__(self, NumericKernel kernel not None, first, second=None):
+        kernel.require(second)
         self.kernel, self.first, self.second = kernel, _Operand(first), None if second is None else _Operand(second)
 
     cdef object value(self, object row):

@@ -49,6 +49,8 @@ def concat_ws(tuple writers not None, separator, *values):
     cdef Py_ssize_t at
     if separator is None:
         return None
+    if len(values) > len(writers):
+        raise TypeError("a value has no writer")
     for at in range(len(values)):
         if values[at] is not None:
             text = writers[at](values[at])

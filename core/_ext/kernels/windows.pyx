@@ -127,7 +127,7 @@ cdef class _Window:
 
     cdef Py_ssize_t known_count(self, rows) except -1:
         """How many of the first rows in the window's order have values that no further row changes."""
-        if self.function.awaited_keys is None:
+        if self.function.awaited_keys is None or not len(rows):
             return max(0, len(rows) - self.function.awaited_rows)
         cdef Py_ssize_t width = len(self.function.awaited_keys), count = len(rows) - 1
         cdef list last = self.keys_of(rows[count][0])

@@ -148,7 +148,7 @@ def test_whatever_else_reads_an_object_gets_all_of_it(db: phantomdb.Database, te
 def test_a_condition_gets_only_the_members_that_it_reads(
     db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, columns: str
 ) -> None:
-    steps = calls_of(monkeypatch, operators, "_field")
+    steps = calls_of(monkeypatch, operators.kernels, "at_path")
     condition = "jsonb_extract_path(data, 'rest') = '7' AND data -> 'b' #> '{c}' = '1'"
     rows = rows_of(db, f"SELECT {columns} FROM event WHERE id < 41 AND {condition}")
     assert [found for found, _ in steps] == [{"rest": number} for number in range(1, 41)]
