@@ -39,6 +39,8 @@ BELOW_EXTENSIONS = {
     "core/_ext/plans/walks": ("core.plans.fields", "core.plans.plan"),
     "core/_ext/rows/call_checks": ("core.support.system", "core.support.watchdog"),
     "core/_ext/storage/transactions/transaction": ("core.errors",),
+    "core/_ext/wire/field_reader": ("core.errors.statements", "core.support.encodings"),
+    "core/_ext/wire/field_writer": ("core.errors.statements",),
     "frontends/sql/_ext/passed_values": ("core.plans.builder", "core.values", "core.values.parameters"),
 }
 SKIPPED_FOLDERS = {"build", "dist", "__pycache__", "node_modules"}

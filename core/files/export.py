@@ -10,23 +10,26 @@ import codecs
 import os
 import re
 import shutil
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import partial
 from importlib import import_module
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any
 
+from phantomdb.core._ext.kernels.dates import session_zone
+from phantomdb.core._ext.wire.field_writer import LineFormat, RowWriter
 from phantomdb.core.errors import StorageError
 from phantomdb.core.errors.statements import CharacterNotInRepertoire, FeatureNotSupported, UndefinedColumn
 from phantomdb.core.files.column_names import unique_names
 from phantomdb.core.files.files import FileFormat, opened
+from phantomdb.core.files.formats.fields import writer_of
 from phantomdb.core.files.nul_characters import ESCAPE, require_no_nul
 from phantomdb.core.functions.json.conversion import exported
 from phantomdb.core.query.result import RowStream
 from phantomdb.core.query.result.portions import portions
-from phantomdb.core.values import BOOL, Kind, Type
-from phantomdb.core.values.casts import output_text, to_text, writer
+from phantomdb.core.values import TEXT, Kind, Type
+from phantomdb.core.values.casts import to_text
 from phantomdb.core.values.json import write_in_order, write_json
 
 if TYPE_CHECKING:
@@ -117,105 +120,53 @@ def _batches(result: RowStream, report: Report) -> Iterator[list[tuple[object, .
         report(count)
 
 
-def _texts(types: Sequence[Type], file_format: FileFormat) -> list[Callable[[object], str]]:
-    return [_bool_text if type_.kind is Kind.BOOL else writer(type_, file_format.styles) for type_ in types]
+# Spreadsheets would evaluate these as formulas. A leading apostrophe is visible but prevents that. Negative numbers are
+# exempt.
+_FORMULA = re.compile(rb"[=+@\t\r]|-(?!\d+(\.\d+)?(e[+-]?\d+)?$)", re.IGNORECASE)
 
 
-def _bool_text(value: object) -> str:
-    return output_text(value, BOOL)
-
-
-_TEXT_ESCAPES = {"\\": "\\\\", "\b": "\\b", "\f": "\\f", "\n": "\\n", "\r": "\\r", "\t": "\\t", "\v": "\\v"}
-_TEXT_ESCAPES["\0"] = "\\000"  # at the byte itself psql would drop the rest of the line, without an error
-
-
-def _write_text(result: RowStream, file: IO[bytes], file_format: FileFormat, report: Report) -> int:
-    escapes = str.maketrans({file_format.delimiter: "\\" + file_format.delimiter, **_TEXT_ESCAPES})
+def _write_lines(result: RowStream, file: IO[bytes], file_format: FileFormat, report: Report) -> int:
+    """Text or CSV. Lines are made in UTF-8, in which no byte of a character looks like a delimiter."""
+    names, types = result.names, result.types
+    if unknown := set(file_format.force_quote) - {"*", *names}:
+        raise UndefinedColumn(f'FORCE_QUOTE column "{min(unknown)}" not referenced by COPY')
     encode = codecs.getincrementalencoder(file_format.encoding)().encode  # it writes a byte order mark once
-    writers = _texts(result.types, file_format)
-    count = 0
+    is_formula = _FORMULA.match if file_format.is_for_people else None
+
+    def encoded(lines: list[bytes]) -> list[bytes]:
+        return lines if file_format.encoding == "utf-8" else [encode(line.decode()) for line in lines]
+
     if file_format.has_header:
-        file.write(encode(file_format.delimiter.join(name.translate(escapes) for name in result.names) + "\n"))
+        heading = RowWriter([writer_of(TEXT, False)] * len(names), session_zone)
+        file.write(*encoded(heading.bodies([tuple(names)], LineFormat(file_format, bytes(len(names)), is_formula))))
+    writer = RowWriter([writer_of(type_, False, styles=file_format.styles) for type_ in types], session_zone)
+    forced = bytes([not {name, "*"}.isdisjoint(file_format.force_quote) for name in names])
+    line_format, count = LineFormat(file_format, forced, is_formula), 0
     for rows in _batches(result, report):
-        lines = [
-            file_format.delimiter.join(
-                [
-                    file_format.null if value is None else write(value).translate(escapes)
-                    for value, write in zip(row, writers, strict=True)
-                ]
-            )
-            for row in rows
-        ]
-        _put_lines(file, lines, encode, partial(require_no_nul, result.names, result.types, rows))
+        lines = writer.bodies(rows, line_format)
+        if hasattr(file, "write_rows"):  # PostgreSQL's protocol, which has a message for each
+            text = b"".join(lines)
+            if b"\0" in text or b"\\000" in text or ESCAPE.encode() in text:
+                require_no_nul(names, types, rows)
+            file.write_rows(encoded(lines))
+        else:
+            file.write(b"".join(encoded([b"".join(lines)])))
         count += len(rows)
     return count
-
-
-def _put_lines(file: IO[bytes], lines: list[str], encode: Callable[[str], bytes], check: Callable[[], None]) -> None:
-    text = "\n".join(lines)
-    if hasattr(file, "write_rows"):  # PostgreSQL's protocol, which has a message for each
-        if "\0" in text or ("\\" in text and ("\\000" in text or ESCAPE in text)):
-            check()
-        file.write_rows([encode(line + "\n") for line in lines])
-    else:
-        file.write(encode(text + "\n"))
 
 
 def _write_binary(result: RowStream, file: IO[bytes], file_format: FileFormat, report: Report) -> int:
-    from phantomdb.core.files.formats.binary import HEADER, TRAILER, row_writer
+    from phantomdb.core.files.formats.binary import HEADER, TRAILER
 
-    write, put = row_writer(result.types, file_format.encoding), getattr(file, "write_rows", file.writelines)
+    writer = RowWriter([writer_of(type_, True, file_format.encoding) for type_ in result.types], session_zone)
+    put = getattr(file, "write_rows", file.writelines)
     count, header = 0, HEADER  # clients expect it together with the first row
     for rows in _batches(result, report):
         require_no_nul(result.names, result.types, rows)  # no COPY FROM would read it
-        put([header + write(rows[0]), *map(write, rows[1:])])
+        first, *others = writer.bodies(rows)
+        put([header + first, *others])
         count, header = count + len(rows), b""
     put([header + TRAILER])
-    return count
-
-
-# Spreadsheets would evaluate these as formulas. A leading apostrophe is visible but prevents that. Negative numbers are
-# exempt.
-_FORMULA = re.compile(r"[=+@\t\r]|-(?!\d+(\.\d+)?(e[+-]?\d+)?$)", re.ASCII | re.IGNORECASE)
-
-
-def _write_csv(result: RowStream, file: IO[bytes], file_format: FileFormat, report: Report) -> int:
-    quote, special = file_format.quote, {file_format.delimiter, file_format.quote, "\n", "\r"}
-    encode = codecs.getincrementalencoder(file_format.encoding)().encode  # it writes a byte order mark once
-
-    escape = file_format.escape if file_format.has_escapes else quote
-    escapes = str.maketrans({quote: escape + quote, escape: escape + escape})
-    if unknown := set(file_format.force_quote) - {"*", *result.names}:
-        raise UndefinedColumn(f'FORCE_QUOTE column "{min(unknown)}" not referenced by COPY')
-    forced = [not {name, "*"}.isdisjoint(file_format.force_quote) for name in result.names]
-
-    def field(text: str, is_forced: bool = False) -> str:
-        if file_format.is_for_people and _FORMULA.match(text):
-            text = "'" + text
-        if is_forced or text == file_format.null or text in ("\\.", "\\N") or not special.isdisjoint(text):
-            return (
-                quote
-                + (text.translate(escapes) if file_format.has_escapes else text.replace(quote, quote + quote))
-                + quote
-            )
-        return text
-
-    writers = _texts(result.types, file_format)
-    count = 0
-    if file_format.has_header:
-        file.write(encode(file_format.delimiter.join(map(field, result.names)) + "\n"))
-    for rows in _batches(result, report):
-        lines = [
-            file_format.delimiter.join(
-                [
-                    file_format.null if value is None else field(write(value), is_forced)
-                    for value, write, is_forced in zip(row, writers, forced, strict=True)
-                ]
-            )
-            for row in rows
-        ]
-        _put_lines(file, lines, encode, partial(require_no_nul, result.names, result.types, rows))
-        count += len(rows)
     return count
 
 
@@ -292,8 +243,8 @@ def _write_excel(result: RowStream, file: IO[bytes], _format: FileFormat, report
 
 
 _WRITERS: dict[str, Callable[[RowStream, IO[bytes], FileFormat, Report], int]] = {
-    "text": _write_text,
-    "csv": _write_csv,
+    "text": _write_lines,
+    "csv": _write_lines,
     "jsonl": _write_json_lines,
     "parquet": _write_parquet,
     "arrow": _write_arrow,

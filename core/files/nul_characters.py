@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from phantomdb.core._ext.wire.field_writer import nul_suspects
 from phantomdb.core.errors.statements import CharacterNotInRepertoire, QueryError, UntranslatableCharacter
 from phantomdb.core.values import TEXT, Kind, Type
 from phantomdb.core.values.casts import caster, output_text
@@ -55,10 +56,6 @@ def nul_error(
 def require_no_nul(names: Sequence[str], types: Sequence[Type], rows: Sequence[Sequence[object]]) -> None:
     """Raises CharacterNotInRepertoire for a value that holds_nul()."""
     for column, type_ in enumerate(types):
-        is_text = type_.is_text and type_.is_primitive
-        for row in rows if may_hold_nul(type_) else ():
-            value = row[column]
-            if is_text and type(value) is str and "\0" not in value:  # the usual case, without a call
-                continue
-            if holds_nul(value, type_):
+        for row in nul_suspects(rows, column) if may_hold_nul(type_) else ():
+            if holds_nul(row[column], type_):
                 raise nul_error(names, types, row, column)

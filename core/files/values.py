@@ -19,6 +19,7 @@ from uuid import UUID
 
 from msgspec import Struct
 
+from phantomdb.core._ext.rows.arrow.writer import python_values
 from phantomdb.core._ext.rows.spilling.holding import size_of
 from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, QueryError
 from phantomdb.core.query.vector.values import arrow_type, to_python
@@ -77,6 +78,7 @@ class Batch(Struct):
     is_converted: bool = False  # its columns are lists of values of the stored types
     gaps: Sequence[bytes] = ()  # for each column of a load of dicts: a byte for each row, set if it lacks the key
     is_strict: bool = False  # as in PostgreSQL's COPY, jsonb refuses \u0000
+    is_stored: bool = False  # its columns are Arrow's binary, with the bytes that records hold
 
     @property
     def memory_bytes(self) -> int:
@@ -88,6 +90,8 @@ class Batch(Struct):
 
     def values_of(self, column: ColumnData, type_: Type) -> list[Any]:
         """Returns one of the batch's columns as values of a type."""
+        if self.is_stored:
+            return python_values(type_.kind, column)
         values: list[object] = (
             column if self.is_converted else values_of(column, type_, self.locate, is_strict=self.is_strict)
         )
@@ -109,6 +113,7 @@ class Batch(Struct):
             self.is_converted,
             gaps,
             self.is_strict,
+            self.is_stored,
         )
 
 

@@ -34,7 +34,7 @@ from phantomdb.core.query.sessions.moving import can_move
 from phantomdb.core.query.sessions.partial_commits import note_partial_commit
 from phantomdb.frontends.postgres import copying
 from phantomdb.frontends.postgres._ext.conversing import STEPS_MAX, BackendFields
-from phantomdb.frontends.postgres._ext.fields import read_bind
+from phantomdb.frontends.postgres._ext.fast_queries import read_bind
 from phantomdb.frontends.postgres.fast_calls import FastCalls
 from phantomdb.frontends.postgres.formats import BINARY_FORMAT, TEXT_FORMAT, RowFormat, oid_of_constant
 from phantomdb.frontends.postgres.idling import IdleTimer

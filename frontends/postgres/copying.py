@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import io
 import tempfile
-from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import LimitExceeded, StorageError
@@ -63,8 +62,7 @@ class Outgoing(io.RawIOBase):
         self.write_rows([row := bytes(data)])
         return len(row)
 
-    def write_rows(self, rows: Iterable[bytes]) -> None:
-        for row in rows:
-            self._output.put(message(b"d", row))
-            self._size += len(row)
+    def write_rows(self, rows: list[bytes]) -> None:
+        self._output.put_copy_data(rows)
+        self._size += sum(map(len, rows))
         self._output.send_if_large()

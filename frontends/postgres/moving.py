@@ -18,17 +18,17 @@ from phantomdb.core.errors import CorruptionError, PhantomError
 from phantomdb.core.errors.statements import StatementCancelled
 from phantomdb.core.query.sessions import moving
 from phantomdb.core.query.sessions.moving import SettingsImage, TransactionImage
-from phantomdb.frontends.postgres._ext.fields import read_bind
+from phantomdb.frontends.postgres._ext.fast_queries import read_bind
 from phantomdb.frontends.postgres.formats import BINARY_FORMAT, value_reader
 from phantomdb.frontends.postgres.messages import INT32, UINT16
 from phantomdb.frontends.postgres.portals import Definition, Moved, definition_of
 from phantomdb.frontends.sql.statements import Destination, NotLearned, PreparedStatement, Statements
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.wire.field_reader import ValueReader
     from phantomdb.core.frontends.interfaces import Host
     from phantomdb.core.frontends.moving import Offer
     from phantomdb.core.values import Type
-    from phantomdb.frontends.postgres._ext.fields import ValueReader
     from phantomdb.frontends.postgres.backend import Backend
 
 STATEMENTS_MAX = 4  # of the bytes at hand, among which a route is looked for: BEGIN and SET may come first

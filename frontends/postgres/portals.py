@@ -43,8 +43,8 @@ from phantomdb.frontends.sql.statements import (
 )
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.wire.field_reader import ValueReader
     from phantomdb.frontends.postgres._ext.fast_queries import Known
-    from phantomdb.frontends.postgres._ext.fields import ValueReader
 
 ANY_NAME = b"*"  # stands for the name of a statement in parse_key()
 FORMATS_MAX = 16  # kept for a statement

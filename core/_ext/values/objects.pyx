@@ -332,7 +332,7 @@ cdef int scalar_append(int kind, object value, Buffer *out) except -1:
     if kind == VALUE_UUID:
         if not is_uuid(value):
             return wrong_type(kind, value)
-        plain = value.bytes
+        plain = int.to_bytes(value.int, UUID_BYTES, "big")
         return checked(buffer_append(out, PyBytes_AS_STRING(plain), PyBytes_GET_SIZE(plain)))
     raise ValueError(f"not a kind of stored value: {kind}")
 

@@ -1,1 +1,1 @@
-"""Rows as JSON, for responses."""
+"""Rows as other programs send and get them: as JSON, and as the fields of PostgreSQL's protocol and COPY."""

@@ -1,6 +1,7 @@
 """Converts incoming columns to the Arrow data that core/_ext/rows/arrow/writer encodes as rows.
 
     Arrow has the type, and its conversion has our rules    no Python object at all
+    texts of jsonb, arrays and numerics                     compiled, if they are usual ones
     few distinct values                                     each is converted once, in Python
     anything else                                           value by value, in Python
 
@@ -12,10 +13,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.arrow.writer import value_bytes
+from phantomdb.core._ext.wire import field_reader
 from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.files.formats.fields import column_of, reader_of
 from phantomdb.core.files.values import SAMPLE_ROWS, Batch, fits, has_own_input, plain_array, typed_by_arrow
 from phantomdb.core.query.vector.values import arrow_type
-from phantomdb.core.values import Kind, Type
+from phantomdb.core.values import TEXT, Kind, Type
+from phantomdb.core.values.casts import caster
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -32,6 +36,8 @@ _RANGES = {
     Kind.TIMESTAMPTZ: _TIMESTAMPS,
 }
 _AS_THEY_ARE = frozenset({Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.BYTES})
+_PARSED = (Kind.DECIMAL, Kind.JSON, Kind.ARRAY)
+_CODES = (field_reader.NUMERIC, field_reader.JSONB, field_reader.ARRAY)
 _UUID = "^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$"
 
 
@@ -65,12 +71,25 @@ def _of_type(column: pa.Array, target: Type) -> pa.Array | None:
             else None
         )  # a cast that would round is refused
     if source != target:
-        return None
+        return _parsed(column, target) if source == TEXT else None
     if target.kind in _RANGES:
         low, high = _RANGES[target.kind]
         edges = pc.min_max(column.view(pa.int32() if target.kind is Kind.DATE else pa.int64())).as_py()
         return column if edges["min"] is None or low <= edges["min"] <= edges["max"] < high else None
     return column if target.kind in _AS_THEY_ARE else None
+
+
+def _parsed(column: pa.Array, target: Type) -> pa.Array | None:
+    """Reads texts of the types that have a code. None of these depends on the session."""
+    import pyarrow as pa
+
+    if target.kind not in _PARSED or not len(column) or (reader := reader_of(target, False)).code not in _CODES:
+        return None
+    _, offsets, texts = column.buffers()
+    ends = memoryview(offsets).cast("B")[4 * column.offset : 4 * (column.offset + len(column) + 1)].cast("i")
+    present = column.is_valid().cast(pa.uint8()).buffers()[1].to_pybytes()[: len(column)]
+    reader = reader.with_function(lambda _: caster(TEXT, target))  # which takes only the column's dimensions
+    return column_of(reader.stored(ends, texts.to_pybytes() if texts else b"", present), len(column))
 
 
 def _uuids(column: pa.Array) -> pa.Array | None:

@@ -126,6 +126,8 @@ def whole_rows(writer: TableWriter, columns: Sequence[Column], batches: Iterable
     """Arrow converts a batch in another thread, while this one stores the last and reads the next."""
 
     def converted(batch: Batch) -> list[pa.Array | None]:
+        if batch.is_stored:
+            return list(batch.columns)
         return [stored_columns.by_arrow(data, column.type) for data, column in zip(batch.columns, columns, strict=True)]
 
     def finished(batch: Batch, arrays: Future[list[pa.Array | None]] | None) -> WholeRows:

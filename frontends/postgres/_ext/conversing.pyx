@@ -8,11 +8,13 @@ from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_GET_SIZE
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.time cimport monotonic
 from libc.math cimport INFINITY
+from libc.string cimport memcpy
 
 from functools import partial
 
+from phantomdb.core._ext.wire.fields cimport grown, load, store
+
 from .fast_queries cimport FastQueries, Request
-from .fields cimport load
 
 cdef enum:
     # PostgreSQL's own limits: of the messages that carry a statement or values, and of all others.
@@ -33,6 +35,17 @@ cdef class OutputFields:
 
     def put(self, data):
         self.data += data
+
+    def put_copy_data(self, bodies):
+        cdef bytes body
+        cdef char *at
+        for body in bodies:
+            if len(body) > 0x7fffffff - 4:
+                raise OverflowError("a row is too large for a message")
+            at = grown(self.data, 5 + len(body))
+            at[0] = c'd'
+            store(at + 1, 4 + len(body), 4)
+            memcpy(at + 5, <const char *> body, len(body))
 
     def take(self):
         return self.taken()

@@ -2,8 +2,17 @@
 cimport cython
 
 from phantomdb.core._ext.rows.result_fields cimport ResultFields
+from phantomdb.core._ext.wire.field_reader cimport ValueReader
+from phantomdb.core._ext.wire.field_writer cimport RowWriter
 
-from .fields cimport Bind, RowWriter, ValueReader
+cdef struct Span:
+    const char *data
+    Py_ssize_t size
+
+cdef struct Bind:
+    Span portal, statement, formats, result_formats
+    Span values                      # each after its size
+    Py_ssize_t count
 
 @cython.final
 cdef class Known:

@@ -3,9 +3,10 @@
 from collections.abc import Callable, Sequence
 from typing import Any, TypeAlias
 
+from phantomdb.core._ext.wire.field_reader import ValueReader
+from phantomdb.core._ext.wire.field_writer import RowWriter
 from phantomdb.core.query.result import Result
 from phantomdb.core.query.sessions.session import Session
-from phantomdb.frontends.postgres._ext.fields import RowWriter, ValueReader
 from phantomdb.frontends.postgres.portals import Portal
 from phantomdb.frontends.sql.statements import Statements
 
@@ -93,3 +94,6 @@ class FastQueries:
     def run_waiting(self, request: Request) -> bool:
         """Completes its answer, but for ReadyForQuery. False: it needs the general path, and nothing has happened.
         Raises the errors of the statement."""
+
+def read_bind(body: bytes) -> tuple[bytes, bytes, bytes, list[bytes | None], bytes] | None:
+    """(portal, statement, formats of the parameters, their bytes, formats of the columns). None: it is malformed."""

@@ -20,8 +20,7 @@ from functools import partial
 from phantomdb.core._ext.rows.result_fields cimport recycle
 from phantomdb.core._ext.rows.work_limit cimport limit_work
 from phantomdb.core._ext.rows.work_limit import limited
-
-from .fields cimport Span, bytes_of, digits_of, grown, load, parse_bind, store
+from phantomdb.core._ext.wire.fields cimport digits_of, grown, load, store
 
 cdef enum:
     HEAD_BYTES = 5
@@ -77,6 +76,59 @@ cdef inline Request request_for(Known known, str text, bytes begun):
     request.known, request.text, request.portal = known, text, ""
     request.out = PyByteArray_FromStringAndSize(PyBytes_AS_STRING(begun), PyBytes_GET_SIZE(begun))
     return request
+
+
+cdef inline bytes bytes_of(Span span):
+    return span.data[:span.size]
+
+
+cdef inline bint take_name(const char **at, const char *end, Span *name) noexcept:
+    cdef const char *zero = <const char *> memchr(at[0], 0, end - at[0])
+    if zero == NULL:
+        return False
+    name.data, name.size, at[0] = at[0], zero - at[0], zero + 1
+    return True
+
+
+cdef inline bint take_formats(const char **at, const char *end, Span *formats) noexcept:
+    if end - at[0] < 2:
+        return False
+    formats.data, formats.size = at[0] + 2, 2 * (load(at[0], 2) & 0xffff)
+    if end - formats.data < formats.size:
+        return False
+    at[0] = formats.data + formats.size
+    return True
+
+
+cdef bint parse_bind(const char *at, const char *end, Bind *bind) noexcept:
+    """Whether these bytes are the body of a Bind."""
+    cdef Py_ssize_t size
+    if not (take_name(&at, end, &bind.portal) and take_name(&at, end, &bind.statement)
+            and take_formats(&at, end, &bind.formats)) or end - at < 2:
+        return False
+    bind.count = load(at, 2) & 0xffff
+    at += 2
+    bind.values.data = at
+    for _ in range(bind.count):
+        if end - at < 4 or not -1 <= (size := load(at, 4)) <= end - at - 4:
+            return False
+        at += 4 + max(size, 0)
+    bind.values.size = at - bind.values.data
+    return take_formats(&at, end, &bind.result_formats) and at == end
+
+
+def read_bind(bytes body not None):
+    cdef Bind bind
+    cdef Py_ssize_t size
+    cdef list raw = []
+    if not parse_bind(PyBytes_AS_STRING(body), PyBytes_AS_STRING(body) + PyBytes_GET_SIZE(body), &bind):
+        return None
+    cdef const char *at = bind.values.data
+    for _ in range(bind.count):
+        size = load(at, 4)
+        raw.append(None if size < 0 else PyBytes_FromStringAndSize(at + 4, size))
+        at += 4 + max(size, 0)
+    return bytes_of(bind.portal), bytes_of(bind.statement), bytes_of(bind.formats), raw, bytes_of(bind.result_formats)
 
 
 cdef inline bint is_inside(session) except -1:
@@ -335,7 +387,7 @@ cdef class FastQueries:
         if bind.statement.size:
             prepared = self.named.get(PyUnicode_DecodeUTF8(bind.statement.data, bind.statement.size, NULL))
         if (known := self.known_of(prepared, &bind)) is not None:
-            if bind.count != len(known.reader.functions):
+            if bind.count != len(known.reader.fields):
                 return None
             request = request_for(known, known.text, PARSED_AND_BOUND if is_parsed else BOUND)
             request.bound, request.unnamed = bytes_of(bind.values), unnamed
@@ -376,7 +428,7 @@ cdef class FastQueries:
         known = self.shapes.get(
             (shape, declared, bytes_of(bind.formats) + self.scope_key + bytes_of(bind.result_formats)))
         if known is None or not has_shape_of(constants, known) or (
-                bind.count + len(known.free) != len(known.reader.functions)):
+                bind.count + len(known.free) != len(known.reader.fields)):
             return None
         request = request_for(known, text, PARSED_AND_BOUND)
         further = [str(constants[place]).encode() for place in known.free]

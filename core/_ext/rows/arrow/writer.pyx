@@ -16,8 +16,7 @@ from libc.stdlib cimport calloc, free
 from ...storage.keys cimport PREFIX_BYTES
 from ...storage.platform cimport get_u64
 from ...storage.status cimport INVALID, NO_OFFSET, checked, fail, raise_status
-from ...values.objects cimport scalar_to_python
-from ...values.record cimport value_append
+from ...values.record cimport value_append, value_to_python
 from ...values.scalars cimport (Buffer, DECIMAL_NEGATIVE, DECIMAL_POSITIVE, DECIMAL_SCALE_BIAS, Number, UUID_TEXT_BYTES,
                                 VALUE_DATE, VALUE_TIMESTAMPTZ, VALUE_UUID, buffer_byte, buffer_free, buffer_init,
                                 buffer_reserve, float_append, int_append, moment_get, number_append)
@@ -194,10 +193,10 @@ def python_values(int kind, column):
             checked(read_row(&source, 1, row, &values))
             if values.items.data == NULL:
                 objects.append(None)
-            elif is_moment and moment_get(kind, values.items.data, values.items.size, &moment):
+            elif is_moment and source.form != BYTES and moment_get(kind, values.items.data, values.items.size, &moment):
                 raise OverflowError("a year is out of range")
             else:
-                objects.append(scalar_to_python(kind, values.items.data, values.items.size))
+                objects.append(value_to_python(kind, values.items.data, values.items.size))
         return objects
     finally:
         row_values_free(&values)
