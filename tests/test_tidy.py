@@ -37,6 +37,10 @@ BELOW_EXTENSIONS = {
     "core/_ext/kernels/texts": ("core.errors.statements", "core.values.lengths"),
     "core/_ext/plans/gathering": ("core.plans.plan",),
     "core/_ext/plans/walks": ("core.plans.fields", "core.plans.plan"),
+    "core/_ext/rows/arrow/writer": (
+        "core.errors",
+        "core.errors.statements",
+    ),
     "core/_ext/rows/call_checks": ("core.support.system", "core.support.watchdog"),
     "core/_ext/storage/transactions/transaction": ("core.errors",),
     "core/_ext/wire/field_reader": ("core.errors.statements", "core.support.encodings"),

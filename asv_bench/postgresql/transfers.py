@@ -22,13 +22,14 @@ RUNS = 3
 TABLES = {
     "orders": (
         "id bigint PRIMARY KEY, customer int, state text, total numeric(12, 2), placed timestamptz, remark text",
-        """n, n * 31 % 9973, 'state ' || n % 4, n * 131 % 40000 * 0.01, timestamptz '2025-01-01Z' + n * interval '864 s',
+        """n, n * 31 % 9973, 'state ' || n % 4, n * 131 % 40000 * 0.01,
+        timestamptz '2025-01-01Z' + n * interval '864 s',
         CASE WHEN n % 4 = 0 THEN 'Leave it at door ' || n || ', please' END""",
     ),
     "readings": (
         "id int PRIMARY KEY, sensor varchar(20), value float8, day date, at timestamp, is_good boolean",
-        """n, 'sensor ' || n % 500, n / 8.0, date '2020-01-01' + n % 2000, timestamp '2024-01-01' + n * interval '1 min',
-        n % 3 > 0""",
+        """n, 'sensor ' || n % 500, n / 8.0, date '2020-01-01' + n % 2000,
+        timestamp '2024-01-01' + n * interval '1 min', n % 3 > 0""",
     ),
     "events": (
         "id int PRIMARY KEY, token uuid, payload jsonb, tags text[], amount numeric",

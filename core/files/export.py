@@ -10,24 +10,24 @@ import codecs
 import os
 import re
 import shutil
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sized
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import partial
 from importlib import import_module
 from pathlib import Path
-from typing import IO, TYPE_CHECKING, Any
+from typing import IO, TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.kernels.dates import session_zone
-from phantomdb.core._ext.wire.field_writer import LineFormat, RowWriter
+from phantomdb.core._ext.wire.field_writer import WATCH_ESCAPES, Columns, LineFormat, RowWriter
 from phantomdb.core.errors import StorageError
 from phantomdb.core.errors.statements import CharacterNotInRepertoire, FeatureNotSupported, UndefinedColumn
 from phantomdb.core.files.column_names import unique_names
 from phantomdb.core.files.files import FileFormat, opened
 from phantomdb.core.files.formats.fields import writer_of
-from phantomdb.core.files.nul_characters import ESCAPE, require_no_nul
+from phantomdb.core.files.nul_characters import may_hold_nul, require_no_nul
 from phantomdb.core.functions.json.conversion import exported
 from phantomdb.core.query.result import RowStream
-from phantomdb.core.query.result.portions import portions
+from phantomdb.core.query.result.portions import portions, unconverted
 from phantomdb.core.values import TEXT, Kind, Type
 from phantomdb.core.values.casts import to_text
 from phantomdb.core.values.json import write_in_order, write_json
@@ -35,6 +35,7 @@ from phantomdb.core.values.json import write_in_order, write_json
 if TYPE_CHECKING:
     import pyarrow as pa
 
+Rows = TypeVar("Rows", bound=Sized)
 BATCH_ROWS = 1000
 PACKED = {".gz": "gzip", ".bz2": "bz2", ".xz": "lzma"}  # the compression module for each suffix
 Report = Callable[[int], None]  # rows so far
@@ -113,11 +114,30 @@ def _ignore(_count: int) -> None:
 
 
 def _batches(result: RowStream, report: Report) -> Iterator[list[tuple[object, ...]]]:
+    return _reported(portions(result.fetchmany, BATCH_ROWS), report)
+
+
+def _for_writer(result: RowStream, report: Report) -> Iterator[list[tuple[object, ...]] | Columns]:
+    return _batches(result, report) if (parts := unconverted(result, BATCH_ROWS)) is None else _reported(parts, report)
+
+
+def _reported(batches: Iterable[Rows], report: Report) -> Iterator[Rows]:
     count = 0
-    for rows in portions(result.fetchmany, BATCH_ROWS):
+    for rows in batches:
         yield rows
         count += len(rows)
         report(count)
+
+
+def _row_writer(result: RowStream, file_format: FileFormat, *, takes_nul: bool) -> RowWriter:
+    is_binary = file_format.kind == "binary"
+    encoding = file_format.encoding if is_binary else "utf-8"
+    return RowWriter(
+        [writer_of(type_, is_binary, encoding, file_format.styles) for type_ in result.types],
+        session_zone,
+        None if takes_nul else bytes([WATCH_ESCAPES * may_hold_nul(type_) for type_ in result.types]),
+        partial(require_no_nul, result.names, result.types),
+    )
 
 
 # Spreadsheets would evaluate these as formulas. A leading apostrophe is visible but prevents that. Negative numbers are
@@ -127,7 +147,7 @@ _FORMULA = re.compile(rb"[=+@\t\r]|-(?!\d+(\.\d+)?(e[+-]?\d+)?$)", re.IGNORECASE
 
 def _write_lines(result: RowStream, file: IO[bytes], file_format: FileFormat, report: Report) -> int:
     """Text or CSV. Lines are made in UTF-8, in which no byte of a character looks like a delimiter."""
-    names, types = result.names, result.types
+    names = result.names
     if unknown := set(file_format.force_quote) - {"*", *names}:
         raise UndefinedColumn(f'FORCE_QUOTE column "{min(unknown)}" not referenced by COPY')
     encode = codecs.getincrementalencoder(file_format.encoding)().encode  # it writes a byte order mark once
@@ -139,18 +159,15 @@ def _write_lines(result: RowStream, file: IO[bytes], file_format: FileFormat, re
     if file_format.has_header:
         heading = RowWriter([writer_of(TEXT, False)] * len(names), session_zone)
         file.write(*encoded(heading.bodies([tuple(names)], LineFormat(file_format, bytes(len(names)), is_formula))))
-    writer = RowWriter([writer_of(type_, False, styles=file_format.styles) for type_ in types], session_zone)
+    write_rows = getattr(file, "write_rows", None)  # of PostgreSQL's protocol, which has a message for each
+    writer = _row_writer(result, file_format, takes_nul=write_rows is None)
     forced = bytes([not {name, "*"}.isdisjoint(file_format.force_quote) for name in names])
     line_format, count = LineFormat(file_format, forced, is_formula), 0
-    for rows in _batches(result, report):
-        lines = writer.bodies(rows, line_format)
-        if hasattr(file, "write_rows"):  # PostgreSQL's protocol, which has a message for each
-            text = b"".join(lines)
-            if b"\0" in text or b"\\000" in text or ESCAPE.encode() in text:
-                require_no_nul(names, types, rows)
-            file.write_rows(encoded(lines))
+    for rows in _for_writer(result, report):
+        if write_rows is None:
+            file.write(*encoded([b"".join(writer.bodies(rows, line_format))]))
         else:
-            file.write(b"".join(encoded([b"".join(lines)])))
+            write_rows(encoded(writer.bodies(rows, line_format)))
         count += len(rows)
     return count
 
@@ -158,11 +175,10 @@ def _write_lines(result: RowStream, file: IO[bytes], file_format: FileFormat, re
 def _write_binary(result: RowStream, file: IO[bytes], file_format: FileFormat, report: Report) -> int:
     from phantomdb.core.files.formats.binary import HEADER, TRAILER
 
-    writer = RowWriter([writer_of(type_, True, file_format.encoding) for type_ in result.types], session_zone)
+    writer = _row_writer(result, file_format, takes_nul=False)  # no COPY FROM would read it
     put = getattr(file, "write_rows", file.writelines)
     count, header = 0, HEADER  # clients expect it together with the first row
-    for rows in _batches(result, report):
-        require_no_nul(result.names, result.types, rows)  # no COPY FROM would read it
+    for rows in _for_writer(result, report):
         first, *others = writer.bodies(rows)
         put([header + first, *others])
         count, header = count + len(rows), b""

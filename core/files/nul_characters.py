@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from phantomdb.core._ext.wire.field_writer import nul_suspects
 from phantomdb.core.errors.statements import CharacterNotInRepertoire, QueryError, UntranslatableCharacter
 from phantomdb.core.values import TEXT, Kind, Type
 from phantomdb.core.values.casts import caster, output_text
@@ -53,9 +52,8 @@ def nul_error(
     )
 
 
-def require_no_nul(names: Sequence[str], types: Sequence[Type], rows: Sequence[Sequence[object]]) -> None:
-    """Raises CharacterNotInRepertoire for a value that holds_nul()."""
-    for column, type_ in enumerate(types):
-        for row in nul_suspects(rows, column) if may_hold_nul(type_) else ():
-            if holds_nul(row[column], type_):
-                raise nul_error(names, types, row, column)
+def require_no_nul(names: Sequence[str], types: Sequence[Type], row: Sequence[object], column: int) -> bytes:
+    """Raises CharacterNotInRepertoire if the value holds_nul(). For a RowWriter, to which it returns no warning."""
+    if holds_nul(row[column], types[column]):
+        raise nul_error(names, types, row, column)
+    return b""

@@ -29,7 +29,7 @@ from phantomdb.core.errors.statements import (
     UndefinedCursor,
     UndefinedStatement,
 )
-from phantomdb.core.query.result.portions import portion
+from phantomdb.core.query.result.portions import portion, unconverted
 from phantomdb.core.query.sessions.moving import can_move
 from phantomdb.core.query.sessions.partial_commits import note_partial_commit
 from phantomdb.frontends.postgres import copying
@@ -242,7 +242,7 @@ class Backend(BackendFields):
         self._reports.notices()
         if has_rows := row_format.columns is not None:
             self._output.put(row_format.head)
-        self._complete(statement, result, self._send(row_format, result.fetchmany) if has_rows else result.row_count)
+        self._complete(statement, result, self._send_result(row_format, result) if has_rows else result.row_count)
         if is_whole:
             self.fast.learn_text(self._text, statement, row_format, result.tag)
 
@@ -463,7 +463,7 @@ class Backend(BackendFields):
             self._complete(statement, result, result.row_count)
             return
         require_types(row_format, result.types)
-        count = self._send(row_format, result.fetchmany, limit)
+        count = self._send_result(row_format, result, limit)
         if limit and count == limit:
             self._output.put(SUSPENDED)
         else:
@@ -493,6 +493,17 @@ class Backend(BackendFields):
 
     def _converting(self, needs_context: bool) -> AbstractContextManager[None]:
         return self._sql.context() if needs_context else nullcontext()
+
+    def _send_result(self, row_format: RowFormat, result: Result, limit: int = 0) -> int:
+        if limit or (parts := unconverted(result, PORTION_ROWS)) is None:
+            return self._send(row_format, result.fetchmany, limit)
+        count = 0
+        with self._converting(row_format.needs_context):
+            for columns in parts:
+                self._output.send_if_large()
+                row_format.writer.write(self._output.data, columns)
+                count += len(columns)
+        return count
 
     def _send(self, row_format: RowFormat, fetch: Callable[[int], list[Row]], limit: int = 0) -> int:
         """Sends up to `limit` rows, or all, and returns their number."""

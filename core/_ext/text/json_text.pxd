@@ -19,3 +19,5 @@ cdef bint next_part(Scan *scan) noexcept nogil
 # These append a text of UTF-8 in quotes, and an int.
 cdef int put_string(const char *p, Py_ssize_t size, Buffer *out) except -1
 cdef int put_integer(object value, Buffer *out) except -1
+# Appends the text of an encoded document as jsonb has it. False, after a part: it has a value with rules of its own.
+cdef bint put_stored_document(const char *p, size_t size, Buffer *out) except -1

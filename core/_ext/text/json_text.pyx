@@ -10,12 +10,15 @@ cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from cpython.dict cimport PyDict_Keys
 from cpython.unicode cimport PyUnicode_DecodeUTF8
-from libc.stdint cimport uint8_t, uint64_t
+from libc.stdint cimport int64_t, uint8_t, uint64_t
 from libc.stdlib cimport free, malloc, qsort
 from libc.string cimport memchr, memcmp
 
 from ..storage.status cimport checked
-from ..values.scalars cimport buffer_append, buffer_byte, buffer_free, buffer_init, buffer_reserve, digits_append
+from ..values.document cimport MAX_DOCUMENT_DEPTH, Container, container_open, container_piece
+from ..values.scalars cimport (VALUE_BOOL, VALUE_DECIMAL, VALUE_INT, VALUE_JSON, VALUE_NULL, VALUE_TEXT, buffer_append,
+                               buffer_byte, buffer_free, buffer_init, buffer_reserve, digits_append, int_get, is_scalar,
+                               is_utf8, number_text)
 
 from json.decoder import scanstring
 
@@ -207,6 +210,10 @@ cdef int put_integer(object value, Buffer *out) except -1:
     if overflow:
         text = str(value).encode()
         return checked(buffer_append(out, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text)))
+    return put_whole(number, out)
+
+
+cdef int put_whole(int64_t number, Buffer *out) except -1:
     if number < 0:
         checked(buffer_byte(out, 45))
     return checked(digits_append(out, 0 - <uint64_t> number if number < 0 else <uint64_t> number))
@@ -328,3 +335,68 @@ def write(document, bint sorts_keys, other):
     buffer_init(&writer.out, storage, STACK_BYTES)
     writer.put(document)
     return PyUnicode_DecodeUTF8(writer.out.data, writer.out.size, "surrogatepass")
+
+
+# -------------------------------------------------------------------- writing from the stored form
+
+cdef bint put_stored_document(const char *p, size_t size, Buffer *out) except -1:
+    cdef size_t start = out.size
+    return put_stored(p, size, out, 0) and is_utf8(out.data + start, out.size - start)
+
+
+cdef bint put_stored(const char *p, size_t size, Buffer *out, int depth) except -1:
+    cdef size_t start = out.size
+    cdef int64_t number
+    if size == 0 or depth > MAX_DOCUMENT_DEPTH:
+        return False
+    if not is_scalar(<uint8_t> p[0]):
+        return put_stored_container(p, size, out, depth)
+    if p[0] == VALUE_TEXT:
+        put_string(p + 1, size - 1, out)
+    elif p[0] == VALUE_NULL:
+        checked(buffer_append(out, b"null", 4))
+    elif p[0] == VALUE_INT or p[0] == VALUE_BOOL:
+        checked(int_get(p + 1, size - 1, &number))
+        if p[0] == VALUE_INT:
+            put_whole(number, out)
+        else:
+            checked(buffer_append(out, b"true", 4) if number else buffer_append(out, b"false", 5))
+    elif p[0] == VALUE_DECIMAL:
+        checked(number_text(p + 1, size - 1, out))
+        return out.data[out.size - 1] <= c'9' and memchr(out.data + start, c'E', out.size - start) == NULL
+    else:
+        return False
+    return True
+
+
+cdef bint put_stored_container(const char *p, size_t size, Buffer *out, int depth) except -1:
+    cdef Container container
+    cdef Key stack[STACK_KEYS]
+    cdef Py_ssize_t i
+    checked(container_open(p, size, &container))
+    cdef bint is_object = container.kind == VALUE_JSON
+    cdef Py_ssize_t count = container.piece_count >> is_object
+    cdef Key *keys = <Key *> malloc(count * sizeof(Key)) if is_object and count > STACK_KEYS else &stack[0]
+    if keys == NULL:
+        raise MemoryError()
+    try:
+        for i in range(count if is_object else 0):
+            checked(container_piece(&container, 2 * i, &keys[i].data, &size))
+            keys[i].size, keys[i].position = size, 2 * i + 1
+        if is_object:
+            qsort(keys, count, sizeof(Key), compare_keys)
+        checked(buffer_byte(out, c'{' if is_object else c'['))
+        for i in range(count):
+            if i:
+                checked(buffer_append(out, b", ", 2))
+            if is_object:
+                put_string(keys[i].data, keys[i].size, out)
+                checked(buffer_append(out, b": ", 2))
+            checked(container_piece(&container, keys[i].position if is_object else i, &p, &size))
+            if not put_stored(p, size, out, depth + 1):
+                return False
+        checked(buffer_byte(out, c'}' if is_object else c']'))
+        return True
+    finally:
+        if keys != stack:
+            free(keys)

@@ -6,6 +6,8 @@ cdef enum:
 
 cdef char *iso_date(char *at, value) noexcept
 cdef char *iso_timestamp(char *at, value) noexcept
+# Of the days since 1970, or `with_clock` of the microseconds.
+cdef char *iso_moment(char *at, long long count, bint with_clock) noexcept
 # In `zone`, with its offset. OverflowError: the local time is beyond the years.
 cdef char *iso_with_zone(char *at, value, zone) except NULL
 

@@ -8,6 +8,8 @@ from cpython.datetime cimport (date, datetime, datetime_day, datetime_hour, date
                                timedelta_seconds)
 from cpython.unicode cimport PyUnicode_DecodeASCII
 
+from .scalars cimport DAY_MICROSECONDS, Civil, civil_from_days
+
 import_datetime()
 
 cdef enum:
@@ -61,19 +63,37 @@ cdef inline char *padded(char *at, char separator, int number, int size) noexcep
     return at + size
 
 
-cdef char *iso_date(char *at, value) noexcept:
-    at = padded(at, 0, datetime_year(value), 4)
-    return padded(padded(at, c'-', datetime_month(value), 2), c'-', datetime_day(value), 2)
+cdef char *iso_day(char *at, int year, int month, int day) noexcept:
+    return padded(padded(padded(at, 0, year, 4), c'-', month, 2), c'-', day, 2)
 
 
-cdef char *iso_timestamp(char *at, value) noexcept:
-    at = padded(iso_date(at, value), c' ', datetime_hour(value), 2)
-    at = padded(padded(at, c':', datetime_minute(value), 2), c':', datetime_second(value), 2)
-    if datetime_microsecond(value):
-        at = padded(at, c'.', datetime_microsecond(value), 6)
+cdef char *iso_clock(char *at, int seconds, int microseconds) noexcept:
+    at = padded(padded(padded(at, c' ', seconds // 3600, 2), c':', seconds // 60 % 60, 2), c':', seconds % 60, 2)
+    if microseconds:
+        at = padded(at, c'.', microseconds, 6)
         while (at - 1)[0] == c'0':
             at -= 1
     return at
+
+
+cdef char *iso_date(char *at, value) noexcept:
+    return iso_day(at, datetime_year(value), datetime_month(value), datetime_day(value))
+
+
+cdef char *iso_timestamp(char *at, value) noexcept:
+    cdef int seconds = (datetime_hour(value) * 60 + datetime_minute(value)) * 60 + datetime_second(value)
+    return iso_clock(iso_date(at, value), seconds, datetime_microsecond(value))
+
+
+cdef char *iso_moment(char *at, long long count, bint with_clock) noexcept:
+    cdef long long days = count // DAY_MICROSECONDS - (count % DAY_MICROSECONDS < 0) if with_clock else count
+    cdef Civil civil
+    civil_from_days(days, &civil)
+    at = iso_day(at, civil.year, civil.month, civil.day)
+    if not with_clock:
+        return at
+    count -= days * DAY_MICROSECONDS
+    return iso_clock(at, <int> (count // MILLION), <int> (count % MILLION))
 
 
 cdef char *iso_offset(char *at, int seconds) noexcept:

@@ -19,7 +19,7 @@ from ..values.record cimport value_append, value_to_python
 from ..values.scalars cimport (DAY_MICROSECONDS, MAX_DAYS, MIN_DAYS, UUID_BYTES, VALUE_ARRAY, VALUE_NULL, Buffer,
                                buffer_append, buffer_byte, buffer_free, buffer_init, float_append, int_append, is_utf8,
                                number_parse)
-from .fields cimport ANY_SCALE, ARRAY_HEAD_BYTES, EPOCH_DAYS, NEGATIVE_SIGN, fits, load
+from .fields cimport ANY_SCALE, ARRAY_HEAD_BYTES, EPOCH_DAYS, NEGATIVE_SIGN, fits, is_null_word, load
 
 from phantomdb.core.errors.statements import BadFileFormat, CharacterNotInRepertoire, InvalidParameterValue, QueryError
 from phantomdb.core.support.encodings import decoded
@@ -80,10 +80,6 @@ cdef inline bint put_moment(Buffer *out, int64_t number, int64_t day) except -1:
     """`day`: in the units of the number."""
     return ((MIN_DAYS - EPOCH_DAYS) * day <= number < (MAX_DAYS + 1 - EPOCH_DAYS) * day
             and put_integer(out, number + EPOCH_DAYS * day))
-
-
-cdef inline bint is_null_word(const char *text, Py_ssize_t size) noexcept:
-    return size == 4 and text[0] in b"Nn" and text[1] in b"Uu" and text[2] in b"Ll" and text[3] in b"Ll"
 
 
 @cython.final

@@ -1,5 +1,8 @@
 # Values as PostgreSQL sends them; see field_writer.pyx.
 cimport cython
+from libc.stdint cimport int64_t
+
+from ..rows.arrow.writer cimport ArrowColumn
 
 @cython.final
 cdef class FieldWriter:
@@ -15,9 +18,10 @@ cdef class RowWriter:
     cdef object zone_now, zone       # the second is what the first has given, during one call
     cdef bytes watched
     cdef object nul_found
-    cpdef write(self, bytearray out, list rows)
-    cdef bytes put_row(self, bytearray out, tuple row, bytes warning)
+    cpdef write(self, bytearray out, rows)
+    cdef bytes put_row(self, bytearray out, object rows, Py_ssize_t number, bytes warning)
+    cdef inline object own_zone(self)
     cdef int put(self, bytearray out, FieldWriter field, object value) except -1
-    cdef int put_binary(self, bytearray out, FieldWriter field, object value) except -1
-    cdef int put_array(self, bytearray out, FieldWriter field, tuple items) except -1
-    cdef int put_text(self, bytearray out, FieldWriter field, object value) except -1
+    cdef bint put_object(self, bytearray out, FieldWriter field, object value) except -1
+    cdef int put_arrow(self, bytearray out, FieldWriter field, ArrowColumn column, int64_t row) except -1
+    cdef bint put_stored(self, bytearray out, FieldWriter field, const char *data, size_t size) except -1

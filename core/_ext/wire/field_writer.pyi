@@ -1,9 +1,10 @@
 """Writes values as PostgreSQL sends them, in text or binary: the rows of DataRow, and those of COPY."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from datetime import tzinfo
 from typing import Any
 
+from phantomdb.core._ext.rows.arrow.writer import ArrowColumn
 from phantomdb.core.files.files import FileFormat
 
 # The functions of these codes give bytes.
@@ -28,6 +29,8 @@ UUID: int
 DATE: int
 TIMESTAMP: int
 TIMESTAMPTZ: int
+JSONB: int
+ARRAY: int
 
 WATCH_BYTE: int
 WATCH_ESCAPES: int
@@ -40,11 +43,18 @@ class FieldWriter:
         self, code: int, function: Callable[[Any], bytes | str], size: int = 0, element: FieldWriter | None = None
     ) -> None: ...
 
+class Columns:
+    """Rows, given by their columns. Those of Arrow are written without a Python object for each value."""
+
+    def __init__(self, columns: Iterable[ArrowColumn | list[object]], count: int) -> None: ...
+    def __len__(self) -> int: ...
+    def __getitem__(self, row: int) -> tuple[object, ...]: ...
+
 class RowWriter:
     """`zone_now` gives the session's time zone.
 
     `watched` has a byte for each column. With WATCH_BYTE, `nul_found(row, column)` is called for a field with a zero
-    byte; with WATCH_ESCAPES, also for one with a backslash. The first message that it returns follows the rows."""
+    byte; with WATCH_ESCAPES, also for one with \\u0000. The first message that it returns follows the rows."""
 
     def __init__(
         self,
@@ -53,9 +63,9 @@ class RowWriter:
         watched: bytes | None = None,
         nul_found: Callable[[tuple[object, ...], int], bytes] | None = None,
     ) -> None: ...
-    def write(self, out: bytearray, rows: list[tuple[object, ...]]) -> None:
+    def write(self, out: bytearray, rows: list[tuple[object, ...]] | Columns) -> None:
         """Appends a DataRow for each row. After an error `out` has the rows before the one that failed."""
-    def bodies(self, rows: list[tuple[object, ...]], form: LineFormat | None = None) -> list[bytes]:
+    def bodies(self, rows: list[tuple[object, ...]] | Columns, form: LineFormat | None = None) -> list[bytes]:
         """Each row as COPY has it: a line with its end, or without a `form` a row of the binary format."""
 
 class LineFormat:
@@ -65,6 +75,3 @@ class LineFormat:
     def __init__(
         self, form: FileFormat, forced: bytes, is_formula: Callable[[bytes], object] | None = None
     ) -> None: ...
-
-def nul_suspects(rows: Iterable[Sequence[object]], column: int) -> list[Sequence[object]]:
-    """The rows without those whose value in the column certainly has no U+0000, nor JSON's escape of it."""

@@ -1,7 +1,7 @@
 """Writes values as PostgreSQL sends them, in text or binary: the rows of DataRow, and those of COPY.
 
-    row --> fields, each after its size --> DataRow, or a row of binary COPY
-                                        '-> a line of text with backslashes, or of CSV
+    a row of Python's values, or of Arrow's --> fields, each after its size --> DataRow, or a row of binary COPY
+                                                                            '-> a line of text, or of CSV
 
 Each column has a code and a function (core/files/formats/fields.py). The function converts whatever the code does not,
 and so raises all errors.
@@ -19,12 +19,17 @@ from libc.math cimport fabs, llround
 from libc.stdint cimport int32_t, int64_t, uint8_t
 from libc.string cimport memchr, memcmp, memcpy, strlen
 
+from ..rows.arrow.writer cimport ArrowColumn
 from ..storage.status cimport checked
+from ..text.json_text cimport put_stored_document
 from ..values.objects cimport scalar_append
-from ..values.scalars cimport (DAY_MICROSECONDS, UUID_BYTES, UUID_TEXT_BYTES, VALUE_UUID, Buffer, buffer_append,
-                               buffer_byte, buffer_free, buffer_init, days_from_civil, moment_text)
-from ..values.timestamps cimport TIMESTAMP_BYTES, iso_date, iso_timestamp, iso_with_zone
-from .fields cimport ANY_SCALE, ARRAY_HEAD_BYTES, EPOCH_DAYS, NEGATIVE_SIGN, digits_of, fits, grown, load, store
+from ..values.record cimport ValueBytes
+from ..values.scalars cimport (DAY_MICROSECONDS, UUID_TEXT_BYTES, VALUE_UUID, Buffer, buffer_append,
+                               buffer_byte, buffer_free, buffer_init, days_from_civil, float_get, int_get, moment_text,
+                               number_text)
+from ..values.timestamps cimport TIMESTAMP_BYTES, iso_date, iso_moment, iso_timestamp, iso_with_zone
+from .fields cimport (ANY_SCALE, ARRAY_HEAD_BYTES, EPOCH_DAYS, NEGATIVE_SIGN, digits_of, fits, grown, is_null_word,
+                      load, store)
 
 from decimal import Context, Decimal
 
@@ -35,7 +40,8 @@ import_datetime()
 cdef enum:
     BY_FUNCTION, AS_DIGITS, AS_UTF8, AS_LETTER
     AS_INTEGER, AS_FLOAT, AS_BYTE, AS_DAYS, AS_MICROSECONDS, AS_GROUPS, AS_UUID_BYTES, AS_JSONB, AS_ARRAY
-    AS_ISO_DATE, AS_ISO_TIMESTAMP, AS_ISO_WITH_ZONE, AS_NUMERIC, AS_DOUBLE, AS_UUID, BY_FUNCTION_TO_UTF8
+    AS_ISO_DATE, AS_ISO_TIMESTAMP, AS_ISO_WITH_ZONE, AS_NUMERIC, AS_DOUBLE, AS_UUID, AS_JSON, AS_LIST
+    BY_FUNCTION_TO_UTF8
 
 cdef enum:
     FOR_BYTE = 1
@@ -46,13 +52,15 @@ cdef enum:
     ROW_BYTES_MAX = 0x7fffffff
     NUMERIC_CHARACTERS = 60          # of a number that binary_numeric() takes
     NUMERIC_BYTES = 48               # of what it makes of them
+    EMPTY_ARRAY_BYTES = 12
+    STACK_BYTES = 512
     MILLION = 1_000_000
 
 CALL, INTEGER, UTF8, BOOLEAN = BY_FUNCTION, AS_DIGITS, AS_UTF8, AS_LETTER
 BINARY_INTEGER, BINARY_FLOAT, BINARY_BOOLEAN, BINARY_DATE = AS_INTEGER, AS_FLOAT, AS_BYTE, AS_DAYS
 BINARY_TIMESTAMP, BINARY_NUMERIC, BINARY_UUID, BINARY_ARRAY = AS_MICROSECONDS, AS_GROUPS, AS_UUID_BYTES, AS_ARRAY
 BINARY_JSONB, FORMATTED, NUMERIC, DOUBLE, UUID = AS_JSONB, BY_FUNCTION_TO_UTF8, AS_NUMERIC, AS_DOUBLE, AS_UUID
-DATE, TIMESTAMP, TIMESTAMPTZ = AS_ISO_DATE, AS_ISO_TIMESTAMP, AS_ISO_WITH_ZONE
+DATE, TIMESTAMP, TIMESTAMPTZ, JSONB, ARRAY = AS_ISO_DATE, AS_ISO_TIMESTAMP, AS_ISO_WITH_ZONE, AS_JSON, AS_LIST
 WATCH_BYTE, WATCH_ESCAPES = FOR_BYTE, FOR_ESCAPES
 
 cdef object _Decimal = Decimal, text_of_decimal = Context(capitals=1).to_sci_string
@@ -61,6 +69,8 @@ cdef object _Decimal = Decimal, text_of_decimal = Context(capitals=1).to_sci_str
 # -------------------------------------------------------------------- values
 
 cdef inline int put_field(bytearray out, const char *data, Py_ssize_t size) except -1:
+    if size > ROW_BYTES_MAX:
+        raise OverflowError("a value is too large for a message")
     cdef char *at = grown(out, 4 + size)
     store(at, size, 4)
     memcpy(at + 4, data, size)
@@ -116,16 +126,126 @@ cdef inline int64_t microseconds_of(object value) noexcept:
     return days_of(value) * DAY_MICROSECONDS + seconds * <int> MILLION + datetime_microsecond(value)
 
 
-cdef int put_uuid(bytearray out, object value, bint as_text) except -1:
-    cdef char stored[UUID_BYTES]
+cdef bint put_integer(bytearray out, FieldWriter field, long long number) except -1:
+    """Like the next three, it returns False if the function must write the value."""
+    cdef char digits[DIGITS_BYTES]
+    cdef int size
+    if field.code == AS_DIGITS:
+        size = digits_of(number, digits + <int> DIGITS_BYTES)
+        put_field(out, digits + <int> DIGITS_BYTES - size, size)
+    elif fits(number, <int> field.size):
+        put_number(out, number, <int> field.size)
+    else:
+        return False
+    return True
+
+
+cdef bint put_float(bytearray out, FieldWriter field, double wide) except -1:
+    cdef float narrow = <float> wide
+    cdef int64_t bits
+    cdef int32_t few_bits
+    memcpy(&bits, &wide, 8)
+    memcpy(&few_bits, &narrow, 4)
+    if field.code == AS_DOUBLE and -1e15 < wide < 1e15:
+        put_double(out, wide)
+    elif field.code == AS_FLOAT and (field.size == 8 or narrow == wide):
+        put_number(out, bits if field.size == 8 else few_bits, <int> field.size)
+    else:
+        return False
+    return True
+
+
+cdef bint put_numeric(bytearray out, FieldWriter field, const char *text, Py_ssize_t size) except -1:
+    """`text`: what str() gives for its Decimal."""
+    cdef char groups[NUMERIC_BYTES]
+    if not is_plain_numeric(text, size, <int> field.size) or (field.code == AS_GROUPS and size > NUMERIC_CHARACTERS):
+        return False
+    if field.code == AS_GROUPS:
+        text, size = groups, binary_numeric(groups, text, size)
+    put_field(out, text, size)
+    return True
+
+
+cdef bint put_uuid(bytearray out, FieldWriter field, const char *data, size_t size) except -1:
     cdef char shown[UUID_TEXT_BYTES]
-    cdef Buffer data, text
-    buffer_init(&data, stored, sizeof(stored))
-    buffer_init(&text, shown, sizeof(shown))
-    scalar_append(VALUE_UUID, value, &data)
-    if as_text:
-        checked(moment_text(VALUE_UUID, data.data, data.size, &text))
-    return put_field(out, text.data, text.size) if as_text else put_field(out, data.data, data.size)
+    cdef Buffer text
+    if field.code == AS_UUID:
+        buffer_init(&text, shown, sizeof(shown))
+        checked(moment_text(VALUE_UUID, data, size, &text))
+        data, size = text.data, text.size
+    put_field(out, data, size)
+    return True
+
+
+cdef int put_document(bytearray out, FieldWriter field, const char *text, Py_ssize_t size) except -1:
+    cdef bint has_version = field.code == AS_JSONB
+    cdef char *at = grown(out, 4 + has_version + size)
+    store(at, has_version + size, 4)
+    if has_version:
+        at[4] = 1
+    memcpy(at + 4 + has_version, text, size)
+    return 0
+
+
+cdef inline Py_ssize_t begin_array(bytearray out) except -1:
+    """The elements follow as fields. Returns the start for end_array()."""
+    grown(out, 4 + ARRAY_HEAD_BYTES)
+    return PyByteArray_GET_SIZE(out) - 4 - ARRAY_HEAD_BYTES
+
+
+cdef int end_array(bytearray out, FieldWriter field, Py_ssize_t start, Py_ssize_t count) except -1:
+    cdef char storage[STACK_BYTES]
+    cdef char *head = PyByteArray_AS_STRING(out) + start
+    cdef const char *at = head + 4 + <int> ARRAY_HEAD_BYTES
+    cdef Buffer text
+    cdef Py_ssize_t size, index
+    cdef bint has_null = False
+    buffer_init(&text, storage, STACK_BYTES)
+    try:
+        for index in range(count):
+            size = load(at, 4)
+            has_null |= size < 0
+            if field.code == AS_LIST:
+                checked(buffer_byte(&text, c',' if index else c'{'))
+                put_element(&text, at + 4, size)
+            at += 4 + max(size, 0)
+        if field.code == AS_LIST:
+            checked(buffer_append(&text, b"}", 1) if count else buffer_append(&text, b"{}", 2))
+            PyByteArray_Resize(out, start)
+            return put_field(out, text.data, text.size)
+    finally:
+        buffer_free(&text)
+    size = at - head - 4 if count else EMPTY_ARRAY_BYTES
+    store(head, size, 4)
+    store(head + 4, count > 0, 4)
+    store(head + 8, has_null, 4)
+    store(head + 12, field.size, 4)
+    store(head + 16, count, 4)
+    store(head + 20, 1, 4)
+    return PyByteArray_Resize(out, start + 4 + size)
+
+
+cdef int put_element(Buffer *out, const char *text, Py_ssize_t size) except -1:
+    """One in the text of an array; a negative size is NULL."""
+    cdef bint is_quoted = size == 0 or is_null_word(text, size)
+    cdef Py_ssize_t at
+    if size < 0:
+        return checked(buffer_append(out, b"NULL", 4))
+    for at in range(size):
+        is_quoted |= text[at] in b'{},"\\ \t\n\r\f\v'
+    return put_quoted(out, text, size, c'"', c'\\') if is_quoted else checked(buffer_append(out, text, size))
+
+
+cdef int put_quoted(Buffer *out, const char *text, Py_ssize_t size, char quote, char escape) except -1:
+    cdef Py_ssize_t start = 0, at
+    checked(buffer_byte(out, quote))
+    for at in range(size):
+        if text[at] == quote or text[at] == escape:
+            checked(buffer_append(out, text + start, at - start))
+            checked(buffer_byte(out, escape))
+            start = at
+    checked(buffer_append(out, text + start, size - start))
+    return checked(buffer_byte(out, quote))
 
 
 cdef Py_ssize_t binary_numeric(char *target, const char *text, Py_ssize_t size) noexcept:
@@ -156,22 +276,51 @@ cdef Py_ssize_t binary_numeric(char *target, const char *text, Py_ssize_t size) 
     return 8 + 2 * kept
 
 
-cdef inline bint may_have_nul(bytearray out, Py_ssize_t start, char watch) noexcept:
-    """Looks at the bytes from `start` on."""
-    cdef const char *text = PyByteArray_AS_STRING(out) + start
-    cdef size_t size = PyByteArray_GET_SIZE(out) - start
-    return memchr(text, 0, size) != NULL or (watch == FOR_ESCAPES and memchr(text, c'\\', size) != NULL)
+cdef bint may_have_nul(const char *at, FieldWriter field, char watch) noexcept:
+    """Looks at the field at `at`."""
+    cdef Py_ssize_t size = max(load(at, 4), 0)
+    cdef const char *end = at + 4 + size
+    at += 4
+    if field.code == AS_ARRAY:                               # its sizes have zeros
+        at += min(size, <Py_ssize_t> ARRAY_HEAD_BYTES)
+        while at < end and not may_have_nul(at, field.element, watch):
+            at += 4 + max(load(at, 4), 0)
+        return at < end
+    if memchr(at, 0, size) != NULL:
+        return True
+    while watch == FOR_ESCAPES and (at := <const char *> memchr(at, c'\\', end - at)) != NULL:
+        at += 1
+        if end - at >= 5 and memcmp(at, b"u0000", 5) == 0:
+            return True
+    return False
 
 
 @cython.final
 cdef class FieldWriter:
     def __init__(self, int code, function, long long size=0, FieldWriter element=None):
-        if (code == AS_ARRAY and element is None) or (code == AS_INTEGER and not 0 < size <= 8):
+        if (code in (AS_ARRAY, AS_LIST) and element is None) or (code in (AS_INTEGER, AS_FLOAT) and not 0 < size <= 8):
             raise ValueError("the code needs an element or a size")
         self.code, self.function, self.size, self.element = code, function, size, element
 
 
 # -------------------------------------------------------------------- rows
+
+@cython.final
+cdef class Columns:
+    cdef tuple columns
+    cdef Py_ssize_t count
+
+    def __cinit__(self, columns, Py_ssize_t count):
+        self.columns, self.count = tuple(columns), count
+
+    def __len__(self):
+        return self.count
+
+    def __getitem__(self, row):
+        if not 0 <= row < self.count:
+            raise IndexError(row)
+        return tuple([column[row] for column in self.columns])
+
 
 @cython.final
 cdef class RowWriter:
@@ -182,14 +331,14 @@ cdef class RowWriter:
             raise ValueError(f"{len(self.watched)} flags for {len(self.fields)} columns")
         self.zone_now, self.nul_found = zone_now, nul_found
 
-    cpdef write(self, bytearray out, list rows):
-        cdef Py_ssize_t start = PyByteArray_GET_SIZE(out), size
+    cpdef write(self, bytearray out, rows):
+        cdef Py_ssize_t start = PyByteArray_GET_SIZE(out), size, number
         cdef bytes warning = b""
         self.zone = None
         try:
-            for row in rows:
+            for number in range(len(rows)):
                 grown(out, 5)[0] = c'D'
-                warning = self.put_row(out, tuple(row), warning)
+                warning = self.put_row(out, rows, number, warning)
                 size = PyByteArray_GET_SIZE(out) - start - 1
                 store(PyByteArray_AS_STRING(out) + start + 1, size, 4)
                 start += size + 1
@@ -199,146 +348,171 @@ cdef class RowWriter:
         if warning:
             out += warning
 
-    def bodies(self, list rows not None, LineFormat form=None):
+    def bodies(self, rows, LineFormat form=None):
         cdef bytearray out = bytearray()
         cdef list bodies = []
-        cdef Py_ssize_t start = 0
+        cdef Py_ssize_t start = 0, number
         cdef const char *at
         if form is not None and len(form.forced) != len(self.fields):
             raise ValueError(f"{len(form.forced)} flags for {len(self.fields)} columns")
         self.zone = None
-        for row in rows:
-            self.put_row(out, tuple(row), b"")
+        for number in range(len(rows)):
+            self.put_row(out, rows, number, b"")
             at = PyByteArray_AS_STRING(out) + start
             bodies.append(at[:PyByteArray_GET_SIZE(out) - start] if form is None else form.line_of(at + 2))
             start = PyByteArray_GET_SIZE(out)
         return bodies
 
-    cdef bytes put_row(self, bytearray out, tuple row, bytes warning):
+    cdef bytes put_row(self, bytearray out, object rows, Py_ssize_t number, bytes warning):
         """Appends the number of the fields, and these. Returns `warning`, or else that about a watched column."""
-        cdef Py_ssize_t start = PyByteArray_GET_SIZE(out), count = len(self.fields), column, field
+        cdef Py_ssize_t start = PyByteArray_GET_SIZE(out), count = len(self.fields), column, at
         cdef const char *watched = self.watched
-        if len(row) != count:
-            raise ValueError(f"a row has {len(row)} values for {count} columns")
+        cdef bint are_columns = type(rows) is Columns
+        cdef tuple items = (<Columns> rows).columns if are_columns else tuple(rows[number])
+        cdef FieldWriter field
+        if len(items) != count:
+            raise ValueError(f"a row has {len(items)} values for {count} columns")
         store(grown(out, 2), count, 2)
         for column in range(count):
-            field = PyByteArray_GET_SIZE(out) + 4
-            self.put(out, <FieldWriter> self.fields[column], row[column])
-            if watched[column] and not warning and may_have_nul(out, field, watched[column]):
-                warning = self.nul_found(row, column)
-        if PyByteArray_GET_SIZE(out) - start > ROW_BYTES_MAX - 4:
-            raise OverflowError("a row is too large for a message")
+            at, field, item = PyByteArray_GET_SIZE(out), <FieldWriter> self.fields[column], items[column]
+            if not are_columns:
+                self.put(out, field, item)
+            elif type(item) is ArrowColumn:
+                self.put_arrow(out, field, <ArrowColumn> item, number)
+            else:
+                self.put(out, field, item[<object> number])
+            if PyByteArray_GET_SIZE(out) - start > ROW_BYTES_MAX - 4:
+                raise OverflowError("a row is too large for a message")
+            if watched[column] and not warning and may_have_nul(PyByteArray_AS_STRING(out) + at, field, watched[column]):
+                warning = self.nul_found(tuple(rows[number]), column)
         return warning
 
+    cdef inline object own_zone(self):
+        if self.zone is None:
+            self.zone = self.zone_now()
+        return self.zone
+
+    # ---- Python's values
+
     cdef int put(self, bytearray out, FieldWriter field, object value) except -1:
-        cdef int code = field.code, overflow = 0
-        cdef char digits[DIGITS_BYTES]
         cdef Py_ssize_t size = 0
         cdef const char *text
-        cdef long long number
+        cdef bytes data
         if value is None:
             store(grown(out, 4), -1, 4)
             return 0
-        if code == AS_UTF8 and type(value) is str:
-            text = PyUnicode_AsUTF8AndSize(value, &size)
-            return put_field(out, text, size)
-        if code == AS_LETTER or code == AS_BYTE:
-            return put_number(out, bool(value) if code == AS_BYTE else c't' if value else c'f', 1)
-        if (code == AS_DIGITS or code == AS_INTEGER) and type(value) is int:
-            number = PyLong_AsLongLongAndOverflow(value, &overflow)
-            if not overflow and code == AS_DIGITS:
-                size = digits_of(number, digits + <int> DIGITS_BYTES)
-                return put_field(out, digits + <int> DIGITS_BYTES - size, size)
-            if not overflow and fits(number, <int> field.size):
-                return put_number(out, number, <int> field.size)
-        return self.put_text(out, field, value) if code >= AS_ISO_DATE else self.put_binary(out, field, value)
-
-    cdef int put_binary(self, bytearray out, FieldWriter field, object value) except -1:
-        cdef int code = field.code
-        cdef char numeric[NUMERIC_BYTES]
-        cdef Py_ssize_t size = 0
-        cdef const char *text
-        cdef char *at
-        cdef double wide
-        cdef float narrow
-        cdef int64_t bits
-        cdef int32_t few_bits
-        if code == AS_FLOAT and type(value) is float:
-            wide = value
-            narrow = <float> wide
-            memcpy(&bits, &wide, 8)
-            memcpy(&few_bits, &narrow, 4)
-            if field.size == 8 or narrow == wide:
-                return put_number(out, bits, 8) if field.size == 8 else put_number(out, few_bits, 4)
-        elif code == AS_DAYS and type(value) is date:
-            return put_number(out, days_of(value), 4)
-        elif code == AS_MICROSECONDS and type(value) is datetime:
-            if (zone := datetime_tzinfo(value)) is None or zone is get_utc():
-                return put_number(out, microseconds_of(value), 8)
-        elif code == AS_GROUPS and type(value) is _Decimal:
-            shown = text_of_decimal(value)
-            text = PyUnicode_AsUTF8AndSize(shown, &size)
-            if size <= NUMERIC_CHARACTERS and is_plain_numeric(text, size, <int> field.size):
-                return put_field(out, numeric, binary_numeric(numeric, text, size))
-        elif code == AS_UUID_BYTES:
-            return put_uuid(out, value, False)
-        elif code == AS_JSONB:
-            shown = field.function(value)
-            text = PyUnicode_AsUTF8AndSize(shown, &size)
-            at = grown(out, 5 + size)
-            store(at, 1 + size, 4)
-            at[4] = 1                                        # the version
-            memcpy(at + 5, text, size)
+        if self.put_object(out, field, value):
             return 0
-        elif code == AS_ARRAY and type(value) is list and value:
-            return self.put_array(out, field, tuple(<list> value))
-        cdef bytes data = field.function(value)
-        return put_field(out, data, len(data))
-
-    cdef int put_array(self, bytearray out, FieldWriter field, tuple items) except -1:
-        cdef Py_ssize_t start = PyByteArray_GET_SIZE(out)
-        cdef bint has_null = False
-        grown(out, 4 + ARRAY_HEAD_BYTES)
-        for item in items:
-            has_null |= item is None
-            self.put(out, field.element, item)
-        cdef char *at = PyByteArray_AS_STRING(out) + start
-        store(at, PyByteArray_GET_SIZE(out) - start - 4, 4)
-        store(at + 4, 1, 4)
-        store(at + 8, has_null, 4)
-        store(at + 12, field.size, 4)
-        store(at + 16, len(items), 4)
-        store(at + 20, 1, 4)
-        return 0
-
-    cdef int put_text(self, bytearray out, FieldWriter field, object value) except -1:
-        cdef int code = field.code
-        cdef char moment[TIMESTAMP_BYTES]
-        cdef char *end = NULL
-        cdef const char *text
-        cdef Py_ssize_t size = 0
-        if code == AS_ISO_DATE and type(value) is date:
-            end = iso_date(moment, value)
-        elif code == AS_ISO_TIMESTAMP and type(value) is datetime:
-            end = iso_timestamp(moment, value)
-        elif code == AS_ISO_WITH_ZONE and type(value) is datetime and 1 < datetime_year(value) < 9999:
-            if self.zone is None:
-                self.zone = self.zone_now()
-            end = iso_with_zone(moment, value, self.zone)
-        elif code == AS_NUMERIC and type(value) is _Decimal:
-            shown = text_of_decimal(value)
-            text = PyUnicode_AsUTF8AndSize(shown, &size)
-            if is_plain_numeric(text, size, <int> field.size):
-                return put_field(out, text, size)
-        elif code == AS_DOUBLE and type(value) is float and -1e15 < <double> value < 1e15:
-            return put_double(out, value)
-        elif code == AS_UUID:
-            return put_uuid(out, value, True)
-        if end != NULL:
-            return put_field(out, moment, end - moment)
+        if field.code < AS_ISO_DATE and field.code != AS_JSONB:
+            data = field.function(value)
+            return put_field(out, data, len(data))
         shown = field.function(value)
         text = PyUnicode_AsUTF8AndSize(shown, &size)
-        return put_field(out, text, size)
+        return put_document(out, field, text, size) if field.code == AS_JSONB else put_field(out, text, size)
+
+    cdef bint put_object(self, bytearray out, FieldWriter field, object value) except -1:
+        """False: the function must write it."""
+        cdef int code = field.code, overflow = 0
+        cdef char room[TIMESTAMP_BYTES]
+        cdef Buffer stored
+        cdef Py_ssize_t size = 0
+        cdef const char *text
+        cdef long long number
+        if code == AS_UTF8 and type(value) is str:
+            text = PyUnicode_AsUTF8AndSize(value, &size)
+            put_field(out, text, size)
+        elif (code == AS_DIGITS or code == AS_INTEGER) and type(value) is int:
+            number = PyLong_AsLongLongAndOverflow(value, &overflow)
+            return not overflow and put_integer(out, field, number)
+        elif code == AS_LETTER or code == AS_BYTE:
+            put_number(out, bool(value) if code == AS_BYTE else c't' if value else c'f', 1)
+        elif (code == AS_NUMERIC or code == AS_GROUPS) and type(value) is _Decimal:
+            shown = text_of_decimal(value)
+            text = PyUnicode_AsUTF8AndSize(shown, &size)
+            return put_numeric(out, field, text, size)
+        elif (code == AS_DOUBLE or code == AS_FLOAT) and type(value) is float:
+            return put_float(out, field, value)
+        elif code == AS_ISO_DATE and type(value) is date:
+            put_field(out, room, iso_date(room, value) - room)
+        elif code == AS_ISO_TIMESTAMP and type(value) is datetime:
+            put_field(out, room, iso_timestamp(room, value) - room)
+        elif code == AS_ISO_WITH_ZONE and type(value) is datetime and 1 < datetime_year(value) < 9999:
+            put_field(out, room, iso_with_zone(room, value, self.own_zone()) - room)
+        elif code == AS_DAYS and type(value) is date:
+            put_number(out, days_of(value), 4)
+        elif code == AS_MICROSECONDS and type(value) is datetime and datetime_tzinfo(value) in (None, get_utc()):
+            put_number(out, microseconds_of(value), 8)
+        elif code == AS_UUID or code == AS_UUID_BYTES:
+            buffer_init(&stored, room, sizeof(room))
+            scalar_append(VALUE_UUID, value, &stored)
+            put_uuid(out, field, stored.data, stored.size)
+        elif (code == AS_ARRAY or code == AS_LIST) and type(value) is list:
+            size, items = begin_array(out), tuple(<list> value)
+            for item in items:
+                self.put(out, field.element, item)
+            end_array(out, field, size, len(items))
+        else:
+            return False
+        return True
+
+    # ---- Arrow's values
+
+    cdef int put_arrow(self, bytearray out, FieldWriter field, ArrowColumn column, int64_t row) except -1:
+        cdef ValueBytes value
+        cdef int64_t first, stop, index
+        cdef Py_ssize_t start
+        if column.elements is None:
+            if column.get(row, &value) and self.put_stored(out, field, value.data, value.size):
+                return 0
+        elif field.element is not None and column.get_span(row, &first, &stop) and first <= stop:
+            start = begin_array(out)
+            for index in range(first, stop):
+                self.put_arrow(out, field.element, column.elements, index)
+            return end_array(out, field, start, stop - first)
+        return self.put(out, field, column.value(row))
+
+    cdef bint put_stored(self, bytearray out, FieldWriter field, const char *data, size_t size) except -1:
+        """Writes a value from the bytes that a record would hold. False: it takes Python's value."""
+        cdef int code = field.code
+        cdef char room[STACK_BYTES]
+        cdef char *end
+        cdef Buffer text
+        cdef int64_t number
+        cdef double real
+        if code == AS_UTF8:
+            put_field(out, data, size)
+            return True
+        if code == AS_DOUBLE or code == AS_FLOAT:
+            checked(float_get(data, size, &real))
+            return put_float(out, field, real)
+        if code == AS_UUID or code == AS_UUID_BYTES:
+            return put_uuid(out, field, data, size)
+        if code in (AS_NUMERIC, AS_GROUPS, AS_JSON, AS_JSONB):
+            buffer_init(&text, room, sizeof(room))
+            try:
+                if code == AS_NUMERIC or code == AS_GROUPS:
+                    checked(number_text(data, size, &text))
+                    return put_numeric(out, field, text.data, text.size)
+                return put_stored_document(data, size, &text) and put_document(out, field, text.data, text.size) == 0
+            finally:
+                buffer_free(&text)
+        if code in (BY_FUNCTION, BY_FUNCTION_TO_UTF8, AS_ARRAY, AS_LIST) or (
+                code == AS_ISO_WITH_ZONE and self.own_zone() is not get_utc()):
+            return False
+        checked(int_get(data, size, &number))
+        if code == AS_DIGITS or code == AS_INTEGER:
+            return put_integer(out, field, number)
+        if code == AS_LETTER or code == AS_BYTE:
+            put_number(out, number != 0 if code == AS_BYTE else c't' if number else c'f', 1)
+        elif code == AS_DAYS:
+            put_number(out, number - EPOCH_DAYS, 4)
+        elif code == AS_MICROSECONDS:
+            put_number(out, number - EPOCH_DAYS * DAY_MICROSECONDS, 8)
+        else:
+            end = iso_moment(room, number, code != AS_ISO_DATE)
+            memcpy(end, b"+00", 3)
+            put_field(out, room, end - room + 3 * (code == AS_ISO_WITH_ZONE))
+        return True
 
 
 # -------------------------------------------------------------------- lines of COPY
@@ -400,7 +574,7 @@ cdef class LineFormat:
         return checked(buffer_append(&self.line, text + start, size - start))
 
     cdef int put_cell(self, const char *text, Py_ssize_t size, bint is_quoted) except -1:
-        cdef Py_ssize_t start = 0, at
+        cdef Py_ssize_t at
         cdef bytes guarded
         if self.is_formula is not None and size and text[0] in b"=+-@\t\r" and self.is_formula(text[:size]):
             guarded = b"'" + text[:size]
@@ -409,28 +583,6 @@ cdef class LineFormat:
         is_quoted |= size == 2 and text[0] == c'\\' and text[1] in b".N"
         for at in range(size):
             is_quoted |= self.marks[<uint8_t> text[at]]
-        if not is_quoted:
-            return checked(buffer_append(&self.line, text, size))
-        checked(buffer_byte(&self.line, self.quote))
-        for at in range(size):
-            if text[at] == self.quote or text[at] == self.escape:
-                checked(buffer_append(&self.line, text + start, at - start))
-                checked(buffer_byte(&self.line, self.escape))
-                start = at
-        checked(buffer_append(&self.line, text + start, size - start))
-        return checked(buffer_byte(&self.line, self.quote))
-
-
-def nul_suspects(rows, Py_ssize_t column):
-    return [row for row in rows if may_show_nul(tuple(row)[<object> column], 0)]
-
-
-cdef bint may_show_nul(object value, int depth) except -1:
-    if type(value) is str:
-        return "\0" in <str> value or "\\u0000" in <str> value
-    if depth < 20 and (type(value) is list or type(value) is dict):
-        for item in value:
-            if may_show_nul(item, depth + 1) or (type(value) is dict and may_show_nul(value[item], depth + 1)):
-                return True
-        return False
-    return not (value is None or type(value) in (int, bool, float, _Decimal))
+        if is_quoted:
+            return put_quoted(&self.line, text, size, self.quote, self.escape)
+        return checked(buffer_append(&self.line, text, size))

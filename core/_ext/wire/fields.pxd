@@ -1,4 +1,4 @@
-# The numbers in PostgreSQL's messages and in its binary formats.
+# What the readers and writers of PostgreSQL's messages and formats share.
 from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_GET_SIZE, PyByteArray_Resize
 
 cdef enum:
@@ -41,3 +41,6 @@ cdef inline int digits_of(long long number, char *end) noexcept:
 
 cdef inline bint fits(long long number, int size) noexcept:
     return size == 8 or number >> 8 * size - 1 == 0 or number >> 8 * size - 1 == -1
+
+cdef inline bint is_null_word(const char *text, Py_ssize_t size) noexcept:
+    return size == 4 and text[0] in b"Nn" and text[1] in b"Uu" and text[2] in b"Ll" and text[3] in b"Ll"

@@ -13,7 +13,7 @@ from phantomdb.core._ext.wire.field_reader import FieldReader
 from phantomdb.core._ext.wire.field_writer import FieldWriter
 from phantomdb.core.catalog.system.binary_values import binary_reader, binary_writer
 from phantomdb.core.support.encodings import decoded, encoded
-from phantomdb.core.types.containers import MOST_DIMENSIONS, shown_oid
+from phantomdb.core.types.containers import MOST_DIMENSIONS, Array, shown_oid
 from phantomdb.core.values import TEXT, VOID, Kind, Type, array
 from phantomdb.core.values.casts import caster, writer
 
@@ -29,6 +29,7 @@ _BOOL, _BYTEA, _DOUBLE, _DATE, _TIMESTAMP, _TIMESTAMPTZ = 16, 17, 701, 1082, 111
 _NUMERIC, _UUID, _JSONB = 1700, 2950, 3802
 
 _ISO_WRITERS = {_DATE: field_writer.DATE, _TIMESTAMP: field_writer.TIMESTAMP, _TIMESTAMPTZ: field_writer.TIMESTAMPTZ}
+_TEXT_WRITERS = {_NUMERIC: field_writer.NUMERIC, _UUID: field_writer.UUID, _JSONB: field_writer.JSONB}
 _BINARY_WRITERS = {
     **dict.fromkeys(_INTEGERS, field_writer.BINARY_INTEGER),
     **dict.fromkeys(_FLOATS, field_writer.BINARY_FLOAT),
@@ -62,13 +63,19 @@ def _size(type_: Type, oid: int) -> int:
     return _INTEGERS.get(oid) or _FLOATS.get(oid, 0)
 
 
+def _element(type_: Type) -> Type | None:
+    """That of an ordinary array with one dimension."""
+    is_flat = type_.element is not None and type_.element.element is None
+    return type_.element if is_flat and type(type_.data_type) is Array else None
+
+
 def writer_of(type_: Type, is_binary: bool, encoding: str = "utf-8", styles: Styles | None = None) -> FieldWriter:
     """Its function may raise UntranslatableCharacter."""
     oid, is_utf8 = shown_oid(type_), encoding == "utf-8"
     is_plain = type_.kind is Kind.TEXT and (oid in _TEXTS or type_.enumeration is not None) and is_utf8
     if is_binary:
         send = binary_writer(type_, encoding)
-        if (element := type_.element) is not None and element.element is None:
+        if (element := _element(type_)) is not None:
             return FieldWriter(field_writer.BINARY_ARRAY, send, shown_oid(element), writer_of(element, True, encoding))
         if oid == _JSONB and is_utf8:
             return FieldWriter(field_writer.BINARY_JSONB, writer(type_))
@@ -79,8 +86,10 @@ def writer_of(type_: Type, is_binary: bool, encoding: str = "utf-8", styles: Sty
         code = field_writer.BOOLEAN if type_.kind is Kind.BOOL else field_writer.CALL
         code = field_writer.UTF8 if is_plain else field_writer.INTEGER if oid in _INTEGERS else code
         return FieldWriter(code, lambda value: encoded(text(value), encoding))
-    if oid in (_NUMERIC, _UUID):
-        return FieldWriter(field_writer.UUID if oid == _UUID else field_writer.NUMERIC, text, _size(type_, oid))
+    if (element := _element(type_)) is not None and element.kind < Kind.ANY:
+        return FieldWriter(field_writer.ARRAY, text, element=writer_of(element, False, styles=styles))
+    if oid in _TEXT_WRITERS:
+        return FieldWriter(_TEXT_WRITERS[oid], text, _size(type_, oid))
     if oid == _DOUBLE and not (styles and styles.float_digits):
         return FieldWriter(field_writer.DOUBLE, text)
     is_iso = styles is None or styles.date == "ISO"
@@ -110,7 +119,7 @@ def reader_of(type_: Type, is_binary: bool, encoding: str = "utf-8", oid: int | 
     function, other = (read, field_reader.CALL) if is_binary else (parse, field_reader.PARSED)
     if oid != own:
         return FieldReader(other, kind, function)
-    if (element := type_.element) is not None:
+    if (element := _element(type_)) is not None:
         inner = reader_of(element, is_binary, encoding)
         if inner.code in (other, field_reader.CALL) or element.kind > Kind.UUID:
             return FieldReader(other, kind, function)

@@ -1,4 +1,4 @@
-"""The text format of PostgreSQL's COPY: fields between tabs, \\N for NULL, special characters escaped by backslashes."""
+"""The text format of PostgreSQL's COPY: fields between tabs, \\N for NULL, backslashes before special characters."""
 
 from __future__ import annotations
 

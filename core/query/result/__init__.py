@@ -15,6 +15,8 @@ if TYPE_CHECKING:
     import polars
     import pyarrow as pa
 
+    from phantomdb.core._ext.wire.field_writer import Columns
+
 Row = tuple[Any, ...]
 T = TypeVar("T")
 
@@ -70,6 +72,17 @@ class Result(ResultFields):
         if self._rows is not None or not hasattr(source, "streams") or source.row_count < least:
             return None
         return source.row_count, source.streams(size)
+
+    def columns_once(self, most_rows: int, most_bytes: int) -> Iterator[Columns] | None:
+        """Fetches all rows for unconverted() of portions.py."""
+        if self._rows is not None or self._at or not hasattr(self._source, "columns_once"):
+            return None
+        parts: Iterator[Columns] | None = self._source.columns_once(most_rows, most_bytes)
+        return None if parts is None else map(self._fetched, parts)
+
+    def _fetched(self, part: Columns) -> Columns:
+        self._at += len(part)
+        return part
 
     def with_documents(self) -> Result:
         """The result with documents in place of the texts of json, and lists in place of vectors."""
@@ -203,7 +216,7 @@ class Result(ResultFields):
 
 
 lead(Result, RESULT)
-hide(Result, "parts", "streams", "for_programs", "with_documents")
+hide(Result, "parts", "streams", "columns_once", "for_programs", "with_documents")
 
 
 def result_of(names: Sequence[str], types: Sequence[Type], rows: Sequence[Row], tag: str = "") -> Result:

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from phantomdb.core._ext.rows.spilling.holding import size_of
+
+if TYPE_CHECKING:
+    from phantomdb.core._ext.wire.field_writer import Columns
 
 T = TypeVar("T")
 PORTION_BYTES = 2 << 20
@@ -35,3 +38,10 @@ def portions(fetch: Callable[[int], list[T]], most_rows: int, most_bytes: int = 
         rows, has_more = portion(fetch, most_rows, most_bytes)
         if rows:
             yield rows
+
+
+def unconverted(rows: object, most_rows: int) -> Iterator[Columns] | None:
+    """All rows of a result or stream in portions of columns, for a RowWriter. None: they are not Arrow's, or some have
+    been fetched."""
+    columns: Callable[[int, int], Iterator[Columns] | None] | None = getattr(rows, "columns_once", None)
+    return None if columns is None else columns(most_rows, PORTION_BYTES)

@@ -24,6 +24,7 @@ from phantomdb.core.values import Kind
 if TYPE_CHECKING:
     import pyarrow as pa
 
+    from phantomdb.core._ext.wire.field_writer import Columns
     from phantomdb.core.query.vector.connections import DuckConnection, Holder
     from phantomdb.core.query.vector.profiles import VectorProfile
     from phantomdb.core.query.vector.watch import Calls, Watch
@@ -266,6 +267,12 @@ class VectorResult(ArrowRows):
     def parts(self, size: int, start: int = 0) -> Iterator[list[Row]]:
         """All rows from `start` on, at most `size` at a time. A result that is not streamed can be read repeatedly."""
         return self._parts(self._unfetched() if self._all is None else self._all, size, start)
+
+    def columns_once(self, most_rows: int, most_bytes: int) -> Iterator[Columns] | None:
+        """All rows for unconverted() of result/portions.py."""
+        if self._rows:
+            return None
+        return self._columns(self._unfetched() if self._all is None else self._all, most_rows, most_bytes)
 
     @property
     def row_count(self) -> int:

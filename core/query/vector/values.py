@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core._ext.rows.arrow.writer import ArrowColumn, python_values
 from phantomdb.core.errors.statements import NumericTooWide
 from phantomdb.core.functions.duckdb_casts import DECIMAL_DIGITS_MAX, FREE_SCALE
 from phantomdb.core.query.vector.arrow import values as arrow_values
@@ -20,7 +21,6 @@ from phantomdb.core.query.vector.arrow.values import read_document
 from phantomdb.core.query.vector.lowering.literals import digits_of
 from phantomdb.core.values import JSON_TEXT, Kind, Type
 from phantomdb.core.values.json import write_json
-from phantomdb.core.values.numbers import EXACT
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -62,8 +62,26 @@ def _decimal_type(values: Sequence[Decimal]) -> pa.DataType:
     return pa.decimal128(DECIMAL_DIGITS_MAX, max(scale, min(FREE_SCALE, DECIMAL_DIGITS_MAX - whole)))
 
 
-def to_python(column: pa.ChunkedArray | pa.Array, type_: Type) -> list[object]:
-    """The values of a column as the API gives them; NULL is None."""
+def as_stored(column: pa.Array, type_: Type, scales: pa.Array | None = None) -> ArrowColumn | None:
+    """The column with the values of to_python(), if it gives them as the bytes that records hold."""
+    import pyarrow as pa
+
+    if type_.element is not None:
+        elements = as_stored(column.values, type_.element) if pa.types.is_list(column.type) else None
+        return None if elements is None else ArrowColumn(type_.kind, column, elements)
+    if type_.kind is Kind.DECIMAL:
+        return ArrowColumn(type_.kind, column, None, scales) if pa.types.is_decimal128(column.type) else None
+    return ArrowColumn(type_.kind, column) if type_.kind in _AS_STORED and column.type == arrow_type(type_) else None
+
+
+def to_python(column: pa.ChunkedArray | pa.Array, type_: Type, scales: pa.Array | None = None) -> list[object]:
+    """The values of a column as the API gives them; NULL is None. With `scales` each numeric has its own, or a larger
+    one if its value needs that."""
+    if scales is not None:
+        import pyarrow as pa
+
+        decimals = column if pa.types.is_decimal128(column.type) else column.cast(pa.decimal128(DECIMAL_DIGITS_MAX))
+        return python_values(type_.kind, decimals, scales)
     if type_.element is not None and type_.element.kind is Kind.ROW:
         return [rows for chunk in getattr(column, "chunks", (column,)) for rows in _lists_of_rows(chunk, type_.element)]
     code = _CODES.get((type_.kind, type_.bits))
@@ -87,15 +105,6 @@ def with_scale(type_: pa.DataType, scale: int) -> pa.DataType:
     if scale > DECIMAL_DIGITS_MAX:
         raise NumericTooWide(f"a numeric has more than {DECIMAL_DIGITS_MAX} digits after the point")
     return type_ if getattr(type_, "scale", None) == scale else pa.decimal128(DECIMAL_DIGITS_MAX, scale)
-
-
-def with_digits(numbers: Sequence[Any], scales: Sequence[Any]) -> list[object]:
-    """Gives each numeric its scale, or a larger one if its value needs that."""
-    units = {scale: Decimal((0, (1,), -(scale or 0))) for scale in set(scales)}
-    return [
-        None if number is None else exact if (exact := _quantize(number, units[scale])) == number else _trim(number)
-        for number, scale in zip(numbers, scales, strict=True)
-    ]
 
 
 def _lists_of_rows(column: pa.ListArray, type_: Type) -> list[Any]:
@@ -134,7 +143,7 @@ def is_open(type_: Type) -> bool:
     return type_.kind is Kind.DECIMAL and type_.precision is None
 
 
-_quantize, _trim = EXACT.quantize, EXACT.normalize
+_AS_STORED = frozenset({Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.TEXT, Kind.UUID, Kind.JSON, *_DATETIMES})
 # the type codes of the array module, for reading numbers straight from a buffer
 _CODES = {(Kind.INT, 16): "h", (Kind.INT, 32): "i", (Kind.INT, 64): "q", (Kind.FLOAT, 32): "f", (Kind.FLOAT, 64): "d"}
 

@@ -2,11 +2,12 @@
 
     Arrow buffers --> bytes of the values of one row --> RowFormat, ColumnIndex --> PackedPairs
                                                   \\-> RowWriter --> a transaction
-                                                  \\-> Python's values, for a result
+                                                  \\-> ArrowColumn: Python's values, or PostgreSQL's, for a result
 
 No Python object is made for a value that is stored. The caller has converted and checked them; what Arrow has no form
 for comes as a binary column of value_bytes().
 """
+cimport cython
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.pycapsule cimport PyCapsule_GetPointer
 from libc.stdint cimport int16_t, int32_t, int64_t, uint8_t, uint32_t, uint64_t
@@ -18,36 +19,33 @@ from ...storage.platform cimport get_u64
 from ...storage.status cimport INVALID, NO_OFFSET, checked, fail, raise_status
 from ...values.record cimport value_append, value_to_python
 from ...values.scalars cimport (Buffer, DECIMAL_NEGATIVE, DECIMAL_POSITIVE, DECIMAL_SCALE_BIAS, Number, UUID_TEXT_BYTES,
-                                VALUE_DATE, VALUE_TIMESTAMPTZ, VALUE_UUID, buffer_byte, buffer_free, buffer_init,
-                                buffer_reserve, float_append, int_append, moment_get, number_append)
+                                VALUE_ARRAY, VALUE_DATE, VALUE_DECIMAL, VALUE_INT, VALUE_TIMESTAMPTZ, VALUE_UUID,
+                                buffer_byte, buffer_free, buffer_init, buffer_reserve, float_append, int_append,
+                                int_get, moment_get, number_append, number_get)
 from .column cimport ArrowArray, ArrowSchema
 from ..packed_pairs cimport PackedPairs
 from ..row_format cimport ColumnIndex, RowFormat, RowValues, row_values_free, row_values_init
 from ..row_writer cimport NO_ARBITER, RowWriter, Work
 from ..write_rules cimport Operation
 
+from phantomdb.core.errors import CorruptionError
+from phantomdb.core.errors.statements import DatetimeOutOfRange
+
 cdef extern from *:
     ctypedef unsigned long long uint128_t "unsigned __int128"
 
 cdef enum Form:
-    BITS, INT16, INT32, INT64, FLOAT32, FLOAT64, DECIMAL128, BYTES, UUID_TEXT
+    BITS, INT16, INT32, INT64, FLOAT32, FLOAT64, DECIMAL128, BYTES, UUID_TEXT, LIST
 
 cdef enum:
     VALUE_BYTES_MAX = 48             # of a value that is not borrowed from Arrow
+    SCALE_MAX = 16_383
     DECIMAL_DIGITS = 39              # of 128 bits
 
 cdef int64_t SMALL_DECIMAL = 10 ** 18        # the limit of the short form of decimals
 # by the start of a format of the C data interface
 _FORMS = {b"b": BITS, b"s": INT16, b"i": INT32, b"l": INT64, b"f": FLOAT32, b"g": FLOAT64, b"d": DECIMAL128,
           b"u": BYTES, b"z": BYTES, b"tdD": INT32, b"ttu": INT64, b"tsu": INT64}
-
-cdef struct Input:
-    int form
-    int scale
-    int64_t offset
-    const uint8_t *validity          # NULL: no value is NULL
-    const char *values               # or offsets
-    const char *data
 
 
 def value_bytes(int kind, list values not None):
@@ -66,14 +64,15 @@ def value_bytes(int kind, list values not None):
         buffer_free(&out)
 
 
-cdef int open_input(Input *column, tuple capsules, int kind, int64_t row_count) except -1:
+cdef int open_input(Input *column, tuple capsules, int kind, int64_t row_count, bint takes_lists=False) except -1:
     cdef ArrowSchema *schema = <ArrowSchema *> PyCapsule_GetPointer(capsules[0], "arrow_schema")
     cdef ArrowArray *array = <ArrowArray *> PyCapsule_GetPointer(capsules[1], "arrow_array")
     name, _, details = (<bytes> schema.format).partition(b":")
-    if name not in _FORMS or schema.dictionary != NULL or array.length != row_count or (
+    is_list = name == b"+l" and kind == VALUE_ARRAY and takes_lists
+    if not (is_list or name in _FORMS) or schema.dictionary != NULL or array.length != row_count or (
             name == b"d" and details.split(b",")[2:] not in ([], [b"128"])):
         raise ValueError(f"not a column of {row_count} values that rows can hold: {name.decode()}")
-    column.form = UUID_TEXT if name == b"u" and kind == VALUE_UUID else _FORMS[name]
+    column.form = LIST if is_list else UUID_TEXT if name == b"u" and kind == VALUE_UUID else _FORMS[name]
     column.scale = int(details.split(b",")[1]) if name == b"d" else 0
     column.offset = array.offset
     column.validity = <const uint8_t *> array.buffers[0] if array.null_count else NULL
@@ -106,6 +105,7 @@ cdef int put_decimal(const char *p, int scale, Buffer *out) noexcept nogil:
     cdef int64_t low = <int64_t> get_u64(p), high = <int64_t> get_u64(p + 8)
     cdef char digits[DECIMAL_DIGITS]
     cdef uint128_t magnitude
+    cdef uint64_t part = 0
     cdef Number number
     cdef int i
     if high == low >> 63 and -SMALL_DECIMAL < low < SMALL_DECIMAL:
@@ -115,8 +115,10 @@ cdef int put_decimal(const char *p, int scale, Buffer *out) noexcept nogil:
     if high < 0:
         magnitude = -magnitude
     for i in range(DECIMAL_DIGITS - 1, -1, -1):
-        digits[i] = <char> (48 + magnitude % 10)
-        magnitude //= 10
+        if (DECIMAL_DIGITS - 1 - i) % 18 == 0:              # a division of 128 bits takes long
+            part, magnitude = <uint64_t> (magnitude % SMALL_DECIMAL), magnitude // SMALL_DECIMAL
+        digits[i] = <char> (48 + part % 10)
+        part //= 10
     number.form, number.exponent = DECIMAL_NEGATIVE if high < 0 else DECIMAL_POSITIVE, -scale
     number.digit_count = DECIMAL_DIGITS
     return number_append(out, &number, digits)
@@ -137,6 +139,10 @@ cdef int put_uuid(const char *text, size_t size, Buffer *out) noexcept nogil:
     return 0
 
 
+cdef inline bint is_null(const Input *column, int64_t at) noexcept nogil:
+    return column.validity != NULL and not column.validity[at >> 3] >> (at & 7) & 1
+
+
 cdef int read_row(const Input *columns, uint32_t count, int64_t row, RowValues *out) noexcept nogil:
     """`out.bytes` has room for all values, so it does not move."""
     cdef const Input *column
@@ -150,7 +156,7 @@ cdef int read_row(const Input *columns, uint32_t count, int64_t row, RowValues *
     for i in range(count):
         column, start = &columns[i], bytes.size
         at = column.offset + row
-        if column.validity != NULL and not column.validity[at >> 3] >> (at & 7) & 1:
+        if is_null(column, at):
             out.items[i].data, out.items[i].size = NULL, 0
             continue
         if column.form == BYTES or column.form == UUID_TEXT:
@@ -179,27 +185,91 @@ cdef int read_row(const Input *columns, uint32_t count, int64_t row, RowValues *
     return 0
 
 
-def python_values(int kind, column):
-    cdef tuple capsules = column.__arrow_c_array__()
-    cdef bint is_moment = VALUE_DATE <= kind <= VALUE_TIMESTAMPTZ
-    cdef list objects = []
-    cdef Input source
-    cdef RowValues values
-    cdef int64_t row, moment
-    open_input(&source, capsules, kind, len(column))
-    row_values_init(&values, 1)
-    try:
-        for row in range(len(column)):
-            checked(read_row(&source, 1, row, &values))
-            if values.items.data == NULL:
-                objects.append(None)
-            elif is_moment and source.form != BYTES and moment_get(kind, values.items.data, values.items.size, &moment):
-                raise OverflowError("a year is out of range")
-            else:
-                objects.append(value_to_python(kind, values.items.data, values.items.size))
-        return objects
-    finally:
-        row_values_free(&values)
+@cython.final
+cdef class ArrowColumn:
+    def __cinit__(self, int kind, column, ArrowColumn elements=None, scales=None):
+        row_values_init(&self.values, 1)
+        self.kind, self.count, self.capsules = kind, len(column), column.__arrow_c_array__()
+        open_input(&self.source, self.capsules, kind, self.count, elements is not None)
+        self.elements, self.scales = elements, None if scales is None else ArrowColumn(VALUE_INT, scales)
+        if (elements is not None and self.source.form != LIST) or (scales is not None and kind != VALUE_DECIMAL):
+            raise ValueError("only lists have elements, and only numerics have scales")
+
+    def __dealloc__(self):
+        row_values_free(&self.values)
+        buffer_free(&self.digits)
+
+    def __len__(self):
+        return self.count
+
+    def __getitem__(self, int64_t row):
+        return self.value(row)
+
+    cdef bint get(self, int64_t row, ValueBytes *value) except -1:
+        cdef int64_t moment
+        cdef const int32_t *ends
+        if not 0 <= row < self.count or self.source.form == LIST:
+            raise IndexError(row)
+        if self.source.form == BYTES or self.source.form == UUID_TEXT:       # Arrow checks only the first and the last
+            ends = <const int32_t *> self.source.values + self.source.offset
+            if not ends[0] <= ends[row] <= ends[row + 1] <= ends[self.count]:
+                raise CorruptionError("the offsets of a column do not fit its values")
+        checked(read_row(&self.source, 1, row, &self.values))
+        value[0] = self.values.items[0]
+        if value.data == NULL:
+            return False
+        if VALUE_DATE <= self.kind <= VALUE_TIMESTAMPTZ and self.source.form != BYTES and moment_get(
+                self.kind, value.data, value.size, &moment):
+            raise DatetimeOutOfRange("timestamp out of range")
+        if self.scales is not None:
+            self.rescale(row, value)
+        return True
+
+    cdef bint get_span(self, int64_t row, int64_t *start, int64_t *stop) except -1:
+        if not 0 <= row < self.count or self.source.form != LIST:
+            raise IndexError(row)
+        cdef const int32_t *ends = <const int32_t *> self.source.values + self.source.offset + row
+        start[0], stop[0] = ends[0], ends[1]
+        return not is_null(&self.source, self.source.offset + row)
+
+    cdef int rescale(self, int64_t row, ValueBytes *value) except -1:
+        """Gives a numeric its scale, or a larger one if its value needs that."""
+        cdef ValueBytes given
+        cdef Number number
+        cdef Buffer *digits = &self.digits
+        cdef int64_t scale = 0
+        if self.scales.get(row, &given):
+            checked(int_get(given.data, given.size, &scale))
+        if not -SCALE_MAX <= scale <= SCALE_MAX:
+            raise ValueError("a numeric has an impossible scale")
+        checked(number_get(value.data, value.size, &number, digits))
+        if digits.size == 1 and digits.data[0] == c'0':
+            number.exponent = -scale
+        while number.exponent < -scale and digits.size > 1 and digits.data[digits.size - 1] == c'0':
+            digits.size -= 1
+            number.exponent += 1
+        while number.exponent > -scale:
+            checked(buffer_byte(digits, c'0'))
+            number.exponent -= 1
+        number.digit_count, self.values.bytes.size = digits.size, 0
+        checked(number_append(&self.values.bytes, &number, digits.data))
+        value.data, value.size = self.values.bytes.data, self.values.bytes.size
+        return 0
+
+    cdef object value(self, int64_t row):
+        cdef ValueBytes value
+        cdef int64_t start, stop, at
+        if self.elements is None:
+            return value_to_python(self.kind, value.data, value.size) if self.get(row, &value) else None
+        if not self.get_span(row, &start, &stop):
+            return None
+        return [self.elements.value(at) for at in range(start, stop)]
+
+
+def python_values(int kind, column, scales=None):
+    cdef ArrowColumn source = ArrowColumn(kind, column, None, scales)
+    cdef int64_t row
+    return [source.value(row) for row in range(source.count)]
 
 
 cdef int put_row(RowFormat form, const RowValues *values, const Buffer *key, Buffer *record,

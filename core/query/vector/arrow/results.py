@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from msgspec import DecodeError, msgpack
 
+from phantomdb.core._ext.wire.field_writer import Columns
 from phantomdb.core.errors import CorruptionError
 from phantomdb.core.query.vector import values
 from phantomdb.core.values import INT, Type
@@ -56,10 +57,23 @@ class ArrowRows:
     def _rows_of(self, batch: pa.RecordBatch) -> list[Row]:
         if not self.types:
             return [()] * batch.num_rows
-        columns = [values.to_python(column, type_) for column, type_ in zip(batch.columns, self.types, strict=False)]
-        for position, scales in zip(self.varying, batch.columns[len(self.types) :], strict=True):
-            columns[position] = values.with_digits(columns[position], values.to_python(scales, INT))
+        columns = [values.to_python(*column) for column in self._typed(batch)]
         return list(zip(*columns, strict=True))
+
+    def _typed(self, batch: pa.RecordBatch) -> list[tuple[pa.Array, Type, pa.Array | None]]:
+        """Each column of the query with its type and its scales."""
+        columns = batch.columns
+        scales = dict(zip(self.varying, columns[len(self.types) :], strict=True))
+        return [(columns[position], type_, scales.get(position)) for position, type_ in enumerate(self.types)]
+
+    def _columns(self, batches: Iterable[pa.RecordBatch], most_rows: int, most_bytes: int) -> Iterator[Columns]:
+        for batch in batches:
+            count = min(most_rows, max(1, batch.num_rows * most_bytes // max(1, batch.nbytes)))
+            for start in range(0, batch.num_rows, count):
+                part = batch.slice(start, count)
+                typed = self._typed(part) if self.types else ()
+                columns = [values.as_stored(*column) or values.to_python(*column) for column in typed]
+                yield Columns(columns, part.num_rows)
 
     def _streams(self, batches: Iterable[pa.RecordBatch], size: int) -> Iterator[bytes]:
         """For ReceivedRows: self-contained streams of about `size` bytes each."""

@@ -27,7 +27,9 @@ Convert = Callable[[Any], Any]
 _NANOSECONDS_MAX = 2**63 - 1
 _TOO_LONG = "an interval of more than 292 years in hours is not supported by this query"
 # pyarrow takes microseconds for each value of these kinds.
-_SLOW_IN_PYARROW = frozenset({Kind.DECIMAL, Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.UUID})
+_SLOW_IN_PYARROW = frozenset(
+    {Kind.DECIMAL, Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.UUID, Kind.JSON}
+)
 
 
 def arrow_type(type_: Type) -> pa.DataType:

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import io
+import re
 import struct
+from datetime import UTC, timedelta, timezone
 from decimal import Decimal
 from random import Random
 from uuid import UUID
 
+import pyarrow as pa
 import pytest
 
 import phantomdb
@@ -15,14 +18,16 @@ from phantomdb.core._ext.kernels.dates import session_zone
 from phantomdb.core._ext.rows.arrow.writer import value_bytes
 from phantomdb.core._ext.wire import field_reader
 from phantomdb.core._ext.wire.field_reader import ValueReader, binary_rows, text_rows
-from phantomdb.core._ext.wire.field_writer import RowWriter
+from phantomdb.core._ext.wire.field_writer import Columns, RowWriter
 from phantomdb.core.catalog.system.binary_values import binary_reader, binary_writer
-from phantomdb.core.errors.statements import BadFileFormat, QueryError
+from phantomdb.core.errors import CorruptionError
+from phantomdb.core.errors.statements import BadFileFormat, DatetimeOutOfRange, QueryError
 from phantomdb.core.files.export import write
 from phantomdb.core.files.files import FileFormat
 from phantomdb.core.files.formats import binary
 from phantomdb.core.files.formats.fields import column_of, reader_of, writer_of
 from phantomdb.core.query.result import result_of
+from phantomdb.core.query.vector.values import as_stored, to_arrow, to_python
 from phantomdb.core.support.encodings import decoded
 from phantomdb.core.values import (
     BIGINT,
@@ -45,6 +50,7 @@ from phantomdb.core.values import (
     decimal,
 )
 from phantomdb.core.values.casts import caster, output_text
+from phantomdb.core.values.numbers import EXACT
 from tests.support.oracles import copy_lines as oracle
 from tests.support.oracles.outcomes import assert_same, outcome
 
@@ -59,6 +65,7 @@ DOCUMENTS = [
     "[]",
     "7",
     "{}",
+    str(dict.fromkeys("jihgfedcba", 0)).replace("'", '"'),
 ]
 
 
@@ -117,6 +124,42 @@ def test_values_are_written_as_their_types_write_them(seed, is_binary):
         values = [value_of(type_, chance) for _ in range(300 if type_ == DOUBLE else 25)]
         writer = RowWriter([writer_of(type_, is_binary)], session_zone)
         assert writer.bodies(list(zip(values))) == [row_of(sent(value, type_, is_binary)) for value in values], type_
+
+
+@pytest.mark.parametrize("is_binary", [False, True])
+@pytest.mark.seeds(3)
+def test_arrows_values_are_written_as_pythons_are(seed, is_binary):
+    chance = Random(seed)
+    for type_ in TYPES:
+        values = [value_of(type_, chance) for _ in range(30)]
+        values = [None, *(value for value in values if not re.search("[nN]aN|infinity", output_text(value, type_)))]
+        if type_.innermost in (NUMERIC, BYTES):  # which Arrow cannot hold, or Python must write
+            continue
+        column = to_arrow(values, type_).slice(chance.randint(0, 2))
+        for zone in UTC, timezone(timedelta(minutes=0 if type_.innermost != TIMESTAMPTZ else 1)):
+            writer = RowWriter([writer_of(type_, is_binary)], lambda zone=zone: zone)
+            rows = list(zip(column.to_pylist() if type_.kind is Kind.TEXT else to_python(column, type_)))
+            assert writer.bodies(Columns([as_stored(column, type_)], len(rows))) == writer.bodies(rows), type_
+
+
+@pytest.mark.seeds(3)
+def test_a_numeric_of_arrow_gets_its_scale_or_the_one_that_it_needs(seed):
+    chance = Random(seed)
+    for _ in range(200):
+        digits = chance.randint(-9, 9) ** chance.randint(0, 20) * 10 ** chance.randint(0, 18)
+        value, scale = EXACT.scaleb(Decimal(digits), -16), chance.choice([None, 0, 1, 2, 16, 20, 70])
+        scaled = EXACT.quantize(value, Decimal(10) ** -(scale or 0))
+        (got,) = to_python(pa.array([value], pa.decimal128(38, 16)), NUMERIC, pa.array([scale], pa.int32()))
+        assert repr(got) == repr(scaled if scaled == value else EXACT.normalize(value))
+
+
+def test_what_arrow_holds_beyond_our_values_is_refused():
+    with pytest.raises(DatetimeOutOfRange):
+        RowWriter([writer_of(DATE, False)], session_zone).bodies(
+            Columns([as_stored(pa.array([4_000_000], pa.date32()), DATE)], 1)
+        )
+    with pytest.raises(CorruptionError):
+        to_python(column_of([b"\3", struct.pack("3i", 0, 99, 1), b"\0"], 2), JSON)
 
 
 @pytest.mark.parametrize("is_binary", [False, True])
@@ -237,7 +280,7 @@ def test_a_load_stores_what_an_insert_stores(form):
         db.sql("""CREATE TABLE t (id int PRIMARY KEY, d numeric, j jsonb, a text[], n int[][], at timestamp,
                 CHECK (d <> 7 AND j <> '7' AND at > '-infinity'));
             INSERT INTO t VALUES (1, 1.50, '{"a": [null], "b": 1.0}', '{a,"b\\\\c",NULL}', '{{1},{2}}', 'infinity'),
-                (2, 'NaN', 'null', '{}', NULL, '2024-02-29'), (3, NULL, '1e3', '{"x y"}', '{}', NULL);
+                (2, 'NaN', 'null', '{}', NULL, '2024-02-29'), (3, NULL, '{"a": 1, "a": 2}', '{"x y"}', '{}', NULL);
             CREATE TABLE u (LIKE t INCLUDING ALL)""")
         db.sql(f"COPY t TO ? (FORMAT {form})", [file := io.BytesIO()])
         db.sql(f"COPY u FROM ? (FORMAT {form})", [io.BytesIO(file.getvalue())])
