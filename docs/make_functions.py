@@ -14,7 +14,7 @@ HEAD = """# Functions and operators
 
 Made by `python docs/make_functions.py` from the registry in `core/functions`;
 `tests/docs/test_functions_page.py` fails when it is out of date. Names, arguments and results are PostgreSQL 15's.
-Arguments in brackets may be left out. Each function is defined in Python, where the row executor calls it. **DuckDB**
+Arguments in brackets may be left out. Each function has one definition, which the row executor calls. **DuckDB**
 says how the vector executor gets the same value: *own*, by a form of DuckDB's that a test compares with the definition,
 or *calls*, by calling the definition for each row, which takes about a microsecond.
 

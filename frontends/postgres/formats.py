@@ -16,12 +16,12 @@ from phantomdb.core._ext.wire.field_reader import FieldReader, ValueReader
 from phantomdb.core._ext.wire.field_writer import WATCH_BYTE, WATCH_ESCAPES, RowWriter
 from phantomdb.core.catalog.system.types import type_modifier
 from phantomdb.core.errors.statements import InvalidParameterValue
-from phantomdb.core.files.formats.fields import reader_of, with_dimensions, writer_of
+from phantomdb.core.files.formats.fields import reader_of, type_for, writer_of
 from phantomdb.core.files.nul_characters import may_hold_nul
 from phantomdb.core.plans.builder import type_of_value
 from phantomdb.core.support.encodings import encoded
 from phantomdb.core.types.containers import shown_oid, shown_type
-from phantomdb.core.values import JSON, Kind, Type, array
+from phantomdb.core.values import Kind, Type
 from phantomdb.frontends.postgres.messages import NO_DATA, UINT16, ProtocolViolation, message
 from phantomdb.frontends.postgres.nul_characters import is_dump, warning_for
 from phantomdb.frontends.sql.statements import Columns
@@ -132,13 +132,3 @@ def _of_type(type_: Type, read: Callable[[object], object], data: object) -> obj
     if type_for(value := read(data), type_) != type_:
         raise WrongValue("the array has other dimensions")
     return value
-
-
-def type_for(value: object, type_: Type) -> Type:
-    """Returns the type of a parameter with the dimensions of its value."""
-    if type_.kind is not Kind.ARRAY or not value or with_dimensions(type_, 1) == array(JSON):
-        return type_
-    count = 0
-    while isinstance(value, list) and value:
-        value, count = value[0], count + 1
-    return with_dimensions(type_, count)

@@ -19,6 +19,7 @@ from msgspec import Struct
 
 from phantomdb.core.catalog.system.types import TYPES
 from phantomdb.core.errors.statements import CursorNotScrollable, QueryError
+from phantomdb.core.files.formats.fields import type_for
 from phantomdb.core.query.result import Result
 from phantomdb.core.types.containers import shown_oid
 from phantomdb.core.values import TEXT, Kind, Type
@@ -28,7 +29,6 @@ from phantomdb.frontends.postgres.formats import (
     RowFormat,
     binary_flags,
     depends_on_settings,
-    type_for,
     value_reader,
 )
 from phantomdb.frontends.postgres.messages import UINT16, UINT32, ProtocolViolation, ResultTypeChanged, message

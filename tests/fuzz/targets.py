@@ -18,8 +18,13 @@ from uuid import UUID
 
 import phantomdb
 from phantomdb.core._ext.text import csv_records, graphql_text, hstore_text, json_parsing, sql_text
+from phantomdb.core._ext.wire.field_reader import binary_rows, text_rows
 from phantomdb.core.database import Database
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.files.files import FileFormat
+from phantomdb.core.files.formats.fields import reader_of
+from phantomdb.core.values import INT, JSON, NUMERIC, TEXT, array
 from phantomdb.frontends.postgres.conversation import PostgresConversation
 from phantomdb.protocol._ext.zmtp import Frames, framed
 from phantomdb.protocol.values import codec, packed, unpacked
@@ -191,6 +196,22 @@ def csv_files(data: bytes) -> None:
 def containers(data: bytes) -> None:
     for type_name in ("text[]", "text[][]", "t", "int8range", "daterange", "tstzrange"):
         value(f"x::{type_name}::text", text_of(data))
+
+
+@target(
+    b'1\t\\N\t{"a": [1.5]}\t{a,"b c",NULL}\tx\\x41\\101\\t\r\n\\.\n',
+    bytes.fromhex(
+        "0005 00000004 00000001 0000000c 00020000 40000002 00011388 00000004 015b315d"
+        "0000001d 00000001 00000001 00000019 00000002 00000001 00000001 61 ffffffff 00000001 78"
+    ),
+)
+def copied_rows(data: bytes) -> None:
+    types = [INT, NUMERIC, JSON, array(TEXT), TEXT]
+    with suppress(QueryError):
+        binary_rows(data, [reader_of(type_, True) for type_ in types], 1, 100)
+    with suppress(QueryError):
+        for type_, (_, ends, texts) in zip(types, text_rows(data, FileFormat(), "abcde", 1)[0], strict=True):
+            reader_of(type_, False).stored(memoryview(ends).cast("i"), texts, b"\1" * (len(ends) // 4 - 1))
 
 
 @target(

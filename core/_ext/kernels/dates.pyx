@@ -182,7 +182,10 @@ def write_interval(span):
     cdef Buffer data, text
     buffer_init(&data, stored, sizeof(stored))
     buffer_init(&text, storage, sizeof(storage))
-    scalar_append(VALUE_INTERVAL, span, &data)
+    try:
+        scalar_append(VALUE_INTERVAL, span, &data)
+    except OverflowError:            # the least interval can be shown, but not stored
+        return str(span)
     checked(moment_text(VALUE_INTERVAL, data.data, data.size, &text))
     return PyUnicode_DecodeASCII(text.data, text.size, NULL)
 

@@ -12,8 +12,10 @@ from collections.abc import Callable
 from typing import Any
 
 from phantomdb.core.errors.statements import InvalidBinaryRepresentation
-from phantomdb.core.types import DataType, Type
+from phantomdb.core.types import DataType, Kind, Type
 from phantomdb.core.types.containers import as_named, shown_oid
+
+_WITH_SECONDS = (Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL)
 
 
 def binary_writer(type_: Type, encoding: str = "utf-8") -> Callable[[object], bytes]:
@@ -27,7 +29,7 @@ def binary_reader(type_: Type, encoding: str = "utf-8", oid: int | None = None) 
     named, if that is not the one which it sees for `type_`. An array is read with as many dimensions as it has. The
     function raises InvalidBinaryRepresentation, and the errors of the type."""
     data_type = as_named(type_, oid or shown_oid(type_))
-    is_fitted = not type_.is_primitive and type_.has_modifiers
+    is_fitted = type_.has_modifiers and (not type_.is_primitive or type_.kind in _WITH_SECONDS)
 
     def read(data: bytes) -> object:
         try:

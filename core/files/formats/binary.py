@@ -6,14 +6,14 @@ signature, flags, length of an extension    then for each row: number of fields,
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import IO
 
-from phantomdb.core._ext.wire.field_reader import binary_rows
-from phantomdb.core.errors.statements import BadFileFormat
+from phantomdb.core._ext.wire.field_reader import FieldReader, binary_rows
+from phantomdb.core.errors.statements import BadFileFormat, DatatypeMismatch
 from phantomdb.core.files.files import BATCH_ROWS, BLOCK_BYTES, location_of, opened
-from phantomdb.core.files.formats.fields import column_of, reader_of
+from phantomdb.core.files.formats.fields import column_of, reader_of, type_for
 from phantomdb.core.files.values import Batch
 from phantomdb.core.values import Type
 
@@ -23,7 +23,7 @@ HEADER, TRAILER = SIGNATURE + bytes(8), b"\xff\xff"
 
 def batches(path: str, names: Sequence[str], types: Sequence[Type], encoding: str) -> Iterator[Batch]:
     """Reads a file in the binary format of COPY. May raise BadFileFormat, and the errors of the types."""
-    readers = [reader_of(type_, True, encoding) for type_ in types]
+    readers = [_reader(type_, encoding) for type_ in types]
     with opened(path) as file:
         _skip_header(file)
         first, block = 1, file.read(BLOCK_BYTES)
@@ -40,6 +40,16 @@ def batches(path: str, names: Sequence[str], types: Sequence[Type], encoding: st
             block += more
         if block[len(TRAILER) :] or file.read(1):
             raise BadFileFormat(f"row {first}: received copy data after EOF marker")
+
+
+def _reader(type_: Type, encoding: str) -> FieldReader:
+    def with_dimensions(read: Callable[[bytes], object], data: bytes) -> object:
+        if (own := type_for(value := read(data), type_)) != type_:
+            raise DatatypeMismatch(f"a column is of type {type_} but the data is of type {own}")
+        return value
+
+    reader = reader_of(type_, True, encoding)
+    return reader if type_.element is None else reader.with_function(lambda read: partial(with_dimensions, read))
 
 
 def _skip_header(file: IO[bytes]) -> None:

@@ -14,7 +14,7 @@ from phantomdb.core._ext.wire.field_writer import FieldWriter
 from phantomdb.core.catalog.system.binary_values import binary_reader, binary_writer
 from phantomdb.core.support.encodings import decoded, encoded
 from phantomdb.core.types.containers import MOST_DIMENSIONS, Array, shown_oid
-from phantomdb.core.values import TEXT, VOID, Kind, Type, array
+from phantomdb.core.values import JSON, TEXT, VOID, Kind, Type, array
 from phantomdb.core.values.casts import caster, writer
 
 if TYPE_CHECKING:
@@ -128,7 +128,7 @@ def reader_of(type_: Type, is_binary: bool, encoding: str = "utf-8", oid: int | 
     if is_binary and oid == _JSONB and is_utf8:
         return FieldReader(field_reader.BINARY_JSONB, kind, function)
     whole_digits = -1 if type_.precision is None else type_.precision - (type_.scale or 0)
-    if whole_digits < 0 and type_.precision is not None:  # even a fraction may be too large
+    if type_.precision is not None and (oid != _NUMERIC or whole_digits < 0):  # every value has to be fitted
         return FieldReader(other, kind, function)
     code = (_BINARY_READERS if is_binary else _TEXT_READERS).get(oid, other)
     return FieldReader(code, kind, function, _size(type_, oid), whole_digits)
@@ -149,6 +149,16 @@ def with_dimensions(type_: Type, count: int) -> Type:
     for _ in range(max(count, 1)):
         type_ = array(type_)
     return type_
+
+
+def type_for(value: object, type_: Type) -> Type:
+    """Returns the type of a parameter with the dimensions of its value."""
+    if type_.kind is not Kind.ARRAY or not value or with_dimensions(type_, 1) == array(JSON):
+        return type_
+    count = 0
+    while isinstance(value, list) and value:
+        value, count = value[0], count + 1
+    return with_dimensions(type_, count)
 
 
 def column_of(buffers: Sequence[bytes], count: int, *, is_text: bool = False) -> pa.Array:

@@ -61,6 +61,7 @@ def test_arithmetic(seed, zone):
         assert_same(dates.age, oracle.age, a, b)
         assert_same(dates.age, lambda a, b: oracle.age(oracle.to_local(a), oracle.to_local(b)), first, second)
         assert_same(dates.write_interval, str, span)
+    assert_same(dates.write_interval, str, span._replace(microseconds=-(2**63)))
 
 
 def test_fields(seed):

@@ -286,3 +286,21 @@ def test_a_load_stores_what_an_insert_stores(form):
         db.sql(f"COPY u FROM ? (FORMAT {form})", [io.BytesIO(file.getvalue())])
         assert repr(db.sql("TABLE u").fetchall()) == repr(db.sql("TABLE t").fetchall())
         assert db.sql("SELECT d FROM u WHERE j @> '{\"b\": 1}'").fetchall() == [(Decimal("1.50"),)]
+
+
+def test_binary_values_are_fitted_to_their_columns():
+    with phantomdb.open(":memory:") as db:
+
+        def loaded(value, type_):
+            db.sql(f"DROP TABLE IF EXISTS t; CREATE TABLE t (v {type_})")
+            db.sql(f"COPY (SELECT {value}) TO ? (FORMAT binary)", [file := io.BytesIO()])
+            db.sql("COPY t FROM ? (FORMAT binary)", [io.BytesIO(file.getvalue())])
+            return db.sql("SELECT v::text FROM t").scalar()
+
+        assert loaded("timestamp '2024-01-01 00:00:00.26'", "timestamp(1)") == "2024-01-01 00:00:00.3"
+        assert loaded("ARRAY[timestamp '2024-01-01 00:00:00.6']", "timestamp(0)[]") == '{"2024-01-01 00:00:01"}'
+        assert loaded("time '01:00:00.6'", "time(0)") == "01:00:01"
+        assert loaded("1.255", "numeric(3, 2)") == "1.26"
+        assert outcome(loaded, "'abc'", "varchar(2)").startswith("StringTooLong: row 1")
+        assert outcome(loaded, "ARRAY[[1]]", "int[]").startswith("DatatypeMismatch: row 1")
+        assert outcome(loaded, "ARRAY[1]", "int[][]").startswith("DatatypeMismatch: row 1")
