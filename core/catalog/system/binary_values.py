@@ -29,7 +29,13 @@ def binary_reader(type_: Type, encoding: str = "utf-8", oid: int | None = None) 
     named, if that is not the one which it sees for `type_`. An array is read with as many dimensions as it has. The
     function raises InvalidBinaryRepresentation, and the errors of the type."""
     data_type = as_named(type_, oid or shown_oid(type_))
-    is_fitted = type_.has_modifiers and (not type_.is_primitive or type_.kind in _WITH_SECONDS)
+    inner = type_.innermost
+    is_fitted = inner.has_modifiers and (not inner.is_primitive or inner.kind in _WITH_SECONDS)
+
+    def fitted(value: object) -> object:
+        if type_.element is not None and isinstance(value, list):
+            return [None if item is None else fitted(item) for item in value]
+        return inner.data_type.fit(value, False)
 
     def read(data: bytes) -> object:
         try:
@@ -39,7 +45,7 @@ def binary_reader(type_: Type, encoding: str = "utf-8", oid: int | None = None) 
             if _is_too_short(data_type, data, cause):
                 error.sqlstate = "08P01"  # type: ignore[misc]  # as in PostgreSQL; its code is that of earlier releases
             raise error from None
-        return data_type.fit(value, False) if is_fitted else value
+        return fitted(value) if is_fitted else value
 
     return read
 
