@@ -127,6 +127,7 @@ nav:
       - Design:
           - internals/architecture.md
           - internals/queries.md
+          - internals/kernels.md
           - internals/workers.md
           - internals/consensus.md
           - internals/distributed-transactions.md

@@ -383,7 +383,7 @@ cdef class RowWriter:
                 self.put(out, field, item[<object> number])
             if PyByteArray_GET_SIZE(out) - start > ROW_BYTES_MAX - 4:
                 raise OverflowError("a row is too large for a message")
-            if watched[column] and not warning and may_have_nul(PyByteArray_AS_STRING(out) + at, field, watched[column]):
+            if watched[column] and not warning and may_have_nul(<const char *> out + at, field, watched[column]):
                 warning = self.nul_found(tuple(rows[number]), column)
         return warning
 

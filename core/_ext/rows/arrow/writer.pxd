@@ -19,8 +19,8 @@ cdef struct Input:
 cdef class ArrowColumn:
     cdef int kind
     cdef int64_t count
-    cdef tuple capsules              # which keep `source` alive
-    cdef Input source
+    cdef tuple capsules              # which keep `input` alive
+    cdef Input input
     cdef RowValues values
     cdef ArrowColumn elements        # of arrays
     cdef ArrowColumn scales          # of numerics that differ in theirs

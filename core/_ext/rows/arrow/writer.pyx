@@ -190,9 +190,9 @@ cdef class ArrowColumn:
     def __cinit__(self, int kind, column, ArrowColumn elements=None, scales=None):
         row_values_init(&self.values, 1)
         self.kind, self.count, self.capsules = kind, len(column), column.__arrow_c_array__()
-        open_input(&self.source, self.capsules, kind, self.count, elements is not None)
+        open_input(&self.input, self.capsules, kind, self.count, elements is not None)
         self.elements, self.scales = elements, None if scales is None else ArrowColumn(VALUE_INT, scales)
-        if (elements is not None and self.source.form != LIST) or (scales is not None and kind != VALUE_DECIMAL):
+        if (elements is not None and self.input.form != LIST) or (scales is not None and kind != VALUE_DECIMAL):
             raise ValueError("only lists have elements, and only numerics have scales")
 
     def __dealloc__(self):
@@ -208,17 +208,17 @@ cdef class ArrowColumn:
     cdef bint get(self, int64_t row, ValueBytes *value) except -1:
         cdef int64_t moment
         cdef const int32_t *ends
-        if not 0 <= row < self.count or self.source.form == LIST:
+        if not 0 <= row < self.count or self.input.form == LIST:
             raise IndexError(row)
-        if self.source.form == BYTES or self.source.form == UUID_TEXT:       # Arrow checks only the first and the last
-            ends = <const int32_t *> self.source.values + self.source.offset
+        if self.input.form == BYTES or self.input.form == UUID_TEXT:       # Arrow checks only the first and the last
+            ends = <const int32_t *> self.input.values + self.input.offset
             if not ends[0] <= ends[row] <= ends[row + 1] <= ends[self.count]:
                 raise CorruptionError("the offsets of a column do not fit its values")
-        checked(read_row(&self.source, 1, row, &self.values))
+        checked(read_row(&self.input, 1, row, &self.values))
         value[0] = self.values.items[0]
         if value.data == NULL:
             return False
-        if VALUE_DATE <= self.kind <= VALUE_TIMESTAMPTZ and self.source.form != BYTES and moment_get(
+        if VALUE_DATE <= self.kind <= VALUE_TIMESTAMPTZ and self.input.form != BYTES and moment_get(
                 self.kind, value.data, value.size, &moment):
             raise DatetimeOutOfRange("timestamp out of range")
         if self.scales is not None:
@@ -226,11 +226,11 @@ cdef class ArrowColumn:
         return True
 
     cdef bint get_span(self, int64_t row, int64_t *start, int64_t *stop) except -1:
-        if not 0 <= row < self.count or self.source.form != LIST:
+        if not 0 <= row < self.count or self.input.form != LIST:
             raise IndexError(row)
-        cdef const int32_t *ends = <const int32_t *> self.source.values + self.source.offset + row
+        cdef const int32_t *ends = <const int32_t *> self.input.values + self.input.offset + row
         start[0], stop[0] = ends[0], ends[1]
-        return not is_null(&self.source, self.source.offset + row)
+        return not is_null(&self.input, self.input.offset + row)
 
     cdef int rescale(self, int64_t row, ValueBytes *value) except -1:
         """Gives a numeric its scale, or a larger one if its value needs that."""
