@@ -379,7 +379,8 @@ class MovingExtreme:
     """An Extreme that can remove values. It keeps those that no later one beats, of which the oldest is the best."""
 
     def __init__(self, plain: Extreme) -> None:
-        self._key, self._is_better = plain.key, operator.gt if plain.is_greatest else operator.lt
+        self._key = plain.key
+        self._is_better: Callable[..., bool] = operator.gt if plain.is_greatest else operator.lt
         self._candidates: deque[tuple[object, object]] = deque()  # (key, value)
 
     def add(self, value: object) -> None:

@@ -50,7 +50,7 @@ class Date(Primitive):
     def parse(self, text: str) -> datetime.date:
         return datetimes.read_date(text)
 
-    format = staticmethod(write_date)  # type: ignore[assignment]
+    format = staticmethod(write_date)
 
     def styled_format(self, styles: Styles) -> Callable[[datetime.date], str] | None:
         from phantomdb.core.values import styled_texts
@@ -121,7 +121,7 @@ class Timestamp(_WithSeconds):
     def parse(self, text: str) -> datetime.datetime:
         return datetimes.read_timestamp(text)
 
-    format = staticmethod(write_timestamp)  # type: ignore[assignment]
+    format = staticmethod(write_timestamp)
 
     def styled_format(self, styles: Styles) -> Callable[[datetime.datetime], str] | None:
         from phantomdb.core.values import styled_texts

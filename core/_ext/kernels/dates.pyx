@@ -28,7 +28,7 @@ from phantomdb.core.errors.statements import (DatetimeOutOfRange, FeatureNotSupp
 from phantomdb.core.values import DATE, INTERVAL, TIME, TIMESTAMP, TIMESTAMPTZ, Interval
 from phantomdb.core.values.time_zones import zone_named
 
-from ..rows.call_checks import statement
+from ..rows.call_checks import statement as _statement
 from ..values.timestamps import write_timestamp
 
 import_datetime()
@@ -47,7 +47,7 @@ cdef enum:
     CYCLE_DAYS = 146_097
     NAME_COLUMNS = 9                 # of the longest name of a month or day, to which shorter ones are padded
 
-cdef object _Decimal = decimal.Decimal, UTC = get_utc(), running = statement.get, new_tuple = tuple.__new__
+cdef object _Decimal = decimal.Decimal, UTC = get_utc(), running = _statement.get, new_tuple = tuple.__new__
 cdef object shifted = decimal.Context(decimal.MAX_PREC).scaleb
 
 

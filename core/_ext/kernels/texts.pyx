@@ -10,7 +10,7 @@ from ..rows.call_checks cimport after_call
 from ..rows.work_limit cimport require_thread
 
 from phantomdb.core.errors.statements import InvalidParameterValue, NullValueNotAllowed, SubstringError
-from phantomdb.core.values.lengths import LENGTH_MAX, limited
+from phantomdb.core.values.lengths import LENGTH_MAX as _LENGTH_MAX, limited
 
 cdef extern from "Python.h":
     Py_ssize_t PyUnicode_Find(object text, object sought, Py_ssize_t start, Py_ssize_t end, int direction) except -2
@@ -23,7 +23,7 @@ cdef enum:
 cdef enum Case:
     LOWER, UPPER, TITLE
 
-cdef long long MOST_LENGTH = LENGTH_MAX
+cdef long long MOST_LENGTH = _LENGTH_MAX
 
 
 cdef inline long long within_limit(long long length) except? -1:

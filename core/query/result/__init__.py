@@ -75,9 +75,9 @@ class Result(ResultFields):
 
     def columns_once(self, most_rows: int, most_bytes: int) -> Iterator[Columns] | None:
         """Fetches all rows for unconverted() of portions.py."""
-        if self._rows is not None or self._at or not hasattr(self._source, "columns_once"):
+        if self._rows is not None or self._at or (columns := getattr(self._source, "columns_once", None)) is None:
             return None
-        parts: Iterator[Columns] | None = self._source.columns_once(most_rows, most_bytes)
+        parts: Iterator[Columns] | None = columns(most_rows, most_bytes)
         return None if parts is None else map(self._fetched, parts)
 
     def _fetched(self, part: Columns) -> Columns:
