@@ -72,6 +72,7 @@ nav:
       - guides/subscriptions.md
       - guides/analytics.md
       - guides/import-export.md
+      - Your own Python: guides/app.md
       - guides/python-in-sql.md
       - guides/sqlalchemy.md
       - guides/postgresql.md

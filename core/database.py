@@ -399,7 +399,7 @@ class Database(Resource):
         copy = Database(path, chosen)
         if (tables := self._instance.parts().get("tables")) is not None:
             copy.queries.tables.catalogs.learn_from(tables.catalogs)
-            copy.queries.functions, copy.queries.frames = self.queries.functions, dict(self.queries.frames)
+            self.queries.pass_registrations_to(copy.queries)
         return copy
 
     def verify(self, progress: Callable[[str, int, int], None] | None = None) -> dict[str, int]:

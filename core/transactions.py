@@ -63,6 +63,7 @@ class Transaction(KeyTransaction):
         """Applies all writes at once and returns the commit timestamp. Raises RetryableConflict after a conflict, and
         IntegrityViolation if a deferred constraint is violated; the transaction is then rolled back."""
         session, self._session, is_committed = self._session, None, False
+        calls = () if session is None else session.transaction_state.after_commit
         try:
             if session is not None:
                 session.check_deferred()
@@ -75,6 +76,10 @@ class Transaction(KeyTransaction):
             self.term.locks.release_all(self.holder)
             if session is not None:
                 later = self._leave(session, is_committed)
+        if calls:
+            from phantomdb.core.query.sessions.transaction_state import run_after_commit
+
+            run_after_commit(calls)
         if session is not None:
             session.build(later)
         self._use = None

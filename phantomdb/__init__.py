@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from typing import Literal, Unpack, overload
 
     from phantomdb import aio, dbapi, errors
+    from phantomdb.app.app import App
     from phantomdb.client.database import RemoteDatabase
     from phantomdb.client.either import AnyDatabase, AnyTransaction
     from phantomdb.client.mongo import AsyncMongoClient, MongoClient
@@ -28,17 +29,22 @@ if TYPE_CHECKING:
     from phantomdb.core.frontends.documents import Collection
     from phantomdb.core.options import Options
     from phantomdb.core.options.arguments import OptionArguments
+    from phantomdb.core.python_functions.context import Context, Row
     from phantomdb.core.query.result import Result
     from phantomdb.core.transactions import Transaction
     from phantomdb.core.types.ranges.values import Multirange, Range
     from phantomdb.core.version import __version__ as __version__
+    from phantomdb.frontends.graphql.limits import Limits
 
 __all__ = [
     "AnyDatabase",
     "AnyTransaction",
+    "App",
     "AsyncMongoClient",
     "Collection",
+    "Context",
     "Database",
+    "Limits",
     "MongoClient",
     "Multirange",
     "Options",
@@ -46,6 +52,7 @@ __all__ = [
     "Range",
     "Result",
     "RetryableConflict",
+    "Row",
     "Transaction",
     "aio",
     "connect",
@@ -58,9 +65,12 @@ __all__ = [
 _MODULES = {
     "AnyDatabase": "client.either",
     "AnyTransaction": "client.either",
+    "App": "app.app",
     "AsyncMongoClient": "client.mongo",
     "Collection": "core.frontends.documents",
+    "Context": "core.python_functions.context",
     "Database": "core.database",
+    "Limits": "frontends.graphql.limits",
     "MongoClient": "client.mongo",
     "Multirange": "core.types.ranges.values",
     "Options": "core.options",
@@ -68,15 +78,16 @@ _MODULES = {
     "Range": "core.types.ranges.values",
     "Result": "core.query.result",
     "RetryableConflict": "core.errors",
+    "Row": "core.python_functions.context",
     "Transaction": "core.transactions",
     "__version__": "core.version",
     **{name: name for name in ("aio", "client", "core", "dbapi", "errors", "frontends", "plugin", "server", "testing")},
 }
 
 
-def open(path: str | os.PathLike[str], **options: Unpack[OptionArguments]) -> Database:
+def open(path: str | os.PathLike[str], *, app: App | None = None, **options: Unpack[OptionArguments]) -> Database:
     """Opens the database in the folder `path`, creating it if there is none. ":memory:" is a new database without
-    files, which is gone when it is closed.
+    files, which is gone when it is closed. It runs `app` until then.
 
     Options are those of `phantomdb.Options`; the most used: `durability` ("commit", "interval", "none"),
     `memtable_bytes`, `block_cache_bytes`, `partitions`, `retention_s`. Raises DatabaseLocked when another process
@@ -86,7 +97,16 @@ def open(path: str | os.PathLike[str], **options: Unpack[OptionArguments]) -> Da
     from phantomdb.core.database import Database
     from phantomdb.core.options import Options
 
-    return Database(path, Options.named(options) if options else None)
+    if app is not None and not isinstance(app, _load("App")):  # type: ignore[arg-type]
+        raise TypeError(f"app must be a phantomdb.App, not {app!r}")
+    database = Database(path, Options.named(options) if options else None)
+    if app is not None:
+        try:
+            app.start(database)
+        except BaseException:
+            database.close()
+            raise
+    return database
 
 
 if TYPE_CHECKING:

@@ -6,5 +6,6 @@ versions.py        a digest of a function's code, for indexes
 registered.py      the functions of one database; they live in memory, and the catalog knows nothing of them
 registration.py    changes them while sessions run
 declarations.py    how a plan names a function, and so how views, defaults and indexes store a call
+context.py         what a field of GraphQL, or another function of an App, gets to run statements
 calls.py           what the executors call; results.py checks what comes back, and batches.py speaks Arrow
 """

@@ -109,6 +109,11 @@ class Parameters(NamedTuple):
         return hints if self.rest is None else hints + [self.rest] * (count - len(hints))
 
 
+def type_named(name: str) -> Type | None:
+    """The type that a text in an annotation stands for, if any."""
+    return _BY_NAME.get(name.lower())
+
+
 def hint_of(annotation: object) -> Hint:
     """Returns the SQL type that an annotation stands for. `annotation` may also be the name of a SQL type. Raises
     InvalidArgument if SQL has no type for it."""

@@ -30,7 +30,7 @@ _NOT_IN_BATCHES = (Kind.DECIMAL, Kind.INTERVAL, Kind.UUID, Kind.JSON, Kind.ANY)
 class PythonFunction(Struct, frozen=True):
     """A function that the program has registered. `target`: the function, or the class of an aggregate. `roles`: those
     that may call it, besides the admin. `version`: only of an immutable function. `is_null_for_no_rows`: of an
-    aggregate, as in sqlite3."""
+    aggregate, as in sqlite3. `is_field`: GraphQL offers it, too."""
 
     declaration: Declaration
     target: Callable[..., object]
@@ -38,6 +38,7 @@ class PythonFunction(Struct, frozen=True):
     roles: frozenset[str] = frozenset()
     version: str = ""
     is_null_for_no_rows: bool = False
+    is_field: bool = True
 
     @property
     def signature(self) -> str:

@@ -11,7 +11,7 @@ import os
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar
 from weakref import WeakMethod
 
 from phantomdb.core.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA, Table
@@ -56,6 +56,22 @@ class SharedCache(ABC):
         self.clear()
 
 
+class Inherited(ABC):
+    """An object for QueryEngine.shared() with registrations of the program, which a copy of the database gets too."""
+
+    @abstractmethod
+    def pass_to(self, copy: QueryEngine) -> None: ...
+
+
+class Application(Protocol):
+    """A phantomdb.App, as far as the core knows it."""
+
+    @property
+    def version(self) -> str: ...
+
+    def install(self, engine: QueryEngine) -> None: ...
+
+
 class _Part(Generic[T]):
     """A lazy attribute: it is created, and its module imported, on first access. After that it is a plain attribute."""
 
@@ -91,6 +107,7 @@ class QueryEngine:
         self.plan_bytes = 0  # about what the plans in the shared caches take
         self.parts_lock = threading.RLock()
         self.functions: ProgramFunctions | None = None  # python_functions/registration.py sets it
+        self.app: Application | None = None  # it sets this itself
         self.frames: dict[str, Any] = {}  # of Database.register()
         self.before_close: list[Callable[[], object]] = []  # of shared objects that use DuckDB in threads of their own
         self._mutex = threading.Lock()
@@ -210,6 +227,15 @@ class QueryEngine:
                 instance = self._shared[kind] = self._shared[kind] if kind in self._shared else kind(*arguments)
         shared: T = instance
         return shared
+
+    def pass_registrations_to(self, copy: QueryEngine) -> None:
+        """Gives the engine of a copy the App, functions, frames and fields that the program has registered here."""
+        if self.app is not None:
+            self.app.install(copy)
+        copy.functions, copy.frames = self.functions, dict(self.frames)
+        for shared in list(self._shared.values()):
+            if isinstance(shared, Inherited):
+                shared.pass_to(copy)
 
     def count_plan(self, size: int) -> None:
         """Counts the bytes of something that is about to be cached. Several caches hold parts of one statement, so

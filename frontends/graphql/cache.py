@@ -6,7 +6,7 @@ catalog + known fields + limits + resolvers  ->  CachedSchema  ->  text  ->  ope
 from __future__ import annotations
 
 import threading
-from collections.abc import Hashable
+from collections.abc import Hashable, Iterable
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -15,6 +15,7 @@ from graphql import GraphQLError
 from phantomdb.core.access.rights import Rights, rights_of
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.storage import version_row
+from phantomdb.core.query.engine import Inherited, QueryEngine
 from phantomdb.core.query.planning.known_fields import KnownFields, fields_of_collection, known_fields
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, NOT_PERSISTED, RequestError
@@ -22,6 +23,7 @@ from phantomdb.frontends.graphql.fields.resolvers import Resolver
 from phantomdb.frontends.graphql.lifting import DocumentLifter, LiftedDocument
 from phantomdb.frontends.graphql.limits import Limits
 from phantomdb.frontends.graphql.operations import Operation, Request, read_operations
+from phantomdb.frontends.graphql.python.annotations import require_distinct_names
 from phantomdb.frontends.graphql.schema.base import Audience
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.schema.field_types import FieldTypes
@@ -29,7 +31,6 @@ from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
 
@@ -85,7 +86,7 @@ class CachedSchema:
         self.requests.clear()
 
 
-class GraphqlCache:
+class GraphqlCache(Inherited):
     """The cache of one database, shared by all sessions."""
 
     def __init__(self, engine: QueryEngine) -> None:
@@ -93,7 +94,7 @@ class GraphqlCache:
         self._mutex = threading.Lock()
         self._schemas: Bounded[tuple[Audience, Hashable], CachedSchema] = Bounded(CACHED_SCHEMAS)
         self._committed: Bounded[Audience, CachedSchema] = Bounded(CACHED_SCHEMAS)  # of the last catalog seen
-        self._resolvers: dict[tuple[str, str], Resolver] = {}
+        self._resolvers: dict[tuple[str, str, str], Resolver] = {}
         self._announced: Bounded[str, str] = Bounded(CACHED_TEXTS)  # by SHA-256: texts that came with theirs
         self.stored = StoredOperations()
         self.limits: Limits | None = None  # that the program has set for all sessions
@@ -153,12 +154,17 @@ class GraphqlCache:
             return self._fields.of(table, rows and rows.unguarded)
         return known_fields(fields_of_collection(table.enforced_validator, ()))
 
-    def add_resolver(self, resolver: Resolver) -> None:
-        """Replaces a resolver of the same name."""
+    def add_resolvers(self, resolvers: Iterable[Resolver]) -> None:
+        """Replaces those of the same names. Raises InvalidDefinition if two classes would have one name."""
         with self._mutex:
-            self._resolvers[resolver.owner, resolver.name] = resolver
+            after = self._resolvers | {resolver.key: resolver for resolver in resolvers}
+            require_distinct_names(type_ for resolver in after.values() for type_ in resolver.used_types)
+            self._resolvers = after
             self._schemas.clear()
             self._committed.clear()
+
+    def pass_to(self, copy: QueryEngine) -> None:
+        copy.shared(GraphqlCache, copy).add_resolvers(self._resolvers.values())
 
     # ---------------------------------------------------------------- persisted texts
 

@@ -25,6 +25,7 @@ from phantomdb.core.activity.texts import normalized
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import MemoryBudgetExceeded
+from phantomdb.core.python_functions.context import run_until_committed
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.core.query.live.queries import BoundQuery, LiveQuery
 from phantomdb.core.query.sessions.session import StalePlan
@@ -39,7 +40,7 @@ from phantomdb.frontends.graphql.brief import (
 from phantomdb.frontends.graphql.cache import CACHED_CHARACTERS, CachedSchema, GraphqlCache
 from phantomdb.frontends.graphql.errors import MUTATION_REFUSED, NOT_SUBSCRIBED, RequestError, field_error, formatted
 from phantomdb.frontends.graphql.explain import explain_queries
-from phantomdb.frontends.graphql.fields.resolvers import CompiledResolver, require_own_name, resolver, role_names
+from phantomdb.frontends.graphql.fields.resolvers import RUN, CompiledResolver, require_own_name, resolver, role_names
 from phantomdb.frontends.graphql.lifting import with_locations
 from phantomdb.frontends.graphql.limits import Limits, stricter
 from phantomdb.frontends.graphql.operations import CompiledOperation, Operation, Request, select_operation
@@ -191,7 +192,7 @@ class GraphqlSession:
             new = resolver(type_name, function, names)
             if names is not None and not new.is_root:
                 require_own_name(new, self.schema.entities.values())
-            self._cache.add_resolver(new)
+            self._cache.add_resolvers([new])
             return function
 
         return register
@@ -392,14 +393,14 @@ class GraphqlSession:
                 return self._values(cached, operation, request, partial(_committed_response, request.compiled))
             except _MutationFailed as failed:
                 return failed.response
-        extensions = None
         if operation.is_explained:
-            values, extensions = self._explain(cached, operation, request)
-        else:
-            values = self._values(cached, operation, request, _unchanged)
-            if request.compiled.is_simple and self.session.transaction_state.rows is None:
-                self._note_collections(cached.schema, request.compiled)
-        return _response_of(request.compiled, values, extensions)
+            return self._explain(cached, operation, request)
+        if request.compiled.routine is not None:  # computed fields run their statements while the response is written
+            return self._values(cached, operation, request, partial(_response_of, request.compiled))
+        values = self._values(cached, operation, request, _unchanged)
+        if request.compiled.is_simple and self.session.transaction_state.rows is None:
+            self._note_collections(cached.schema, request.compiled)
+        return _response_of(request.compiled, values)
 
     def _note_collections(self, schema: Schema, compiled: CompiledOperation) -> None:
         """Their fields decide about the schema and change without the catalog. A server's loop cannot sample them, so
@@ -412,17 +413,16 @@ class GraphqlSession:
                 if isinstance(table, Table) and table.is_flexible
             ]
 
-    def _explain(
-        self, cached: CachedSchema, operation: Operation, request: Request
-    ) -> tuple[list[Any], dict[str, Any]]:
-        """Runs the fields with profiling. Returns their values, and the extension with the plans."""
+    def _explain(self, cached: CachedSchema, operation: Operation, request: Request) -> GraphqlResult:
+        """Runs the fields with profiling. The response has an extension with the plans."""
         executor = self.session.executor
         cached.schema.rights.require_statistics("@explain")
         executor.profiles = []
         try:
-            values = self._values(cached, operation, request, _unchanged)
+            result = self._values(cached, operation, request, partial(_response_of, request.compiled))
             queries = {field.name: field.query for field in request.compiled.fields if field.query is not None}
-            return values, explain_queries(self.session, queries, request.parameters, executor.profiles)
+            plans = explain_queries(self.session, queries, request.parameters, executor.profiles)
+            return _response(_data_of(result), result.errors or [], plans)
         finally:
             executor.profiles = None
 
@@ -442,13 +442,22 @@ class GraphqlSession:
             self._statement = session.backend.begin(session, "graphql", self._text)
             session.backend.require_alive()
 
+        routine, writes = request.compiled.routine, operation.is_mutation
+
         def work(rows: RowTransaction) -> T:
             if session.permanent_catalog(rows).version != cached.schema.catalog.version:
                 raise StalePlan
-            run, values = Run(session, rows, request.parameters, request.variables), []
+            run = Run(session, rows, request.parameters, request.variables)
+            return run_fields(run) if routine is None else _as_routine(run, run_fields, writes=writes)
+
+        def run_fields(run: Run) -> T:
+            values = []
             for field in fields:
                 try:
-                    values.append(field.run(run))
+                    if routine is None or isinstance(field, CompiledResolver):
+                        values.append(field.run(run))
+                    else:
+                        values.append(_as_statement(run, field.run, writes=writes))
                 except (RetryableConflict, StalePlan, FieldMismatch, MemoryError, MemoryBudgetExceeded):
                     raise
                 except Exception as error:  # noqa: BLE001 - a field may be a user's function
@@ -460,9 +469,10 @@ class GraphqlSession:
 
         if not fields:
             return use([])
-        if session.transaction_state.rows is None and any(isinstance(field, CompiledResolver) for field in fields):
-            return self._in_time(lambda: self._in_transaction(lambda: session.run(work, writes=operation.is_mutation)))
-        return self._in_time(lambda: session.run(work, writes=operation.is_mutation))
+        whole = partial(session.run, work, writes=writes, uses_rows=routine is None or not writes)
+        if routine is not None and session.transaction_state.rows is None:
+            return self._in_time(partial(run_until_committed, session, whole, routine))
+        return self._in_time(whole)
 
     def _counter_of(self, operation: Operation) -> RunCounter | None:
         """The texts that share an operation differ in their constants, which no other session may see."""
@@ -483,17 +493,6 @@ class GraphqlSession:
             return None
         return read_directly(session, compiled.fields, request.parameters, cached.schema.catalog, cached.version_row)
 
-    def _in_transaction(self, call: Callable[[], T]) -> T:
-        """Calls a function that runs statements of its own."""
-        self.session.begin()
-        try:
-            result = call()
-        except BaseException:
-            self.session.rollback()
-            raise
-        self.session.commit()
-        return result
-
     def _in_time(self, call: Callable[[], T]) -> T:
         session, most = self.session, self.limits.timeout_s
         before = session.settings.statement_timeout_s
@@ -503,6 +502,25 @@ class GraphqlSession:
             return call()
         finally:
             session.settings.statement_timeout_s = before
+
+
+def _as_routine(run: Run, run_fields: Callable[[Run], T], *, writes: bool) -> T:
+    """Runs an operation with fields in Python as SQL runs a DO block: it is one statement with others inside. Those of
+    a query share its snapshot. If it fails or starts again, its side effects are dropped with its writes."""
+    calls = run.session.transaction_state.after_commit
+    count, token = len(calls), RUN.set(run)
+    try:
+        return run.session.nested(run.rows, partial(run_fields, run), is_enclosed=not writes)
+    except BaseException:
+        del calls[count:]
+        raise
+    finally:
+        RUN.reset(token)
+
+
+def _as_statement(run: Run, run_field: Callable[[Run], T], *, writes: bool) -> T:
+    """Runs a generated field beside those in Python."""
+    return run.session.run(lambda _rows: run_field(run), writes=writes)
 
 
 def _lift(
@@ -576,10 +594,12 @@ def _with_locations(result: GraphqlResult, text: str) -> GraphqlResult:
     """The result of a lifted document, with the locations of its errors in the original text."""
     if not result.errors:
         return result
+    return _response(_data_of(result), with_locations(result.errors, text), result.extensions)
+
+
+def _data_of(result: GraphqlResult) -> bytes | None:
     data = msgspec.json.decode(result.json, type=_Data).data
-    return _response(
-        None if data is msgspec.UNSET else bytes(data), with_locations(result.errors, text), result.extensions
-    )
+    return None if data is msgspec.UNSET else bytes(data)
 
 
 class _MutationFailed(Exception):
@@ -593,7 +613,7 @@ class _MutationFailed(Exception):
 def _committed_response(compiled: CompiledOperation, values: list[object]) -> GraphqlResult:
     """The response of a mutation, written before the commit. Raises _MutationFailed if an error in the selected fields
     has made a root field null, which would say that it did not happen."""
-    response = _response_of(compiled, values, None)
+    response = _response_of(compiled, values)
     data = response.data if response.errors else {}
     if data is None or any(data[error["path"][0]] is None for error in response.errors or ()):
         raise _MutationFailed(response.errors or [])
@@ -625,23 +645,21 @@ def _failing(compiled: CompiledOperation, values: list[object]) -> ObjectShape:
     )
 
 
-def _response_of(compiled: CompiledOperation, values: list[Any], extensions: dict[str, Any] | None) -> GraphqlResult:
+def _response_of(compiled: CompiledOperation, values: list[Any]) -> GraphqlResult:
     """The response for the value, or error, of each field."""
     shape = compiled.shape
     if any(isinstance(value, Exception) for value in values):
         shape = _failing(compiled, values)
     data, errors = json_writer.write(shape, tuple(values))
-    if not errors and extensions is None:
+    if not errors:
         return GraphqlResult(b'{"data":' + data + b"}")
     nodes = {field.name: field.nodes for field in compiled.fields}
-    return _response(
-        data, [field_error(error, nodes.get(str(path[0]), ()), path) for path, error in errors], extensions
-    )
+    return _response(data, [field_error(error, nodes.get(str(path[0]), ()), path) for path, error in errors])
 
 
 def _pushed_response(compiled: CompiledOperation, value: object) -> GraphqlResult:
     """A result of a subscription."""
-    return _response_of(compiled, [value], None)
+    return _response_of(compiled, [value])
 
 
 def _refused(message: str, code: str) -> GraphqlResult:

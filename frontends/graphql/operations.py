@@ -12,7 +12,7 @@ inside a JSON literal. The structure then contains the value.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Hashable, Iterable, Mapping
+from collections.abc import Callable, Hashable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from graphql import (
@@ -78,14 +78,16 @@ _RULES = tuple(map(lenient, RULES))
 
 class CompiledOperation:
     """The root `fields` to run, and the `members` of the object `data`, which write a row with the value of each
-    field. `is_simple`: it only reads tables, has few fields, and calls no function of Python."""
+    field. `is_simple`: it only reads tables, has few fields, and calls no function of Python. `routine`: as in
+    Compiler."""
 
-    __slots__ = ("collections", "fields", "is_simple", "members", "routes", "shape")
+    __slots__ = ("collections", "fields", "is_simple", "members", "routes", "routine", "shape")
 
     def __init__(
         self, fields: list[Any], members: list[tuple[str, int, int, JsonShape, bool]], is_simple: bool = False
     ) -> None:
         self.fields, self.members, self.shape, self.is_simple = fields, members, ObjectShape(members), is_simple
+        self.routine: Callable[..., object] | None = None
         self.collections: list[tuple[Table, KnownFields]] | None = None  # that it reads, as its last run saw them
         self.routes: dict[str, tuple[Route | None, float]] = {}  # of its calls, by field, and until when (routes.py)
 
@@ -141,6 +143,7 @@ class Operation:
         """A compiler for fields of this operation; `variables` as in Compiler."""
         new = Compiler(self.schema, self.fragments, variables, Meter(self.schema.limits), parameter_count)
         new.reads_types = self.definition.operation is OperationType.QUERY
+        new.is_live = self.is_subscription
         return new
 
     def request(self, inputs: Mapping[str, object]) -> Request:
@@ -214,7 +217,9 @@ class Operation:
             and compiler.meter.field_count <= FIELDS_MAX
             and not (compiler.calls_python or self.introspects)
         )
-        return CompiledOperation(fields, members, is_simple)
+        compiled = CompiledOperation(fields, members, is_simple)
+        compiled.routine = compiler.routine
+        return compiled
 
 
 def _with_location(error: GraphQLError | PhantomError, node: FieldNode) -> GraphQLError:

@@ -469,6 +469,10 @@ def serve(
     workers: Annotated[
         int, typer.Option(metavar="N", help="Serve from N processes, on N cores.", min=0, max=256, show_default=False)
     ] = 0,
+    app_name: Annotated[
+        str | None,
+        typer.Option("--app", metavar="MODULE:NAME", help="Run this phantomdb.App.", show_default=False),
+    ] = None,
     peer_port: Annotated[
         int | None,
         typer.Option(
@@ -523,6 +527,7 @@ def serve(
             join=join,
             flight_port=flight_port,
             workers=workers,
+            app_name=app_name,
             started=lambda url: typer.echo(f"{directory} is served at {url}"),
         )
     except SystemExit as end:  # by SIGTERM

@@ -16,6 +16,7 @@ from phantomdb.core.storage.file_names import NODE
 from phantomdb.protocol.sockets import SOCKET_NAME
 from phantomdb.server import keys, logs
 from phantomdb.server.admission.admission import Admission
+from phantomdb.server.apps import load_app
 from phantomdb.server.callers import is_loopback, tokens_of
 from phantomdb.server.certificates import renewing, tls_context
 from phantomdb.server.cluster.database_host import Addresses, DatabaseHost
@@ -45,6 +46,7 @@ def serve(
     join: str | None = None,
     flight_port: int | None = None,
     workers: int = 0,
+    app_name: str | None = None,
     started: Callable[[str], None] | None = None,
 ) -> None:
     """Opens the database in `directory` and serves it until a signal comes. `port` 0 picks a free one. With a
@@ -52,14 +54,15 @@ def serve(
     offered too, with their ports (None: the default). `node_port` is for phantomdb.connect(), `peer_port` for the other
     nodes of a cluster (None: the one after `node_port`). `join` lists node ports of a cluster to join. `flight_port`
     is for Arrow Flight SQL. So many `workers` serve the clients, each in a process of its own; 0: this process does.
-    `started` is called with each URL. Raises InvalidArgument, FeatureNotSupported, OSError and
-    the errors of open()."""
+    `app_name` is the MODULE:NAME of an App. `started` is called with each URL. Raises InvalidArgument,
+    FeatureNotSupported, OSError and the errors of open()."""
     keys_file = Path(options.keys_folder or directory, keys.FILE_NAME)
     if join is None:  # a joining node gets the cluster's keys
         require_keys(host, keys_file)
     require_usable(options)
     if workers and (join is not None or Path(directory, NODE).exists()):
         raise InvalidArgument(NO_CLUSTER_WITH_WORKERS)
+    own_app = None if app_name is None else load_app(app_name)
     tls = tls_context(certificate, certificate_key)
     tune_for_serving()
     ending = Ending(options.shutdown_timeout_s + GRACE_S)
@@ -107,6 +110,7 @@ def serve(
                 join,
                 certificate,
                 lease_reads=options.lease_reads,
+                app=own_app,
             )
         )
         require_keys(host, keys_file)
@@ -141,6 +145,7 @@ def serve(
                 certificate_key=certificate_key,
                 secret=secret,
                 keys_file=keys_file,
+                app=None if app_name is None or own_app is None else (app_name, own_app.version),
             )
             stack.callback(supervisor.close)
         ending.is_serving = True
@@ -174,6 +179,8 @@ def serve(
                 copies = {name: life.enter_context(one.dup()) for name, one in others.items()}
                 app = application(database, None, copies, tls, database_host, admission)
                 life.callback(app.state.lifetime.close)  # also if the server never starts
+                if own_app is not None:
+                    life.enter_context(own_app.running(database))
                 if supervisor is None:
                     server = Server(http_config(app, admission, tls), ending, database_host.leave)
                 else:

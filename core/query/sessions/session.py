@@ -42,7 +42,7 @@ from phantomdb.core.query.sessions.routines import SessionRoutines, SettingsOnDe
 from phantomdb.core.query.sessions.runner import RETRY_TIMEOUT_S, StalePlan, StatementRunner
 from phantomdb.core.query.sessions.services import SessionLocks, SessionSequences
 from phantomdb.core.query.sessions.state import OpenDatabase, SessionState
-from phantomdb.core.query.sessions.transaction_state import EndedTransaction, Savepoint
+from phantomdb.core.query.sessions.transaction_state import EndedTransaction, Savepoint, run_after_commit
 from phantomdb.core.roles import CLAIMS, OWNER, AnyRole, Role
 from phantomdb.core.storage.locks.holder import LockAwaited
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
@@ -294,6 +294,7 @@ class Session(SessionState):
             self.rollback()
             return
         later, state.pending_builds, is_committed = state.pending_builds, [], False
+        calls = state.after_commit
         try:
             is_special = self.backend.is_terminated or self.temporary.are_used or transaction._draft_key
             if is_special or transaction.holder.for_commit or not rows.skips_last_statement():
@@ -311,6 +312,8 @@ class Session(SessionState):
             self._end(is_committed)
         if self.private_objects:
             definitions.forget_private(self, rows.catalog)
+        if calls:
+            run_after_commit(calls)
         if later:
             self.build(later)
 
@@ -364,6 +367,8 @@ class Session(SessionState):
         state.is_failed = state.is_read_only = False
         state.savepoints.clear()
         state.pending_builds.clear()
+        if state.after_commit:
+            state.after_commit = []  # a new list, since the one who commits has the old one
 
     def set_isolation(self, isolation: Isolation) -> None:
         """Sets the level of the open transaction, which must not have read or written yet. May raise
@@ -450,6 +455,7 @@ class Session(SessionState):
             dict(self.cursors),
             rows.constraint_modes,
             state.is_read_only,
+            len(state.after_commit),
         )
 
     def release(self, name: str) -> None:
@@ -469,7 +475,7 @@ class Session(SessionState):
         earlier mark in the writes, from before this session joined."""
         state = self.transaction_state
         transaction, rows = state.current()
-        del state.savepoints[savepoint.depth :]
+        del state.savepoints[savepoint.depth :], state.after_commit[savepoint.after_commit :]
         rows.undo(savepoint.mark if written is None else written)
         transaction.release_since(savepoint.locks)
         rows.constraint_modes, state.is_read_only = savepoint.constraint_modes, savepoint.is_read_only

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable
+from collections.abc import Callable, Collection, Hashable, Iterable
 from contextlib import suppress
 from typing import TYPE_CHECKING, NoReturn, Protocol
 
@@ -51,6 +51,18 @@ class Savepoint(Struct, frozen=True):
     cursors: dict[str, Cursor]
     constraint_modes: ConstraintModes | None
     is_read_only: bool
+    after_commit: int = 0  # how many such calls there are
+
+
+def run_after_commit(calls: Iterable[Callable[[], object]]) -> None:
+    """Makes the calls of Context.after_commit(). An error is only logged, since the commit stands."""
+    for call in calls:
+        try:
+            call()
+        except Exception:
+            import logging
+
+            logging.getLogger("phantomdb.app").exception("a function of after_commit() has failed")
 
 
 class EndedTransaction:
@@ -75,6 +87,7 @@ class TransactionState(TransactionFields):
         "_settings",
         "_tables",
         "_temporary",
+        "after_commit",
         "has_ended",
         "is_autocommit",
         "is_owned",
@@ -95,6 +108,7 @@ class TransactionState(TransactionFields):
         self.stored_version = 0  # of the catalog in the store that the transaction sees
         self.savepoints: list[Savepoint] = []
         self.pending_builds: list[BuildIndex] = []  # the indexes to be built after the commit
+        self.after_commit: list[Callable[[], object]] = []  # side effects that wait for it
         self.is_owned = True  # False: a program, or the statement around a routine, ends the transaction
         self.is_autocommit = False  # a statement is running in a transaction of its own
         self.is_read_only = False

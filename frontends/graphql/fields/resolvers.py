@@ -1,42 +1,37 @@
 """Fields written in Python: computed fields of a table's rows, and root fields.
 
-    graphql = db.frontend("graphql")
-
-    @graphql.field("Flight")
+    @app.field("flight")
     def speed(miles: int | None, minutes: int | None, *, unit: str = "mph") -> float | None:
         return miles and minutes and miles / minutes * (60 if unit == "mph" else 96.56)
 
-    @graphql.query
-    def greeting(name: str = "you") -> str: ...
-
-    @graphql.mutation
+    @app.mutation
     def cancel(context: Context, flight: int) -> int:
         return context.sql("DELETE FROM booking WHERE flight_id = ?", (flight,)).row_count
 
-The parameters of a computed field are attributes of the row, which the plan then reads. Its keyword-only parameters are
-arguments in GraphQL, as are all parameters of a root field except `context`. Types come from the annotations. An
-exception is an error of the field; only the text of a GraphQLError or PhantomError leaves the process.
+The decorators of phantomdb.App and those of db.frontend("graphql") all call resolver(). The parameters of a computed
+field are attributes of the row, which the plan then reads. Its keyword-only parameters are arguments in GraphQL, as are
+all parameters of a root field except the context. Types come from the annotations (python/). An exception is an error
+of the field; only the text of a GraphQLError or PhantomError leaves the process.
 """
 
 from __future__ import annotations
 
-import datetime
 import inspect
 import logging
-import types
-import typing
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, get_args, get_origin
-from uuid import UUID
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextvars import ContextVar
+from enum import Enum
+from functools import lru_cache
+from typing import TYPE_CHECKING
 
-from graphql import FieldNode, GraphQLArgument, GraphQLField, GraphQLNonNull
+from graphql import FieldNode, GraphQLError, GraphQLField
 from msgspec import Struct
+from msgspec.structs import replace
 
 from phantomdb.core._ext.wire.json_writer import ConvertedShape, JsonShape
-from phantomdb.core.errors.statements import InvalidDefinition
-from phantomdb.core.frontends import frontend
+from phantomdb.core.errors.statements import FeatureNotSupported, InvalidDefinition
+from phantomdb.core.python_functions.context import Context, call_with_context
 from phantomdb.core.roles import BUILT_IN, OWNER, AnyRole, Role, role_named
-from phantomdb.core.values import INT, JSON, TIMESTAMPTZ, TYPES_BY_CLASS, UUID_TYPE, Type, array
 from phantomdb.frontends.graphql.library import argument, get_argument_values
 from phantomdb.frontends.graphql.planning.compiler import (
     SCHEMA_FIELD,
@@ -49,54 +44,40 @@ from phantomdb.frontends.graphql.planning.compiler import (
     SchemaField,
     Selection,
 )
+from phantomdb.frontends.graphql.python import types
+from phantomdb.frontends.graphql.python.annotations import Annotations, add_member, hints_of
+from phantomdb.frontends.graphql.python.rows import TableRow, entity_named
 from phantomdb.frontends.graphql.schema.model import Entity
 from phantomdb.frontends.graphql.schema.names import field_name
-from phantomdb.frontends.graphql.schema.scalars import loose_shape_of, output_type
 
 if TYPE_CHECKING:
     from phantomdb.core.access.rights import Rights
-    from phantomdb.core.query.result import Result
-    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.frontends.graphql.schema.base import SchemaBase
 
-Function = Callable[..., Any]
-CONTEXT = "context"  # the parameter of a root field that is not an argument in GraphQL
+Function = Callable[..., object]
+CONTEXT = "context"  # a parameter of this name gets the context without an annotation, unless the resolver is strict
+RUN: ContextVar[Run] = ContextVar("run")  # for computed fields, which are called while the response is written
 _ROOTS = "Query", "Mutation"
+_WARNINGS_KEPT = 1000
 log = logging.getLogger("phantomdb.graphql")
-
-_TYPES: dict[Any, Type] = {
-    **TYPES_BY_CLASS,
-    int: INT,
-    datetime.datetime: TIMESTAMPTZ,
-    UUID: UUID_TYPE,
-    dict: JSON,
-    Any: JSON,
-    object: JSON,
-}
-
-
-class Context:
-    """Runs statements in the transaction of the request, for a root field in Python."""
-
-    def __init__(self, session: Session) -> None:
-        self.session = session
-
-    def sql(self, text: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> Result:
-        """Runs a SQL statement, as Database.sql() does."""
-        result: Result = frontend("sql").session(self.session).execute_stored(text, parameters)
-        return result.for_programs()
 
 
 class Resolver(Struct, frozen=True):
-    """A function with its types in GraphQL. `owner`: the type that has the field."""
+    """A function with its types in GraphQL. `owner`: the type that has the field; empty until a schema has found the
+    type of `table`. `context`: the name of that parameter, and its position if it stands among the `attributes`.
+    `is_strict`: it is an App's, and not held to what earlier releases have accepted."""
 
     owner: str
+    table: str
     function: Function
     attributes: tuple[str, ...]
-    arguments: Mapping[str, tuple[str, GraphQLArgument]]  # name in GraphQL -> (name of the parameter, argument)
-    type: Type
-    is_nullable: bool
-    takes_context: bool
-    roles: frozenset[str] | None = None  # None: the decorator has no `roles`
+    arguments: Mapping[str, types.Member]  # by their names in GraphQL
+    defaults: Mapping[str, object]  # that the schema shows, likewise
+    result: types.PythonType
+    context: tuple[str, int | None] | None
+    roles: frozenset[str] | None  # None: the decorator has no `roles`
+    is_strict: bool
 
     @property
     def is_root(self) -> bool:
@@ -104,12 +85,12 @@ class Resolver(Struct, frozen=True):
 
     def is_for(self, rights: Rights) -> bool:
         """Whether the role gets the field. Without `roles`, a field of rows is for all who may read its columns. A root
-        field can do anything, so a role of CREATE ROLE must be named. Programs rely on readers and writers having root
-        fields, so these lose one only if `roles` names a built-in role."""
+        field can do anything, so a role must be named. Programs of earlier releases rely on readers and writers having
+        root fields, so these lose one that is not strict only if `roles` names a built-in role."""
         if self.names_role(rights):
             return True
         if self.is_root:
-            return rights.level is not None and BUILT_IN.keys().isdisjoint(self.roles or ())
+            return not self.is_strict and rights.level is not None and BUILT_IN.keys().isdisjoint(self.roles or ())
         return self.roles is None
 
     def names_role(self, rights: Rights) -> bool:
@@ -121,18 +102,46 @@ class Resolver(Struct, frozen=True):
     def name(self) -> str:
         return field_name(self.function.__name__)
 
-    def field(self, schema_field: SchemaField) -> GraphQLField:
-        type_ = output_type(self.type)
+    @property
+    def key(self) -> tuple[str, str, str]:
+        return self.owner, self.table, self.name
+
+    @property
+    def used_types(self) -> list[types.PythonType]:
+        return [*(member.type for member in self.arguments.values()), self.result]
+
+    @property
+    def returned_tables(self) -> list[str]:
+        return [part.table for part in types.parts_of([self.result]) if isinstance(part, TableRow)]
+
+    def field(self, schema: SchemaBase, schema_field: SchemaField) -> GraphQLField:
         return GraphQLField(
-            type_ if self.is_nullable else GraphQLNonNull(type_),
-            {name: argument for name, (_, argument) in self.arguments.items()},
+            self.result.graphql(schema),
+            {
+                name: argument(member.type.graphql(schema, is_optional=member.has_default), self.defaults.get(name))
+                for name, member in self.arguments.items()
+            },
             description=inspect.getdoc(self.function),
             extensions={SCHEMA_FIELD: schema_field},
         )
 
-    def keywords(self, arguments: Arguments) -> dict[str, Any]:
-        """Arguments by the names of their parameters."""
-        return {self.arguments[name][0]: value for name, value in arguments.items()}
+    def call(self, run: Run | None, values: list[object], arguments: Arguments) -> object:
+        """`values`: of the attributes. `run` may be None if it takes no context."""
+        keywords = types.with_nulls(self.arguments, types.keywords_of(self.arguments, arguments))
+        if not self.is_strict:
+            keywords |= {self.arguments[name].name: None for name, value in arguments.items() if value is None}
+        if self.context is None:
+            return self.function(*values, **keywords)
+        assert run is not None
+        name, position = self.context
+
+        def with_context(context: Context) -> object:
+            if position is None:
+                return self.function(*values, **keywords, **{name: context})
+            return self.function(*values[:position], context, *values[position:], **keywords)
+
+        may_write = self.owner == "Mutation" or (self.is_root and not self.is_strict)
+        return call_with_context(run.session, with_context, may_write=may_write)
 
 
 def role_names(roles: AnyRole | Iterable[AnyRole]) -> frozenset[str]:
@@ -151,61 +160,88 @@ def require_own_name(resolver: Resolver, entities: Iterable[Entity]) -> None:
         )
 
 
-def resolver(owner: str, function: Function, roles: frozenset[str] | None = None) -> Resolver:
-    """Describes a Python function as a field of the type `owner`. Raises InvalidDefinition if an annotation is missing,
-    or if GraphQL has no type for it."""
-    hints = typing.get_type_hints(function)
-    parameters = [item for item in inspect.signature(function).parameters.values() if item.name != CONTEXT]
-    is_root = owner in _ROOTS
-    attributes, arguments = [], {}
-    for item in parameters:
+def resolver(
+    owner: str, function: Function, roles: frozenset[str] | None = None, *, table: str = "", is_strict: bool = False
+) -> Resolver:
+    """Describes a Python function as a field of the type `owner`, or of the rows of `table`. Raises InvalidDefinition
+    if it cannot be one."""
+    name = _name_of(function)
+    hints, annotations, is_root = hints_of(function, name), Annotations(is_strict=is_strict), owner in _ROOTS
+    attributes: list[str] = []
+    arguments: dict[str, types.Member] = {}
+    defaults, context = {}, None
+    for item in inspect.signature(function).parameters.values():
+        is_attribute = not is_root and item.kind is not item.KEYWORD_ONLY
         if item.kind in (item.VAR_POSITIONAL, item.VAR_KEYWORD):
-            raise InvalidDefinition(f"{function.__name__} may not take *{item.name}")
-        if not is_root and item.kind is not item.KEYWORD_ONLY:
+            raise InvalidDefinition(f"{name} may not take *{item.name}")
+        if is_strict and is_root and item.kind is item.POSITIONAL_ONLY:
+            raise InvalidDefinition(f"{name}: GraphQL passes {item.name} by its name, so it cannot stand before /")
+        if context is None and (hints.get(item.name) is Context or (item.name == CONTEXT and not is_strict)):
+            context = item.name, len(attributes) if is_attribute else None
+        elif is_attribute and is_strict and item.name not in hints:
+            raise InvalidDefinition(f"{name}: {item.name} needs an annotation: that of its column, or Context")
+        elif is_attribute:
             attributes.append(field_name(item.name))
-            continue
-        type_, is_nullable = _type_of(function, hints.get(item.name), item.name)
-        argument_type = output_type(type_)
-        has_default = item.default is not item.empty
-        arguments[field_name(item.name)] = (
-            item.name,
-            argument(
-                argument_type if is_nullable or has_default else GraphQLNonNull(argument_type),
-                item.default if has_default else None,
-            ),
-        )
-    type_, is_nullable = _type_of(function, hints.get("return"), "return")
-    return Resolver(
-        owner,
-        function,
-        tuple(attributes),
-        arguments,
-        type_,
-        is_nullable,
-        CONTEXT in inspect.signature(function).parameters,
-        roles,
-    )
+        else:
+            type_ = annotations.type_of(hints.get(item.name), f"{name}: {item.name}", is_input=True)
+            add_member(arguments, types.Member(item.name, type_, item.default is not item.empty), name)
+            defaults[field_name(item.name)] = _shown_default(item, type_, is_strict)
+    result = annotations.result(hints.get("return"), f"{name}: return")
+    return Resolver(owner, table, function, tuple(attributes), arguments, defaults, result, context, roles, is_strict)
 
 
-def _type_of(function: Function, hint: object, name: str) -> tuple[Type, bool]:
-    """Returns the type for an annotation, and whether the annotation allows None."""
-    if get_origin(hint) in (typing.Union, types.UnionType):
-        others = [part for part in get_args(hint) if part is not type(None)]
-        if len(others) == 1:
-            return _type_of(function, others[0], name)[0], len(others) < len(get_args(hint))
-    if get_origin(hint) is list:
-        return array(_type_of(function, get_args(hint)[0], name)[0]), False
-    type_ = _TYPES.get(get_origin(hint) or hint)
-    if type_ is None:
-        raise InvalidDefinition(
-            f"{function.__name__}: {name} needs an annotation that GraphQL has a type for, such as "
-            "int, str or list[float]"
-        )
-    return type_, hint in (Any, object)
+def _name_of(function: object) -> str:
+    name = getattr(function, "__name__", None)
+    if not callable(function) or not isinstance(name, str):
+        raise InvalidDefinition(f"a function with a name is expected, not {function!r}")
+    if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
+        raise InvalidDefinition(f"{name} runs in the thread of its transaction, so write it with def, not async def")
+    if inspect.isgeneratorfunction(function):
+        raise InvalidDefinition(f"{name} must return its result, not yield it: return a list")
+    return name
 
 
-def _shape(resolver: Resolver, function: Callable[[Any], object]) -> JsonShape:
-    return ConvertedShape(function, loose_shape_of(resolver.type), resolver.is_nullable)
+def _shown_default(item: inspect.Parameter, type_: types.PythonType, is_strict: bool) -> object:
+    """The default as a request would write it; None: the schema shows none, and Python fills it in."""
+    default, [plain] = item.default, type_.inner() if type_.is_nullable else [type_]
+    if isinstance(plain, types.Enumerated) and isinstance(default, Enum):
+        return default.name
+    is_shown = isinstance(plain, types.Scalar) and (not is_strict or isinstance(default, bool | int | float | str))
+    return default if is_shown and default is not item.empty else None
+
+
+def in_catalog(resolvers: Iterable[Resolver], catalog: Catalog, entities: Mapping[int, Entity]) -> Iterator[Resolver]:
+    """Yields those that fit the tables, with their owners. The others are logged: an App is made before its tables,
+    and may be deployed before its migration."""
+    for one in resolvers:
+        owner = entity_named(catalog, entities, one.table) if one.table else None
+        if (problem := _problem_of(one, owner, catalog, entities)) is None:
+            yield one if owner is None else replace(one, owner=owner.type_name)
+        else:
+            _warn_once(f"GraphQL has no field for the function {one.function.__name__}: {problem}")
+
+
+def _problem_of(one: Resolver, owner: Entity | None, catalog: Catalog, entities: Mapping[int, Entity]) -> str | None:
+    if one.table and owner is None:
+        return f'there is no table "{one.table}"'
+    if owner is not None and (one.name in owner.attributes or one.name in owner.relations):
+        return f'"{one.table}" has a column or relation of that name'
+    if owner is not None and (missing := [name for name in one.attributes if name not in owner.attributes]):
+        return f'"{one.table}" has no column {missing[0]}; the arguments of a field stand behind *'
+    if (table := unreadable_table(one, catalog, entities)) is not None:
+        return f'it returns rows of "{table}", which is no table with a primary key'
+    return None
+
+
+def unreadable_table(one: Resolver, catalog: Catalog, entities: Mapping[int, Entity]) -> str | None:
+    """A table whose rows the function returns, and whose primary key is not among these entities."""
+    found = {name: entity_named(catalog, entities, name) for name in one.returned_tables}
+    return next((name for name, entity in found.items() if entity is None or entity.primary_key is None), None)
+
+
+@lru_cache(maxsize=_WARNINGS_KEPT)
+def _warn_once(message: str) -> None:
+    log.warning(message)
 
 
 class ComputedField(SchemaField, Struct, frozen=True):
@@ -217,13 +253,26 @@ class ComputedField(SchemaField, Struct, frozen=True):
     def member(
         self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
     ) -> Member:
-        function, keywords = self.resolver.function, self.resolver.keywords(arguments)
-        selection.compiler.calls_python = True
-        indexes = [
-            selection.output_index(source.value(self.entity.attributes[name])) for name in self.resolver.attributes
-        ]
-        shape = _shape(self.resolver, lambda row: function(*[row[index] for index in indexes], **keywords))
-        return Member(WHOLE_ROW, WHOLE_ROW, shape, self.resolver.is_nullable)
+        resolver, compiler = self.resolver, selection.compiler
+        compiler.calls_python = True
+        runs_statements = resolver.context is not None or bool(resolver.returned_tables)
+        if runs_statements and compiler.is_live:
+            raise FeatureNotSupported(
+                f"a subscription cannot select {resolver.name}, since it would miss changes of what the function reads"
+            )
+        if runs_statements and compiler.as_of is not None:
+            raise GraphQLError(f"{resolver.name} cannot be selected with asOf: its function would read today's rows")
+        if runs_statements:
+            compiler.routine = compiler.routine or resolver.function
+        indexes = [selection.output_index(source.value(self.entity.attributes[name])) for name in resolver.attributes]
+        output = resolver.result.output(compiler, nodes)
+
+        def value(row: Sequence[object]) -> object:
+            run = RUN.get() if runs_statements else None
+            return output.prepare(resolver.call(run, [row[index] for index in indexes], arguments), run)
+
+        is_nullable = resolver.result.is_nullable
+        return Member(WHOLE_ROW, WHOLE_ROW, ConvertedShape(value, output.shape, is_nullable), is_nullable)
 
 
 class CompiledResolver(Struct, frozen=True):
@@ -235,13 +284,14 @@ class CompiledResolver(Struct, frozen=True):
     is_nullable: bool
     resolver: Resolver
     definition: GraphQLField
+    output: types.Output
     query: None = None
 
-    def run(self, run: Run) -> Any:
-        keywords = self.resolver.keywords(get_argument_values(self.definition, self.nodes[0], run.variables))
-        if self.resolver.takes_context:
-            keywords[CONTEXT] = Context(run.session)
-        return self.resolver.function(**keywords)
+    def run(self, run: Run) -> object:
+        result = self.resolver.call(run, [], get_argument_values(self.definition, self.nodes[0], run.variables))
+        if run.session.cancellation is not None:  # the function may have taken longer than the request may
+            run.session.cancellation.check()
+        return self.output.prepare(result, run)
 
 
 class ResolverField(SchemaField, Struct, frozen=True):
@@ -259,15 +309,15 @@ class ResolverField(SchemaField, Struct, frozen=True):
                 f'"admin" to them to keep readers and writers out, or "{rights.level}" to allow it'
             )
             compiler.schema.once(message, lambda: log.warning(message))
-        return CompiledResolver(
-            name, nodes, _shape(resolver, lambda value: value), resolver.is_nullable, resolver, definition
-        )
+        compiler.routine = compiler.routine or resolver.function
+        output, is_nullable = resolver.result.output(compiler, nodes), resolver.result.is_nullable
+        return CompiledResolver(name, nodes, output.shape, is_nullable, resolver, definition, output)
 
 
-def computed_field(resolver: Resolver, entity: Entity) -> GraphQLField:
+def computed_field(schema: SchemaBase, resolver: Resolver, entity: Entity) -> GraphQLField:
     """Returns the field that a resolver adds to an entity. Raises InvalidDefinition if a parameter is not an attribute
     of the entity."""
     for name in resolver.attributes:
         if name not in entity.attributes:
             raise InvalidDefinition(f"{entity.type_name}.{resolver.name} asks for {name}, which is not a column of it")
-    return resolver.field(ComputedField(resolver, entity))
+    return resolver.field(schema, ComputedField(resolver, entity))

@@ -54,10 +54,17 @@ from phantomdb.frontends.graphql.fields.mutations import (
 from phantomdb.frontends.graphql.fields.nodes import NODE, id_field, node_field
 from phantomdb.frontends.graphql.fields.objects import object_field
 from phantomdb.frontends.graphql.fields.records import record_field
-from phantomdb.frontends.graphql.fields.resolvers import Resolver, ResolverField, computed_field
+from phantomdb.frontends.graphql.fields.resolvers import (
+    Resolver,
+    ResolverField,
+    computed_field,
+    in_catalog,
+    unreadable_table,
+)
 from phantomdb.frontends.graphql.fields.subscriptions import LiveField, changes_field, steps_field
 from phantomdb.frontends.graphql.planning.calls import Origin
 from phantomdb.frontends.graphql.planning.compiler import SCHEMA_FIELD
+from phantomdb.frontends.graphql.python.types import NO_TABLE, Named, parts_of
 from phantomdb.frontends.graphql.schema.additions import add_fields
 from phantomdb.frontends.graphql.schema.base import Audience, SchemaBase
 from phantomdb.frontends.graphql.schema.comments import Tags
@@ -81,7 +88,7 @@ from phantomdb.frontends.graphql.schema.scalars import JSON_SCALAR, scalar_of
 
 _DATE_TIME = scalar_of(TIMESTAMPTZ).graphql
 _AS_OF = GraphQLArgument(_DATE_TIME, description="Rows as they were at this moment.")
-_NOBODY = 0  # the owner of fields that belong to no table
+_NOBODY = NO_TABLE
 _PATH = {"path": GraphQLArgument(GraphQLList(GraphQLNonNull(GraphQLString)))}  # to a value inside
 
 
@@ -170,7 +177,6 @@ class Schema(SchemaBase):
         """`previous` is an earlier schema with the same resolvers, whose unchanged parts are reused."""
         rights = rights_of(catalog, audience.role)
         self._resolvers = [resolver for resolver in resolvers if resolver.is_for(rights)]
-        self._withheld = {(resolver.owner, resolver.name) for resolver in resolvers if not resolver.is_for(rights)}
         self._inferred: dict[int, KnownFields] = {}  # of collections
 
         def remembered(table: Table) -> KnownFields:
@@ -182,13 +188,13 @@ class Schema(SchemaBase):
             else renewed_entities(previous._all, previous._inferred, remembered)
         )
         if by_id is None or previous is None:
-            types, queries = TypeNames(), Names((*RESERVED_FIELDS, "_changes", *self._resolver_fields("Query")))
+            types, queries = TypeNames(), Names((*RESERVED_FIELDS, "_changes", *self._resolver_names("Query")))
             by_id = entities(
                 catalog, audience.database, remembered, types, queries, None if previous is None else previous._all
             )
             add_fields(catalog, audience.database, by_id)
             granted = entities_of(catalog, audience, by_id)
-            self._names = _RootNames(granted, self._resolver_fields("Mutation"))
+            self._names = _RootNames(granted, self._resolver_names("Mutation"))
             self._names.add_objects(catalog, audience, granted, types, queries)
         else:
             self._names, types, granted = previous._names, previous.types, entities_of(catalog, audience, by_id)
@@ -197,9 +203,17 @@ class Schema(SchemaBase):
         super().__init__(catalog, audience, granted, types, graphql, self._names.computed)
         # their known fields may change without a change of the catalog
         self.has_collections = any(entity.is_collection for entity in granted.values())
+        resolvers = list(in_catalog(resolvers, catalog, by_id))
+        self._resolvers = [
+            one for one in resolvers if one.is_for(rights) and unreadable_table(one, catalog, granted) is None
+        ]
+        self._withheld = {(resolver.owner, resolver.name) for resolver in resolvers if not resolver.is_for(rights)}
+        for part in parts_of(type_ for resolver in resolvers for type_ in resolver.used_types):
+            if isinstance(part, Named):
+                part.name_in(self)  # now, so that a request may name it before its field
         self._objects: dict[int, GraphQLObjectType] = {}
         self._connections, self._aggregates = Connections(self), Aggregates(self)
-        functions = {owner: dict.fromkeys(self._resolver_fields(owner), _NOBODY) for owner in ("Query", "Mutation")}
+        functions = {owner: dict.fromkeys(self._resolver_names(owner), _NOBODY) for owner in ("Query", "Mutation")}
         names = dict(self._names.rows)
         if any(entity.primary_key for entity in self.entities.values()):
             names["node"] = _NOBODY
@@ -283,9 +297,12 @@ class Schema(SchemaBase):
         named = dict(zip(self._names.mutations_of[owner], fields + further_mutations(self, entity), strict=True))
         return _tagged(named, Tags(deprecation=entity.tags.deprecation))
 
+    def _resolver_names(self, owner: str) -> list[str]:
+        return [resolver.name for resolver in self._resolvers if resolver.owner == owner]
+
     def _resolver_fields(self, owner: str) -> dict[str, GraphQLField]:
         return {
-            resolver.name: resolver.field(ResolverField(resolver))
+            resolver.name: resolver.field(self, ResolverField(resolver))
             for resolver in self._resolvers
             if resolver.owner == owner
         }
@@ -369,7 +386,7 @@ class Schema(SchemaBase):
                 if own.owner == entity.type_name and (
                     entity.grants is None or entity.attributes.keys() >= set(own.attributes)
                 ):
-                    members[own.name] = computed_field(own, entity)
+                    members[own.name] = computed_field(self, own, entity)
             return {name: field for name, field in members.items() if (entity.type_name, name) not in self._withheld}
 
         interfaces = [NODE] if entity.primary_key else []

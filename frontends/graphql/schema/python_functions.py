@@ -21,7 +21,8 @@ def python_functions(catalog: Catalog, audience: Audience) -> Iterator[Function]
         return
     for number, function in enumerate(audience.functions, 1):
         declaration = function.declaration
-        if declaration.kind is FunctionKind.AGGREGATE or not function.allows(audience.role, catalog):
+        is_field = function.is_field and declaration.kind is not FunctionKind.AGGREGATE
+        if not is_field or not function.allows(audience.role, catalog):
             continue
         has_columns = [name for name, _ in declaration.columns] != [declaration.name]
         parameters = _parameters(function)

@@ -28,6 +28,7 @@ from phantomdb.server.options import NO_CLUSTER_WITH_WORKERS
 if TYPE_CHECKING:
     from phantomdb.cluster.identity import Identity
     from phantomdb.core.options import Options
+    from phantomdb.core.query.engine import Application
     from phantomdb.core.storage.term import Term
     from phantomdb.protocol.servers import Target
     from phantomdb.server.cluster.member import Member
@@ -103,9 +104,10 @@ class DatabaseHost(ServedDatabase):
         certificate: Path | None = None,
         *,
         lease_reads: bool = True,
+        app: Application | None = None,
     ) -> None:
         """`certificate` is the one for HTTPS."""
-        super().__init__(directory, options, secrets)
+        super().__init__(directory, options, secrets, app)
         if addresses.zone and not (len(addresses.zone) <= ZONE_MAX and addresses.zone.isprintable()):
             raise InvalidArgument(f"the name of a zone has at most {ZONE_MAX} printable characters")
         self.certificate, self._addresses, self._lease_reads = certificate, addresses, lease_reads
@@ -115,7 +117,7 @@ class DatabaseHost(ServedDatabase):
         outdated.require_unmarked(self.directory, joins=join is not None)
         identity = self._identity(join)
         if identity is None:
-            self.database = SharingDatabase(directory, options)
+            self._take(SharingDatabase(directory, options))
         else:
             self._open_as_node()
             try:

@@ -23,6 +23,7 @@ from phantomdb.protocol.errors import NodeRemoved
 
 if TYPE_CHECKING:
     from phantomdb.core.options import Options
+    from phantomdb.core.query.engine import Application
 
 
 class RemovedWhileRunning(NodeRemoved):
@@ -46,9 +47,9 @@ class ServedDatabase:
 
     database: Database
 
-    def __init__(self, directory: Path, options: Options, secrets: Path) -> None:
+    def __init__(self, directory: Path, options: Options, secrets: Path, app: Application | None = None) -> None:
         load_installed()  # now, so that pg_type lists them for the first client
-        self.directory, self.options, self.secrets = str(directory), options, secrets
+        self.directory, self.options, self.secrets, self.app = str(directory), options, secrets, app
         self._changed = threading.Condition()
         self._is_served = self._is_moving = False  # the condition guards these and `_stop`
         self._stop: Callable[[], object] | None = None
@@ -58,7 +59,13 @@ class ServedDatabase:
 
     def _open_as_node(self) -> None:
         with advice_for_damage():
-            self.database = Database(self.directory, replace(self.options, replicated=True, durability="commit"))
+            self._take(Database(self.directory, replace(self.options, replicated=True, durability="commit")))
+
+    def _take(self, database: Database) -> None:
+        """Installs the App before any client, worker or other node can run a statement."""
+        self.database = database
+        if self.app is not None:
+            self.app.install(database.queries)
 
     # ---------------------------------------------------------------- for the main thread
 

@@ -156,6 +156,7 @@ class FastCalls:
         if (
             self._calls.inner is not None
             or session.transaction_state.is_failed
+            or session.transaction_state.after_commit
             or (session.transaction_state.rows is None) != (text == "BEGIN")
             or (
                 session.transaction_state.rows is not None
@@ -215,8 +216,10 @@ class FastCalls:
         return Done.status, answer.value
 
     def _commit(self, _number: object) -> Wire | None:
-        """Commits only a transaction that has changed nothing."""
-        return None if self._has_changed() else self._ended(self._calls.call_commit())
+        """Commits only a transaction that has changed nothing, and has no code to run afterwards."""
+        if self._has_changed() or self._session.transaction_state.after_commit:
+            return None
+        return self._ended(self._calls.call_commit())
 
     def _rollback(self, _number: object) -> Wire | None:
         return None if self._has_changed() else self._ended(self._calls.call_rollback())

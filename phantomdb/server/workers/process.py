@@ -5,6 +5,7 @@ It ends in order after SIGTERM, and at once when it is no longer attached.
 
 from __future__ import annotations
 
+import logging
 import os
 import socket
 import sys
@@ -22,6 +23,7 @@ from phantomdb.frontends.postgres import login
 from phantomdb.protocol.sockets import ATTACH_GREETING
 from phantomdb.server import logs
 from phantomdb.server.admission.admission import Admission
+from phantomdb.server.apps import ServedApp, load_app
 from phantomdb.server.certificates import renewing, tls_context
 from phantomdb.server.connections import http_config
 from phantomdb.server.ending import GRACE_S, Ending, Server, leave_if_told
@@ -59,6 +61,7 @@ def _serve(settings: Settings, options: ServerOptions, ending: Ending) -> None:
         os.set_inheritable(descriptor, False)
     ports: dict[str, socket.socket] = {port: PassedConnections(fileno=one) for port, one in settings.ports.items()}
     load_installed()
+    own_app = None if settings.app is None else _app_of(*settings.app)
     if options.warm_up:
         warm_up()
     with ExitStack() as stack:
@@ -68,6 +71,8 @@ def _serve(settings: Settings, options: ServerOptions, ending: Ending) -> None:
         owner.sendall(ATTACH_GREETING)
         database = AttachedDatabase(owner, settings.count)
         stack.callback(database.close)
+        if own_app is not None:
+            own_app.install(database.queries)
         store, link = database.attached_store, database.attached_store.link
         # Its clients learn of the loss as of any server's: by the end of their connections.
         link.on_end.append(lambda: store.is_closed or os._exit(1))
@@ -90,6 +95,15 @@ def _serve(settings: Settings, options: ServerOptions, ending: Ending) -> None:
         config.loop = "asyncio"  # uvloop would not call the listener's accept()
         ending.is_serving = True
         Server(config, ending).run([http])
+
+
+def _app_of(name: str, owners_version: str) -> ServedApp:
+    """A worker that replaces another may find newer code than the server has started with."""
+    app = load_app(name)
+    if app.version != owners_version:
+        facts = {"version": app.version, "server": owners_version, "is": "other code in a worker; restart the server"}
+        logging.getLogger("phantomdb.server").warning("app", extra={"facts": facts})
+    return app
 
 
 def _share_cancellations(database: AttachedDatabase) -> None:

@@ -28,3 +28,4 @@ class Settings(Struct):
     owner: int
     ports: dict[str, int]
     requires_key: bool = False  # the server has had keys, so the loss of their file must not open it
+    app: tuple[str, str] | None = None  # MODULE:NAME of the App, and the version that the owner runs

@@ -115,6 +115,7 @@ class Supervisor:
         certificate_key: Path | None,
         secret: bytes,
         keys_file: Path,
+        app: tuple[str, str] | None = None,
     ) -> None:
         self._keys_file, self._has_had_keys = keys_file, False
         self._owner, self._grace_s = owner, options.shutdown_timeout_s + GRACE_S / 2
@@ -128,6 +129,7 @@ class Supervisor:
             count,
             -1,
             dict.fromkeys(listeners, -1),
+            app=app,
         )
         self._ledger, self._metrics = Ledger(options), AllMetrics(owner)
         self._changed = threading.Condition()  # guards the next three

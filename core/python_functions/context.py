@@ -1,0 +1,135 @@
+"""What a program's own code gets while it runs in a transaction, and the loop that runs it again after a conflict."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager
+from functools import cached_property, partial
+from inspect import iscoroutinefunction
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, TypeVar
+
+import msgspec
+
+from phantomdb.core.errors import InvalidArgument, TransactionClosed
+from phantomdb.core.errors.statements import ReadOnlyTransaction
+from phantomdb.core.query.sessions.implicit import run_implicit
+from phantomdb.core.roles import CLAIMS
+
+if TYPE_CHECKING:
+    from phantomdb.core.frontends.documents import Collection
+    from phantomdb.core.frontends.interfaces import GraphqlResponse
+    from phantomdb.core.query.result import Result
+    from phantomdb.core.query.sessions.session import Session
+
+T = TypeVar("T")
+P = ParamSpec("P")
+Row: TypeAlias = Mapping[str, Any]  # values by the names of their columns
+Parameters: TypeAlias = Sequence[object] | Mapping[str, object]
+
+
+class Context:
+    """The transaction and the caller of a function of an App (docs/guides/app.md). Statements have the caller's
+    rights. One that fails is undone, and the transaction goes on. The context ends when the function returns."""
+
+    def __init__(self, session: Session) -> None:
+        self.session, self._is_open = session, True
+
+    @property
+    def role(self) -> str:
+        """The name of the role that statements have."""
+        return str(self.session.identity.role)
+
+    @cached_property
+    def claims(self) -> Row:
+        """The claims of the caller's token, identity or session; empty if there are none."""
+        return msgspec.json.decode(self.session.settings.values.get(CLAIMS) or "{}", type=dict)
+
+    def sql(self, text: str, parameters: Parameters = ()) -> Result:
+        """Like Database.sql(), in this transaction."""
+        result: Result = self._open().frontend("sql").execute_stored(text, parameters)
+        return result.for_programs()
+
+    def row(self, text: str, parameters: Parameters = ()) -> Row | None:
+        """The first row of a statement, by the names of its columns; None if there is none."""
+        result = self.sql(text, parameters)
+        first = result.fetchone()
+        return None if first is None else dict(zip(result.names, first, strict=True))
+
+    def executemany(self, text: str, rows: Iterable[Parameters]) -> Result:
+        """Like Database.executemany(), in this transaction."""
+        result: Result = self._open().frontend("sql").execute_each(text, list(rows))
+        return result.for_programs()
+
+    def graphql(
+        self, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
+    ) -> GraphqlResponse:
+        """Like Database.graphql(), in this transaction."""
+        result: GraphqlResponse = self._open().frontend("graphql").execute(text, variables, operation_name)
+        return result
+
+    def collection(self, name: str) -> Collection:
+        """Like Database.collection(), in this transaction."""
+        collection: Collection = self._open().frontend("document").collection(name)
+        return collection
+
+    @contextmanager
+    def savepoint(self) -> Iterator[None]:
+        """If the block raises, its changes and its after_commit() are undone, and the transaction goes on."""
+        savepoint = self._open().mark()
+        try:
+            yield
+        except BaseException:
+            if self.session.transaction_state.current()[0].is_open:
+                self.session.return_to(savepoint)
+            raise
+
+    def as_admin(self) -> AbstractContextManager[None]:
+        """A block whose statements no grant or policy limits, like those of a function with SECURITY DEFINER."""
+        return self._open().identity.as_definer()
+
+    def after_commit(self, function: Callable[P, object], /, *arguments: P.args, **named: P.kwargs) -> None:
+        """Calls a function once the transaction has committed, and never if it does not. An exception in it is logged.
+        Raises ReadOnlyTransaction outside a mutation, and InvalidArgument for an async function."""
+        state = self._open().transaction_state
+        if not callable(function) or iscoroutinefunction(function):
+            raise InvalidArgument(
+                f"after_commit() takes a plain function and then its arguments, not {function!r}; for a coroutine, "
+                "pass a function that calls asyncio.run()"
+            )
+        if state.is_read_only:
+            raise ReadOnlyTransaction("after_commit() is for mutations: this function only reads")
+        state.after_commit.append(partial(function, *arguments, **named))
+
+    def _open(self) -> Session:
+        if not self._is_open:
+            raise TransactionClosed("a context ends when its function returns; after that, use the database itself")
+        return self.session
+
+
+def call_with_context(session: Session, function: Callable[[Context], T], *, may_write: bool) -> T:
+    """Calls a function with a context of the session's open transaction."""
+    state, context = session.transaction_state, Context(session)
+    was_read_only, state.is_read_only = state.is_read_only, state.is_read_only or not may_write
+    try:
+        return function(context)
+    finally:
+        state.is_read_only, context._is_open = was_read_only, False
+
+
+def run_until_committed(session: Session, work: Callable[[], T], turn: Callable[..., object]) -> T:
+    """Calls `work` in a new transaction of the session, commits, and starts again after a conflict. As in
+    Database.run(), later attempts with the same `turn` wait for each other, and others cannot change what they have
+    read. So slow code is neither starved by quick writers nor repeated once for each rival."""
+
+    def begin() -> None:
+        session.begin(is_optimistic=True)
+        if attempts.count:
+            session.transaction_state.current()[0]._begin_holding(turn)
+
+    def to_commit() -> T:
+        result = work()
+        session.commit()
+        return result
+
+    with session.attempts() as attempts:
+        return run_implicit(session, attempts, begin, to_commit)

@@ -1,0 +1,45 @@
+"""An issue tracker. This file runs unchanged in a program, in a server and on the nodes of a cluster."""
+
+from __future__ import annotations
+
+import logging
+from dataclasses import dataclass
+from typing import Annotated
+
+from graphql import GraphQLError
+
+import phantomdb
+from phantomdb import Context, Row
+
+app = phantomdb.App()
+log = logging.getLogger("tracker")
+
+Issue = Annotated[Row, "issue"]
+
+
+@dataclass
+class Closing:
+    issue_id: int
+    reason: str = "fixed"
+
+
+@dataclass
+class Closed:
+    issue: Issue
+    still_open: int
+
+
+@app.mutation(roles=["member"])
+def close_issue(context: Context, closing: Closing) -> Closed:
+    """Closes an issue of yours, and says why in a comment."""
+    issue = context.row("SELECT * FROM issue WHERE id = ?", [closing.issue_id])
+    if issue is None or issue["assignee"] != context.claims["sub"]:
+        raise GraphQLError("This is not one of your issues.", extensions={"code": "not_yours"})
+    if issue["state"] == "closed":
+        raise GraphQLError("It is closed already.", extensions={"code": "closed"})
+    with context.as_admin():  # members may change a state only in this way
+        context.sql("UPDATE issue SET state = 'closed' WHERE id = ?", [issue["id"]])
+    context.sql("INSERT INTO comment (issue_id, body) VALUES (?, ?)", [issue["id"], f"Closed: {closing.reason}"])
+    context.after_commit(log.info, "issue %s is closed", issue["id"])
+    left = context.sql("SELECT count(*) FROM issue WHERE assignee = ? AND state = 'open'", [issue["assignee"]])
+    return Closed(issue, left.scalar())

@@ -1,0 +1,77 @@
+"""A row that a field in Python returns: `Annotated[Row, "issue"]`.
+
+Only its primary key counts. The selected fields are read by that key as soon as the function has returned, with the
+caller's rights. So the row has its relations, and shows no more than a query would.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from graphql import FieldNode, GraphQLNullableType
+
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
+from phantomdb.core.values import Type
+from phantomdb.core.values.casts import caster
+from phantomdb.core.values.parameters import own_value
+from phantomdb.frontends.graphql.fields.basic import key_test
+from phantomdb.frontends.graphql.planning.compiler import Compiler, RowSource, Run, Selection
+from phantomdb.frontends.graphql.planning.conditions import Slot
+from phantomdb.frontends.graphql.planning.slots import type_of
+from phantomdb.frontends.graphql.python.types import Output, PythonType, mismatch
+from phantomdb.frontends.graphql.schema.base import SchemaBase
+from phantomdb.frontends.graphql.schema.model import Entity
+from phantomdb.frontends.graphql.schema.scalars import scalar_of
+
+
+def entity_named(catalog: Catalog, entities: Mapping[int, Entity], name: str) -> Entity | None:
+    """The entity of "table" or "schema.table"."""
+    schema, _, plain = (name if "." in name else f"{DEFAULT_SCHEMA}.{name}").rpartition(".")
+    for number, entity in entities.items():
+        if entity.relation.name == plain and catalog.schema_by_id(catalog.relation(number).schema).name == schema:
+            return entity
+    return None
+
+
+class TableRow(PythonType):
+    def __init__(self, table: str) -> None:
+        self.table = table
+
+    def _entity(self, schema: SchemaBase) -> Entity:
+        entity = entity_named(schema.catalog, schema.entities, self.table)
+        assert entity is not None  # or the schema would not have the field
+        return entity
+
+    def nullable_type(self, schema: SchemaBase) -> GraphQLNullableType:
+        return schema.object_type(self._entity(schema))
+
+    def output(self, compiler: Compiler, nodes: Sequence[FieldNode]) -> Output:
+        entity = self._entity(compiler.schema)
+        key = entity.primary_key
+        assert key is not None
+        rows = Selection(RowSource(compiler, entity))
+        shape = compiler.object(rows, rows.source, compiler.schema.object_type(entity), nodes)
+        slots = {item.name: Slot(index) for index, item in enumerate(key.attributes, compiler.parameter_count)}
+        query = rows.query(rows.node(key_test(rows.source, key, slots), (), None, None))
+        types = {entity.table.column_by_id(item.column).name: scalar_of(item.type).type for item in key.attributes}
+
+        def prepare(value: object, run: Run | None) -> object:
+            if value is None:
+                return None
+            if not isinstance(value, Mapping) or not types.keys() <= value.keys():
+                raise mismatch(value, f"a row of {self.table} with its {', '.join(types)}")
+            assert run is not None
+            session = run.session
+            parameters = [*run.parameters, *(_as_type(value[name], type_) for name, type_ in types.items())]
+            return session.run(
+                lambda rows: session.executor.execute(query, rows, parameters, "").fetchone(), writes=False
+            )
+
+        return Output(prepare, shape)
+
+
+def _as_type(value: object, type_: Type) -> object:
+    """Raises the errors of a cast."""
+    value = own_value(value)
+    return None if value is None else caster(type_of(value), type_, True)(value)

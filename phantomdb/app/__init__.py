@@ -1,0 +1,6 @@
+"""phantomdb.App: a program's own Python, which runs inside the database at every size.
+docs/guides/app.md is the manual.
+
+app.py     the decorators, and how an App is installed in a database and started
+login.py   the login hook
+"""

@@ -1,0 +1,220 @@
+"""The App, and its life in a database.
+
+    install(engine)      functions, fields and limits     in each process that runs statements, workers included
+    running(database)    install(), and `services`        in a program's open(), and in a server or node itself
+
+A node reopens its database when it joins a cluster or gets a copy, and then does both again.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import AbstractContextManager, ExitStack, contextmanager
+from functools import cached_property
+from typing import TYPE_CHECKING, Literal, TypeVar, overload
+
+from graphql import GraphQLError
+from msgspec.structs import replace
+
+from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.errors.statements import InvalidDefinition
+from phantomdb.core.python_functions.registered import PythonFunction, described_function
+from phantomdb.core.python_functions.registration import set_functions
+from phantomdb.core.python_functions.versions import version_of_all
+from phantomdb.frontends.graphql.cache import GraphqlCache
+from phantomdb.frontends.graphql.fields.resolvers import Resolver, resolver, role_names
+from phantomdb.frontends.graphql.limits import Limits
+from phantomdb.frontends.graphql.python.annotations import require_distinct_names
+from phantomdb.frontends.graphql.python.types import Dataclass, Enumerated, parts_of
+from phantomdb.frontends.graphql.stored import StoredOperations
+
+if TYPE_CHECKING:
+    from phantomdb.core.database import Database
+    from phantomdb.core.query.engine import QueryEngine
+    from phantomdb.core.roles import AnyRole
+
+F = TypeVar("F", bound=Callable[..., object])
+Service = Callable[["Database"], AbstractContextManager[object]]
+
+
+class App:
+    """A program's functions, queries, mutations and login, which run inside the database (docs/guides/app.md). Give it
+    to open(app=) or `phantomdb serve --app`.
+
+    `limits` hold for each GraphQL request. `version` is what nodes compare; by default a digest of the code. A
+    decorator raises InvalidDefinition or InvalidArgument for what it cannot honour, and returns its function as it is.
+    """
+
+    def __init__(self, *, limits: Limits | None = None, version: str | None = None) -> None:
+        if not isinstance(limits, Limits | None):
+            raise InvalidArgument(f"limits must be a phantomdb.Limits, not {limits!r}")
+        if version is not None and not (isinstance(version, str) and version.isprintable() and version):
+            raise InvalidArgument(f"version must be a line of text, not {version!r}")
+        self._limits, self._version = limits, version
+        self._functions: dict[str, PythonFunction] = {}
+        self._resolvers: dict[tuple[str, str, str], Resolver] = {}
+        self._operations: list[str] = []
+        self._services: list[Service] = []
+        self._code: list[object] = []  # all that the version covers
+        self._is_in_use = False
+
+    # ---------------------------------------------------------------- registration
+
+    @overload
+    def function(self, function: F, /) -> F: ...
+    @overload
+    def function(
+        self,
+        *,
+        volatility: Literal["volatile", "stable", "immutable"] = "volatile",
+        roles: Iterable[AnyRole] = (),
+        version: str | None = None,
+    ) -> Callable[[F], F]: ...
+
+    def function(
+        self,
+        function: F | None = None,
+        /,
+        *,
+        volatility: Literal["volatile", "stable", "immutable"] = "volatile",
+        roles: Iterable[AnyRole] = (),
+        version: str | None = None,
+    ) -> F | Callable[[F], F]:
+        """Decorator: a function that SQL can call, as by Database.create_function(). GraphQL gets it only by query()
+        or mutation()."""
+
+        def register(function: F) -> F:
+            name = getattr(function, "__name__", "")
+            new = described_function(name, function, volatility=volatility, roles=roles, version=version)
+            self._require_new(new.declaration.name in self._functions, name)
+            self._note(function, new.declaration.call_name, new.signature, new.roles, version)
+            self._functions[new.declaration.name] = replace(new, is_field=False)
+            return function
+
+        return register if function is None else register(function)
+
+    @overload
+    def query(self, function: F, /) -> F: ...
+    @overload
+    def query(self, *, roles: Iterable[AnyRole] = ()) -> Callable[[F], F]: ...
+
+    def query(self, function: F | None = None, /, *, roles: Iterable[AnyRole] = ()) -> F | Callable[[F], F]:
+        """Decorator: a field of Query, for the admin and `roles`. It reads the request's snapshot, and cannot write."""
+        register = self._registrar("Query", "", roles)
+        return register if function is None else register(function)
+
+    @overload
+    def mutation(self, function: F, /) -> F: ...
+    @overload
+    def mutation(self, *, roles: Iterable[AnyRole] = ()) -> Callable[[F], F]: ...
+
+    def mutation(self, function: F | None = None, /, *, roles: Iterable[AnyRole] = ()) -> F | Callable[[F], F]:
+        """Decorator: a field of Mutation, for the admin and `roles`. It runs again after a conflict, so its side
+        effects belong in Context.after_commit()."""
+        register = self._registrar("Mutation", "", roles)
+        return register if function is None else register(function)
+
+    def field(self, table: str, *, roles: Iterable[AnyRole] | None = None) -> Callable[[F], F]:
+        """Decorator: a field of the rows of "table" or "schema.table". Its parameters are columns, and behind `*`
+        arguments. Without `roles`, it is for all who may read these columns."""
+        if not (isinstance(table, str) and table):
+            raise InvalidArgument('field() takes the name of a table: @app.field("issue")')
+        return self._registrar("", table, roles)
+
+    def persist(self, text: str) -> str:
+        """Stores a GraphQL document, and returns the SHA-256 that requests may send in its place. With
+        Limits(persisted_only=True), no others run."""
+        try:
+            digest = StoredOperations().add(text)
+        except GraphQLError as error:
+            raise InvalidDefinition(f"this is no GraphQL document: {error.message}") from None
+        self._note(text)
+        self._operations.append(text)
+        return digest
+
+    def _registrar(self, owner: str, table: str, roles: Iterable[AnyRole] | None) -> Callable[[F], F]:
+        names = None if roles is None else role_names(roles)
+
+        def register(function: F) -> F:
+            new = resolver(owner, function, names, table=table, is_strict=True)
+            self._require_new(new.key in self._resolvers, new.name)
+            require_distinct_names(type_ for one in (*self._resolvers.values(), new) for type_ in one.used_types)
+            self._note(function, new.key, names, *_definitions_of(new))
+            self._resolvers[new.key] = new
+            return function
+
+        return register
+
+    def _add_service(self, service: Service, *code: object) -> None:
+        """Adds background work. Its context is entered with the database by running(): on every node, and in every
+        program that has the App, so work that is to be done once needs a lock. `code`: what the version is to cover."""
+        self._note(*code)
+        self._services.append(service)
+
+    def _require_new(self, is_taken: bool, name: str) -> None:
+        if is_taken:
+            raise InvalidDefinition(f"the App has {name} already; give this function another name")
+
+    def _note(self, *code: object) -> None:
+        if self._is_in_use:
+            raise InvalidDefinition("this App is in use; register all its functions before you give it to a database")
+        self._code += code
+
+    # ---------------------------------------------------------------- in a database
+
+    @cached_property
+    def version(self) -> str:
+        """What nodes compare. From its first use on, nothing more can be registered."""
+        self._is_in_use = True
+        return self._version or version_of_all([repr(self._limits), *self._code])
+
+    def install(self, engine: QueryEngine) -> None:
+        """Gives a database the functions, fields and limits. Raises InvalidArgument if it has another App."""
+        _ = self.version
+        with engine.parts_lock:
+            if engine.app is self:
+                return
+            if engine.app is not None:
+                raise InvalidArgument("this process has the database open with another App; a database has only one")
+            engine.app = self
+        for name, function in self._functions.items():
+            set_functions(engine, name, lambda _before, function=function: [function])  # type: ignore[misc]
+        graphql = engine.shared(GraphqlCache, engine)
+        graphql.add_resolvers(self._resolvers.values())
+        graphql.limits = self._limits or graphql.limits
+        for text in self._operations:
+            graphql.stored.add(text)
+
+    @contextmanager
+    def running(self, database: Database) -> Iterator[None]:
+        """Installs the App, and runs its background work for the time of the block."""
+        self.install(database.queries)
+        with ExitStack() as stack:
+            for service in self._services:
+                stack.enter_context(service(database))
+            yield
+
+    def start(self, database: Database) -> None:
+        """running(), until the database is closed."""
+        self.install(database.queries)
+        if self._services:  # else nothing is to keep a forgotten database from the garbage collector
+            stack = ExitStack()
+            stack.enter_context(self.running(database))
+            database.at_close(stack.close)
+
+
+def _definitions_of(new: Resolver) -> Iterator[object]:
+    """What a field's place in the schema depends on, besides the code of its function."""
+    yield _annotations_of(new.function)
+    for part in parts_of(new.used_types):
+        if isinstance(part, Dataclass):
+            yield part.name, _annotations_of(part.class_), vars(part.class_).get("__post_init__")
+        elif isinstance(part, Enumerated):
+            yield part.name, repr(list(part.members.values()))
+
+
+def _annotations_of(target: object) -> tuple[tuple[str, str], ...]:
+    """Without the names of modules, since a program's own is `__main__` or not."""
+    hints = getattr(target, "__annotations__", {})
+    return tuple([(name, re.sub(r"\w+\.", "", repr(hint))) for name, hint in hints.items()])
