@@ -14,11 +14,13 @@ from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
 from phantomdb.core.catalog.upkeep import NO_UPKEEP
 from phantomdb.core.errors import DatabaseClosed, InvalidArgument, PhantomError
-from phantomdb.core.instance import KV_PREFIX, MEMORY, Use, use
+from phantomdb.core.instance import MEMORY, Use, use
+from phantomdb.core.methods import SessionMethods
 from phantomdb.core.options import Options
 from phantomdb.core.roles import CLAIMS, OWNER, AnyRole, Role, claims_text, role_named
+from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
-from phantomdb.core.storage.transactions import Isolation, run
+from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation, run
 from phantomdb.core.support.hints import DATABASE, KEY_VALUE, hide, lead, missing
 from phantomdb.core.support.resource import Resource
 from phantomdb.core.support.thread_locals import inherited_local
@@ -28,13 +30,10 @@ if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
 
     from phantomdb.core.files.arguments import DialectArguments
-    from phantomdb.core.frontends.documents import Collection
-    from phantomdb.core.frontends.interfaces import GraphqlResponse
     from phantomdb.core.notifications.hub import Listener
     from phantomdb.core.options.arguments import OptionArguments
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.live.hub import ChangeStream
-    from phantomdb.core.query.live.queries import LiveQuery
     from phantomdb.core.query.result import Result
     from phantomdb.core.query.sessions.methods import ProgramSession
     from phantomdb.core.query.sessions.session import Session
@@ -42,8 +41,6 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
 T = TypeVar("T")
-
-RUN_TIMEOUT_S = 30.0
 
 
 class KeyValue(Resource, KeySpace):
@@ -84,7 +81,7 @@ class _Closed:
         raise DatabaseClosed
 
 
-class Database(Resource):
+class Database(Resource, SessionMethods):
     """An open database. All threads may share it. Use it in a `with` statement, or call close().
 
     Opening a folder that this process already has open returns another Database on the same store. The store closes
@@ -92,8 +89,10 @@ class Database(Resource):
 
     store: LocalStore
     kv: KeyValue
+    name: str  # of the database of CREATE DATABASE in which its calls run
 
-    def __init__(self, path: str | os.PathLike[str], options: Options | None = None) -> None:
+    def __init__(self, path: str | os.PathLike[str], options: Options | None = None, name: str = "main") -> None:
+        self.name = name
         self._use = self._begin_use(path, options)
         self._instance = self._use.instance
         self.store, self.kv = self._instance.store, KeyValue(self._use)
@@ -122,11 +121,11 @@ class Database(Resource):
     def transaction(self, *, isolation: Isolation = "serializable") -> Transaction:
         """Begins a transaction. It is strictly serializable unless `isolation` is "snapshot" or "read committed"
         (docs/data/transactions.md)."""
-        return Transaction(self.store, KV_PREFIX, isolation, None, self._instance, self._use)
+        return Transaction(self.store, KV_PREFIX, isolation, None, self._instance, self._use, 0, self.name)
 
     def _transaction_at(self, snapshot: int, isolation: Isolation) -> Transaction:
         """Continues a transaction that another node has begun at this snapshot, and that has done nothing there."""
-        return Transaction(self.store, KV_PREFIX, isolation, None, self._instance, self._use, snapshot)
+        return Transaction(self.store, KV_PREFIX, isolation, None, self._instance, self._use, snapshot, self.name)
 
     def run(
         self,
@@ -138,7 +137,7 @@ class Database(Resource):
         """Calls `function(txn)`, commits, and returns the function's result. After a conflict it retries for up to
         `timeout_s`, so the function must have no side effects outside the transaction."""
         return run(
-            lambda age: Transaction(self.store, KV_PREFIX, isolation, age, self._instance, self._use),
+            lambda age: Transaction(self.store, KV_PREFIX, isolation, age, self._instance, self._use, 0, self.name),
             function,
             timeout_s=timeout_s,
         )
@@ -151,19 +150,19 @@ class Database(Resource):
 
     def session(
         self,
-        name: str = "main",
+        name: str | None = None,
         user: str | None = None,
         role: AnyRole = Role.ADMIN,
         claims: Mapping[str, object] | str | None = None,
     ) -> ProgramSession:
-        """A new session on the logical database `name`, with the rights of `role` (docs/guides/access.md). Policies
-        read `claims`, a mapping or its JSON, as the setting request.jwt.claims. `user` is what current_user returns;
-        by default that is the role, if it is one of CREATE ROLE."""
+        """A new session on the database `name`, by default this one, with the rights of `role`, by default the admin's
+        (docs/guides/access.md). Policies read `claims`, a mapping or its JSON, as the setting request.jwt.claims.
+        `user` is what current_user returns; by default that is the role, if it is one of CREATE ROLE."""
         from phantomdb.core.query.sessions import methods
 
         role = role_named(role)
         user = user if user is not None else role if isinstance(role, str) else OWNER
-        session = methods.ProgramSession(self, name, user, role)
+        session = methods.ProgramSession(self, self.name if name is None else name, user, role)
         if claims is not None:
             session.settings.values[CLAIMS] = claims_text(claims)
             session.backend.is_user = True
@@ -177,43 +176,6 @@ class Database(Resource):
         if execute is None:
             execute = self._threads.sql = self.frontend("sql").execute_stored
         return execute(text, parameters).for_programs()
-
-    def executemany(self, text: str, rows: Iterable[Sequence[object] | Mapping[str, object]]) -> Result:
-        """Runs one INSERT, UPDATE, DELETE or MERGE for each row of parameters: for all of them, or for none. The result
-        has the total `row_count`, and the rows of RETURNING in the order of the parameters."""
-        result: Result = self.frontend("sql").execute_each(text, list(rows))
-        return result.for_programs()
-
-    def graphql(
-        self, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
-    ) -> GraphqlResponse:
-        """Runs a GraphQL operation on the schema that is derived from the tables. The result has `.data`, `.errors`,
-        and `.json`, which is the whole response as bytes."""
-        result: GraphqlResponse = self.frontend("graphql").execute(text, variables, operation_name)
-        return result
-
-    def collection(self, name: str) -> Collection:
-        """The collection or SQL table `name`, with the methods of PyMongo's collections. All threads may share it: each
-        call runs in the calling thread's session."""
-        collection: Collection = self.documents.collection(name)
-        return collection
-
-    def __getitem__(self, name: str) -> Collection:
-        """`db["person"]`, as in PyMongo."""
-        return self.collection(name)
-
-    __iter__ = None  # else Python would iterate by __getitem__
-
-    def create_collection(self, name: str, **options: Any) -> Collection:
-        """Creates a collection with options, such as `validator={"$jsonSchema": ...}`. A collection without options
-        need not be created: its first document does that."""
-        collection: Collection = self.documents.create_collection(name, **options)
-        return collection
-
-    def list_collection_names(self) -> list[str]:
-        """The names of all collections and tables."""
-        names: list[str] = self.documents.list_collection_names()
-        return names
 
     @property
     def documents(self) -> Any:
@@ -233,7 +195,7 @@ class Database(Resource):
         session: Session | None = getattr(self._threads, "session", None)
         if session is None:
             self.store.check_usable()
-            session = self._instance.session()
+            session = self._instance.session(self.name)
             session.take_stored_settings()
             session.is_implicit = True
             with self._mutex:
@@ -262,17 +224,9 @@ class Database(Resource):
         `data` may also be the path of a file. Its format is detected, or set with the options of `phantomdb import`:
         load("sale", "sale.csv.gz", dates="dmy"). A guess, and an option that does not apply to the data, are reported
         as FileGuess warnings."""
-        if isinstance(data, str | os.PathLike):
-            from phantomdb.core.files.importing import Importer, Quiet, load_job, loaded_rows
+        from phantomdb.core.query.sessions.methods import load
 
-            job = load_job(table, os.fspath(data), columns, schema or "", create, dialect)
-            return loaded_rows(Importer(self.frontend("sql"), job, Quiet).run())
-        from phantomdb.core.files.arguments import check_load
-        from phantomdb.core.files.loading.load import load
-
-        check_load(columns, dialect, is_file=False)
-        execute = self.sql if create else None
-        return load(self._thread_session(), table, data, columns, schema=schema or "", execute=execute)
+        return load(self._thread_session(), table, data, columns, schema, create, dialect)
 
     def register(self, name: str, data: object) -> None:
         """Lets the admin's SQL read a data frame, or Arrow data, under `name`, until unregister() or close(). Nothing
@@ -396,7 +350,7 @@ class Database(Resource):
             raise InvalidArgument(f"a copy in memory has no name: write copy(), not copy({os.fspath(path)!r})")
         else:
             self.checkpoint(path, as_of=as_of)
-        copy = Database(path, chosen)
+        copy = Database(path, chosen, self.name)
         if (tables := self._instance.parts().get("tables")) is not None:
             copy.queries.tables.catalogs.learn_from(tables.catalogs)
             self.queries.pass_registrations_to(copy.queries)
@@ -441,7 +395,7 @@ class Database(Resource):
         from phantomdb.core.query.live.hub import ChangeStream
 
         path = self._thread_session().search_path
-        table_ids = None if tables is None else self.queries.table_ids(tables, search_path=path)
+        table_ids = None if tables is None else self.queries.table_ids(tables, self.name, path)
         return ChangeStream(self.queries.live, table_ids, since, timeout_s)
 
     def listen(self, *channels: str, timeout_s: float | None = None) -> Listener:
@@ -449,14 +403,7 @@ class Database(Resource):
         with phantomdb.aio.each()), and end it with close(). Iteration ends after `timeout_s` without a notification."""
         from phantomdb.core.notifications.hub import Listener
 
-        return Listener(self.queries, "main", channels, None, timeout_s)
-
-    def live(self, text: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> LiveQuery:
-        """Subscribes to the result of a SQL query. The first update is the whole result; later ones say what commits
-        have changed in it. Iterate over it (in asyncio with phantomdb.aio.each()), and end it with close(). Raises the
-        errors of the query."""
-        query: LiveQuery = self.frontend("sql").live(text, parameters)
-        return query
+        return Listener(self.queries, self.name, channels, None, timeout_s)
 
     def at_close(self, end: Callable[[], object]) -> None:
         """Makes close() call `end` first: for a server in this process that uses this object."""

@@ -25,6 +25,7 @@ from phantomdb.core.errors import DatabaseClosed, InvalidArgument, PhantomError,
 from phantomdb.core.options import STORED, Options
 from phantomdb.core.roles import Role
 from phantomdb.core.storage.file_names import CURRENT
+from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
 from phantomdb.core.support import machine
@@ -36,7 +37,6 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.memory_disk import MemoryDisk
 
-KV_PREFIX = 0x6B  # b"k": the raw keyspace; other prefixes belong to catalog and tables
 _NOT_WRITABLE = {errno.EACCES, errno.EPERM, errno.EROFS}
 _ADDRESS = re.compile(r"(?>.*?://).*|[\w.-]+:\d+")
 MEMORY = ":memory:"  # begins the path of a database without files, as in SQLite and DuckDB

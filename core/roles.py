@@ -5,9 +5,9 @@
     ADMIN     change definitions (tables, collections, indexes, ...), use files on the database's machine
 
 A program that has opened the database is its ADMIN. Other sessions get their role when they are created.
-`Session.run`, `Session.define` and the fast statements check it for all languages. Beside these three, a session may
-have a role of CREATE ROLE, which is known by its name and may do what is granted to it, and change what it owns
-(core/access).
+`Session.run_statement`, `Session.define` and the fast statements check it for all languages. Beside these three, a
+session may have a role of CREATE ROLE, which is known by its name and may do what is granted to it, and change what it
+owns (core/access).
 """
 
 from __future__ import annotations

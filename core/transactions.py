@@ -7,31 +7,30 @@ with db.transaction() as txn:          commits at the end of the block, rolls ba
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from threading import get_ident
 from typing import TYPE_CHECKING, Any
 from weakref import ref
 
+from phantomdb.core.methods import QueryMethods
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, TransactionKeyValue
 from phantomdb.core.support.hints import hide
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.work import BuildIndex
-    from phantomdb.core.frontends.documents import Collection
-    from phantomdb.core.frontends.interfaces import GraphqlResponse
     from phantomdb.core.instance import Instance, Use
-    from phantomdb.core.query.result import Result
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.query.sessions.transaction_state import EndedTransaction, Savepoint
     from phantomdb.core.storage.store import LocalStore
 
 
-class Transaction(KeyTransaction):
+class Transaction(KeyTransaction, QueryMethods):
     """A unit of work that takes effect completely or not at all, isolated from others. As a context manager it commits
-    at the end of the block, or rolls back on an exception. Use it in one thread at a time. After its end,
-    it and all that was got from it raise TransactionClosed; results that are already computed stay readable."""
+    at the end of the block, or rolls back on an exception. A statement that fails is undone, and the transaction stays
+    open. Use it in one thread at a time. After its end, it and all that was got from it raise TransactionClosed;
+    results that are already computed stay readable."""
 
     _ended: EndedTransaction | None = None  # None: the caller of use() may use the session again
 
@@ -44,8 +43,10 @@ class Transaction(KeyTransaction):
         instance: Instance,
         use: Use | None,
         as_of: int = 0,
+        database: str = "main",
     ) -> None:
         self._instance, self._use = instance, use  # keeps the database open until the end
+        self._database = database
         self._session: Session | None = None  # shared by all frontends in this transaction
         self._joined: _Joined | None = None  # this transaction as that session sees it
         self._at_join: Savepoint | None = None  # of that session, if it was made inside a savepoint
@@ -66,6 +67,7 @@ class Transaction(KeyTransaction):
         calls = () if session is None else session.transaction_state.after_commit
         try:
             if session is not None:
+                self._require_all_read()
                 session.check_deferred()
             timestamp = self.holder.commit()
             is_committed = True
@@ -117,33 +119,11 @@ class Transaction(KeyTransaction):
                     self._session.return_to(savepoint, mark)
             raise
 
-    def sql(self, text: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> Result:
-        """Runs SQL in this transaction. A statement that fails is undone, and the transaction stays open."""
-        result: Result = self.frontend("sql").execute_stored(text, parameters)
-        return result.for_programs()
-
-    def executemany(self, text: str, rows: Iterable[Sequence[object] | Mapping[str, object]]) -> Result:
-        """Like Database.executemany(), in this transaction."""
-        result: Result = self.frontend("sql").execute_each(text, list(rows))
-        return result.for_programs()
-
-    def graphql(
-        self, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
-    ) -> GraphqlResponse:
-        """Like Database.graphql(), in this transaction."""
-        result: GraphqlResponse = self.frontend("graphql").execute(text, variables, operation_name)
-        return result
-
-    def collection(self, name: str) -> Collection:
-        """Like Database.collection(), in this transaction."""
-        collection: Collection = self.frontend("document").collection(name)
-        return collection
-
     def frontend(self, name: str) -> Any:
         """The frontend `name` in this transaction. All frontends see the same rows."""
         self.core.check_open()
         if self._session is None:
-            session = self._instance.session()
+            session = self._instance.session(self._database)
             session.take_stored_settings()
             self._ended = session.ended_transaction()
             self.holder.thread = get_ident()
@@ -153,7 +133,7 @@ class Transaction(KeyTransaction):
 
     def use(self, session: Session) -> None:
         """Sets the session in which this transaction's frontends run. The default is one with the admin role."""
-        joined, self.holder.is_programs = _Joined(self), True
+        joined, self.holder.is_programs, self._unread = _Joined(self), True, []
         session.join(joined)
         self._session, self._joined = session, joined
         self.kv._after_refresh = partial(_follow_snapshot, ref(session))  # weak, since the session refers to `kv`

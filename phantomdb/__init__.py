@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from phantomdb import aio, dbapi, errors
     from phantomdb.app.app import App
     from phantomdb.client.database import RemoteDatabase
-    from phantomdb.client.either import AnyDatabase, AnyTransaction
     from phantomdb.client.mongo import AsyncMongoClient, MongoClient
     from phantomdb.core.database import Database
     from phantomdb.core.errors import PhantomError, RetryableConflict
@@ -35,9 +34,11 @@ if TYPE_CHECKING:
     from phantomdb.core.types.ranges.values import Multirange, Range
     from phantomdb.core.version import __version__ as __version__
     from phantomdb.frontends.graphql.limits import Limits
+    from phantomdb.interface import AnyDatabase, AnySession, AnyTransaction
 
 __all__ = [
     "AnyDatabase",
+    "AnySession",
     "AnyTransaction",
     "App",
     "AsyncMongoClient",
@@ -63,8 +64,7 @@ __all__ = [
 ]
 
 _MODULES = {
-    "AnyDatabase": "client.either",
-    "AnyTransaction": "client.either",
+    **dict.fromkeys(("AnyDatabase", "AnySession", "AnyTransaction"), "interface"),
     "App": "app.app",
     "AsyncMongoClient": "client.mongo",
     "Collection": "core.frontends.documents",
@@ -85,9 +85,11 @@ _MODULES = {
 }
 
 
-def open(path: str | os.PathLike[str], *, app: App | None = None, **options: Unpack[OptionArguments]) -> Database:
+def open(
+    path: str | os.PathLike[str], *, database: str = "main", app: App | None = None, **options: Unpack[OptionArguments]
+) -> Database:
     """Opens the database in the folder `path`, creating it if there is none. ":memory:" is a new database without
-    files, which is gone when it is closed. It runs `app` until then.
+    files, which is gone when it is closed. `database` picks one of CREATE DATABASE. It runs `app` until then.
 
     Options are those of `phantomdb.Options`; the most used: `durability` ("commit", "interval", "none"),
     `memtable_bytes`, `block_cache_bytes`, `partitions`, `retention_s`. Raises DatabaseLocked when another process
@@ -97,32 +99,33 @@ def open(path: str | os.PathLike[str], *, app: App | None = None, **options: Unp
     from phantomdb.core.database import Database
     from phantomdb.core.options import Options
 
-    if app is not None and not isinstance(app, _load("App")):  # type: ignore[arg-type]
-        raise TypeError(f"app must be a phantomdb.App, not {app!r}")
-    database = Database(path, Options.named(options) if options else None)
-    if app is not None:
-        try:
-            app.start(database)
-        except BaseException:
-            database.close()
-            raise
-    return database
+    chosen = Options.named(options) if options else None
+    if app is None:
+        return Database(path, chosen, database)
+    from phantomdb.app.app import opened_with
+
+    return opened_with(app, lambda: Database(path, chosen, database))
 
 
 if TYPE_CHECKING:
 
     @overload
-    def connect(target: str | os.PathLike[str], *, key: str = "", attach: Literal[False] = False) -> RemoteDatabase: ...
+    def connect(
+        target: str | os.PathLike[str], *, key: str = "", database: str | None = None, attach: Literal[False] = False
+    ) -> RemoteDatabase: ...
     @overload
-    def connect(target: str | os.PathLike[str], *, attach: Literal[True]) -> Database: ...
+    def connect(target: str | os.PathLike[str], *, database: str | None = None, attach: Literal[True]) -> Database: ...
 
 
-def connect(target: str | os.PathLike[str], *, key: str = "", attach: bool = False) -> RemoteDatabase | Database:
+def connect(
+    target: str | os.PathLike[str], *, key: str = "", database: str | None = None, attach: bool = False
+) -> RemoteDatabase | Database:
     """A database that any number of programs use at a time, with the API of open().
 
     `target` is a folder (the first program starts a small server for it, which lets go of it when the last has left)
-    or the address of a server: `phantomdb://[KEY@]host[:port][/name]`. Raises DatabaseLocked when a program has opened
-    the folder exclusively, ConnectionLost when no server answers.
+    or the address of a server: `phantomdb://[KEY@]host[:port][/name]`. `database` picks one of CREATE DATABASE, in
+    place of the URL's. Raises DatabaseLocked when a program has opened the folder exclusively, ConnectionLost when no
+    server answers.
 
     With `attach`, for a folder, statements run in this process and read the server's memory and files directly; only
     commits and locks are sent to the server. The result is then a Database like that of open(), which raises
@@ -131,19 +134,20 @@ def connect(target: str | os.PathLike[str], *, key: str = "", attach: bool = Fal
     if attach:
         from phantomdb.client.attaching import attached
 
-        return attached(target, key)
+        return attached(target, key, database or "main")
     from phantomdb.client.database import connect as connected
 
-    return connected(target, key=key)
+    return connected(target, key=key, database=database)
 
 
-def url(target: str | os.PathLike[str] | Database, scheme: str = "postgresql", *, name: str = "main") -> str:
+def url(target: str | os.PathLike[str] | Database, scheme: str = "postgresql", *, name: str | None = None) -> str:
     """An address of the folder `target` for psycopg, asyncpg, Django, SQLAlchemy, psql and other clients of PostgreSQL.
 
     The folder's server is started as for connect(), and stays while this program lives. The URL has a password that
     ends with that server, so ask for it at each start. `target` may also be a database from open(), which this process
     then serves until it is closed. `scheme` may be "postgresql+asyncpg" and its like for SQLAlchemy, "jdbc:postgresql",
-    or "mongodb" for MongoDB's drivers. `name` picks a database of CREATE DATABASE. Raises the errors of connect().
+    "mongodb" for MongoDB's drivers, or "phantomdb" for connect(). `name` picks a database of CREATE DATABASE. Raises
+    the errors of connect().
     """
     from phantomdb.urls import url as address
 

@@ -1,6 +1,6 @@
 """Fixtures for pytest: seed a database once, and give each test a copy in memory (docs/guides/testing.md).
 
-    phantomdb_seed --copy()--> phantomdb_db --> phantomdb_engine, phantomdb_url, phantomdb_django
+    phantomdb_seed --copy()--> phantomdb_db --> phantomdb_engine, phantomdb_url, phantomdb_address, phantomdb_django
 
 pytest loads this module in every run where PhantomDB is installed, so it imports the rest only inside its fixtures.
 """
@@ -20,7 +20,7 @@ import phantomdb
 if TYPE_CHECKING:
     from sqlalchemy import Engine
 
-    from phantomdb import Database
+    from phantomdb import AnyDatabase, Database
 
 
 class _PlainImports:
@@ -46,11 +46,11 @@ def phantomdb_seed() -> Iterator[Database]:
 
 
 @pytest.fixture
-def phantomdb_db(phantomdb_seed: Database) -> Iterator[Database]:
+def phantomdb_db(phantomdb_seed: AnyDatabase) -> Iterator[Database]:
     """This test's own copy of phantomdb_seed. The other fixtures of a test are ways into the same copy."""
     given: object = phantomdb_seed
-    if not isinstance(given, phantomdb.Database):
-        pytest.fail(f"the fixture phantomdb_seed must return a database of phantomdb.open(), not {given!r}", False)
+    if not isinstance(given, phantomdb.AnyDatabase):
+        pytest.fail(f"the fixture phantomdb_seed must return a database of open() or connect(), not {given!r}", False)
     with phantomdb_seed.copy() as copy:
         yield copy
 
@@ -59,6 +59,12 @@ def phantomdb_db(phantomdb_seed: Database) -> Iterator[Database]:
 def phantomdb_url(phantomdb_db: Database) -> str:
     """The URL of this test's copy for PostgreSQL's drivers, in this process or another."""
     return phantomdb.url(phantomdb_db)
+
+
+@pytest.fixture
+def phantomdb_address(phantomdb_db: Database) -> str:
+    """The URL of this test's copy for connect() and aio.connect(), in this process or another."""
+    return phantomdb.url(phantomdb_db, "phantomdb")
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""phantomdb.url(): the address of a folder, or of an open database, for PostgreSQL's and MongoDB's drivers."""
+"""phantomdb.url(): the address of a folder, or of an open database, for drivers and for connect()."""
 
 from __future__ import annotations
 
@@ -17,25 +17,25 @@ if TYPE_CHECKING:
 
 USER = "local"
 _POSTGRES = re.compile(r"postgres(ql)?(\+\w+)?")  # SQLAlchemy names its driver after the plus
-_JDBC, _MONGODB = "jdbc:postgresql", "mongodb"
+_JDBC, _MONGODB, _OWN = "jdbc:postgresql", "mongodb", "phantomdb"
 
 _mutex = threading.Lock()
 _ports: dict[Database, PrivatePort] = {}  # of the open databases that this process serves; guarded by the mutex
 
 
-def url(target: str | os.PathLike[str] | Database, scheme: str, name: str) -> str:
+def url(target: str | os.PathLike[str] | Database, scheme: str, name: str | None) -> str:
     """See phantomdb.url()."""
-    if scheme not in (_JDBC, _MONGODB) and not _POSTGRES.fullmatch(scheme):
+    if scheme not in (_JDBC, _MONGODB, _OWN) and not _POSTGRES.fullmatch(scheme):
         raise InvalidArgument(
-            f"the scheme must be postgresql, postgresql+DRIVER, {_JDBC} or {_MONGODB}, not {scheme!r}"
+            f"the scheme must be postgresql, postgresql+DRIVER, {_JDBC}, {_MONGODB} or {_OWN}, not {scheme!r}"
         )
     if isinstance(target, str | os.PathLike):
         from phantomdb.client.holding import hold
 
         held = hold(folder_named(target))
-        return _spelled(scheme, held.port, held.password, name)
+        return _spelled(scheme, held.port, held.password, name or "main")
     port = _port_of(target)
-    return _spelled(scheme, port.number, port.password, name)
+    return _spelled(scheme, port.number, port.password, name or target.name)
 
 
 def environment(port: int, password: str, name: str) -> dict[str, str]:
@@ -71,6 +71,8 @@ def _spelled(scheme: str, port: int, password: str, name: str) -> str:
     place = f"{LOOPBACK}:{port}/{quote(name, safe='')}"
     if scheme == _JDBC:
         return f"{scheme}://{place}?user={USER}&password={password}"
+    if scheme == _OWN:
+        return f"{scheme}://{password}@{place}"
     options = "?authMechanism=PLAIN&authSource=%24external&directConnection=true" if scheme == _MONGODB else ""
     return f"{scheme}://{USER}:{password}@{place}{options}"
 

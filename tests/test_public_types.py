@@ -85,8 +85,18 @@ def use(either: phantomdb.AnyDatabase) -> phantomdb.Collection:
     return either["item"]
 
 
+def as_user(session: phantomdb.AnySession) -> None:
+    session.run(work).fetch_all()  # attr-defined
+    next(session.subscribe("subscription { a }")).raise_for_errors().date  # attr-defined
+    session.lisen("jobs")  # attr-defined
+
+
 use(db)
 use(shared)
+use(phantomdb.connect("shop", attach=True, database="trial"))
+as_user(db)
+as_user(db.session("shop", role="member"))
+as_user(shared.session("shop", role="member"))
 
 
 async def awaited() -> None:

@@ -44,18 +44,20 @@ def phantomdb_seed(phantomdb_seed):
     return phantomdb_seed
 """
 EVERY_WAY = """
-import psycopg, pytest, sqlalchemy
+import phantomdb, psycopg, pytest, sqlalchemy
 
 ADD = "INSERT INTO item VALUES (DEFAULT) RETURNING id"
 left_open = []
 
 @pytest.mark.parametrize("again", range(4))
-def test_all_ways_lead_to_one_new_copy(again, phantomdb_db, phantomdb_engine, phantomdb_url):
+def test_all_ways_lead_to_one_new_copy(again, phantomdb_db, phantomdb_engine, phantomdb_url, phantomdb_address):
     assert phantomdb_db.sql(ADD).scalar() == 2
     with phantomdb_engine.begin() as connection:
         assert connection.scalar(sqlalchemy.text(ADD)) == 3
     left_open.append(connection := psycopg.connect(phantomdb_url))
     assert connection.execute(ADD).fetchone() == (4,)
+    with phantomdb.connect(phantomdb_address) as client:
+        assert client.sql(ADD).scalar() == 5
 
 def teardown_module():
     for connection in left_open:

@@ -194,6 +194,15 @@ def test_the_classes_of_plug_ins_have_the_members_that_were_renamed(db: phantomd
     assert session.run(lambda rows: (rows.transaction.core.settle(), rows.transaction.core.written_tree())) == (0, -1)
 
 
+def test_run_of_a_session_gives_rows_to_a_function_that_takes_them(db: phantomdb.Database) -> None:
+    session = db.session()
+    assert session.run(lambda rows: rows.catalog, writes=False).version == session.catalog.version
+    with session.transaction() as block:
+        block.sql("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; CREATE TABLE t (a int)")
+        assert session.run(lambda rows: rows.catalog.find_table("main", "public", "t")) and block.in_transaction
+    assert block.isolation == "snapshot" and db.list_collection_names() == ["t"]
+
+
 def test_the_objects_that_programs_hold_have_their_released_members(held: dict[str, object]) -> None:
     assert [f"{title}.{loss}" for title in OBJECTS for loss in losses(held[title], RELEASED[title])] == []
 

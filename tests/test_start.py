@@ -15,7 +15,7 @@ import pytest
 # By package. What opens a database, and what else a statement without tables takes; frontends.sql looks after itself.
 OPENING = {
     "": "_cython core",
-    "core": "_ext catalog database errors instance options roles storage support transactions",
+    "core": "_ext catalog database errors instance methods options roles storage support transactions",
     "core._ext": "rows storage values",
     "core._ext.rows": "work_limit",
     "core._ext.values": "giving_up",

@@ -111,7 +111,7 @@ class VisibleRows:
             with session.context(rows):
                 return {key for (key,) in session.query_unguarded(rows, query.statement, query.parameters(session, ()))}
 
-        keys = session.run(read, writes=False)  # for the time limit
+        keys = session.run_statement(read, writes=False)  # for the time limit
         if len(keys) > COMPARED_ROWS_MAX:
             raise outdated(self.table)
         self._has_run = True

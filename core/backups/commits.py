@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Final
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
 from phantomdb.core.errors import SnapshotTooOld
-from phantomdb.core.instance import KV_PREFIX
 from phantomdb.core.storage.feed import open_feed
+from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.sharding.changes import BATCH_BYTES_MAX, Changes
 
 if TYPE_CHECKING:

@@ -57,6 +57,21 @@ def _restored(kind: type, earlier: type, arguments: tuple[object, ...]) -> Query
     return error
 
 
+class GraphqlFailed(PhantomError):
+    """A GraphQL response has errors. The message is that of the first."""
+
+    code, advice = "graphql_failed", "the GraphQL operation has failed"
+    errors_json = "[]"  # a text, so that it reaches a client
+
+    @property
+    def errors(self) -> list[dict[str, object]]:
+        """All errors, as the response has them."""
+        import json
+
+        errors: list[dict[str, object]] = json.loads(self.errors_json)
+        return errors
+
+
 class FeatureNotSupported(QueryError):
     code, sqlstate = "feature_not_supported", "0A000"
     advice = "this is not supported; docs/reference/statements.md lists what is"

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol, TypeVar, runtime_checkable
 
+from phantomdb.core.frontends.responses import GraphqlResponse as GraphqlResponse  # noqa: PLC0414 - its earlier place
+
 if TYPE_CHECKING:
     from phantomdb.core.errors import PhantomError
     from phantomdb.core.query.sessions.session import Session
@@ -154,16 +156,3 @@ class HostedFrontend(Frontend, Protocol):
         used up, and greet() is called again."""
 
     def converse(self, host: Host) -> Conversation: ...
-
-
-class GraphqlResponse(Protocol):
-    """A GraphQL response. `json` is all of it as UTF-8; the other attributes are its decoded parts."""
-
-    @property
-    def json(self) -> bytes: ...
-    @property
-    def data(self) -> Any: ...
-    @property
-    def errors(self) -> list[Any] | None: ...
-    @property
-    def extensions(self) -> dict[str, Any] | None: ...

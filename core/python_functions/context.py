@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from functools import cached_property, partial
 from inspect import iscoroutinefunction
@@ -12,13 +12,11 @@ import msgspec
 
 from phantomdb.core.errors import InvalidArgument, TransactionClosed
 from phantomdb.core.errors.statements import ReadOnlyTransaction
+from phantomdb.core.methods import QueryMethods
 from phantomdb.core.query.sessions.implicit import run_implicit
 from phantomdb.core.roles import CLAIMS
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontends.documents import Collection
-    from phantomdb.core.frontends.interfaces import GraphqlResponse
-    from phantomdb.core.query.result import Result
     from phantomdb.core.query.sessions.session import Session
 
 T = TypeVar("T")
@@ -27,12 +25,12 @@ Row: TypeAlias = Mapping[str, Any]  # values by the names of their columns
 Parameters: TypeAlias = Sequence[object] | Mapping[str, object]
 
 
-class Context:
+class Context(QueryMethods):
     """The transaction and the caller of a function of an App (docs/guides/app.md). Statements have the caller's
     rights. One that fails is undone, and the transaction goes on. The context ends when the function returns."""
 
     def __init__(self, session: Session) -> None:
-        self.session, self._is_open = session, True
+        self.session, self._is_open, self._unread = session, True, []
 
     @property
     def role(self) -> str:
@@ -44,33 +42,15 @@ class Context:
         """The claims of the caller's token, identity or session; empty if there are none."""
         return msgspec.json.decode(self.session.settings.values.get(CLAIMS) or "{}", type=dict)
 
-    def sql(self, text: str, parameters: Parameters = ()) -> Result:
-        """Like Database.sql(), in this transaction."""
-        result: Result = self._open().frontend("sql").execute_stored(text, parameters)
-        return result.for_programs()
+    def frontend(self, name: str) -> Any:
+        """The frontend `name` in this transaction."""
+        return self._open().frontend(name)
 
     def row(self, text: str, parameters: Parameters = ()) -> Row | None:
         """The first row of a statement, by the names of its columns; None if there is none."""
         result = self.sql(text, parameters)
         first = result.fetchone()
         return None if first is None else dict(zip(result.names, first, strict=True))
-
-    def executemany(self, text: str, rows: Iterable[Parameters]) -> Result:
-        """Like Database.executemany(), in this transaction."""
-        result: Result = self._open().frontend("sql").execute_each(text, list(rows))
-        return result.for_programs()
-
-    def graphql(
-        self, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
-    ) -> GraphqlResponse:
-        """Like Database.graphql(), in this transaction."""
-        result: GraphqlResponse = self._open().frontend("graphql").execute(text, variables, operation_name)
-        return result
-
-    def collection(self, name: str) -> Collection:
-        """Like Database.collection(), in this transaction."""
-        collection: Collection = self._open().frontend("document").collection(name)
-        return collection
 
     @contextmanager
     def savepoint(self) -> Iterator[None]:
@@ -111,7 +91,9 @@ def call_with_context(session: Session, function: Callable[[Context], T], *, may
     state, context = session.transaction_state, Context(session)
     was_read_only, state.is_read_only = state.is_read_only, state.is_read_only or not may_write
     try:
-        return function(context)
+        result = function(context)
+        context._require_all_read()
+        return result
     finally:
         state.is_read_only, context._is_open = was_read_only, False
 

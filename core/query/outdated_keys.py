@@ -30,7 +30,7 @@ T = TypeVar("T")
 
 
 class _Session(Protocol):
-    def run(self, function: Callable[[RowTransaction], T]) -> T: ...
+    def run_statement(self, function: Callable[[RowTransaction], T]) -> T: ...
     def define(self, rows: RowTransaction, apply: Callable[[Catalog], Change]) -> Change: ...
     def close(self) -> None: ...
 
@@ -44,7 +44,7 @@ def rebuild_outdated(engine: QueryEngine, open_session: Callable[[str], _Session
         database = catalog.objects[catalog.schema_by_id(table.schema).database]
         try:
             with closing(open_session(database.name)) as session:
-                session.run(partial(_rebuild, session, table.id, number))
+                session.run_statement(partial(_rebuild, session, table.id, number))
         except DatabaseClosed:
             return
         except PhantomError as error:

@@ -19,6 +19,7 @@ FORMAT_REPLICATED: Final = 2  # of a node that has nothing newer; manifests know
 FORMAT_ALONE: Final = 1  # of a database that was never replicated
 
 # ---- keys and values
+KV_PREFIX: Final = 0x6B  # b"k": the keyspace of `db.kv`; other prefixes belong to catalog and tables
 # Includes the keyspace prefix. Blocks store prefix sizes in 17 bits, and an entry must fit into a memtable.
 MAX_KEY_BYTES: Final = constants.MAX_KEY_BYTES
 # A value is read into one Python bytes object; log and memtable store its size in 32 bits.

@@ -38,6 +38,7 @@ ISOLATIONS: tuple[Isolation, ...] = get_args(Isolation)
 T = TypeVar("T")
 X = TypeVar("X", bound="KeyTransaction")
 
+RUN_TIMEOUT_S = 30.0  # for so long run() starts again after conflicts
 HOLD_MAX_S = 1.0  # a function that runs longer does not lock its reads when retried
 FIRST_PAUSE_S = 0.0005  # of run(): doubles at each conflict, with full jitter
 LONGEST_PAUSE_S = 0.1

@@ -294,7 +294,7 @@ class Collection:
         aggregation = Aggregation(core, self.name, pipeline, let, maxTimeMS, locale)
         if writes(pipeline):
             try:
-                core.run(lambda rows: list(aggregation.run(rows, hint)))
+                core.run_statement(lambda rows: list(aggregation.run(rows, hint)))
             except LimitExceeded:
                 if core.rows is not None:
                     raise
@@ -830,7 +830,7 @@ class Collection:
             if doomed is not None:
                 core.define(rows, lambda catalog: drop_objects(catalog, [doomed.id], cascade=False))
 
-        core.run(work)
+        core.run_statement(work)
 
 
 add_hints(Collection, COLLECTION)

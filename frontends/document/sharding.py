@@ -98,5 +98,5 @@ def run_command(session: Session, document: Mapping[str, object]) -> dict[str, o
         else:
             session.define(rows, partial(set_shard_columns, table=table.id, columns=()))
 
-    session.run(work)
+    session.run_statement(work)
     return {"collectionsharded": f"{session.name}.{name}", "ok": 1.0} if command == "shardCollection" else {"ok": 1.0}

@@ -31,7 +31,7 @@ def explain_queries(
     for name, query in queries.items():
         profile = next((profile for profile in profiles if profile.query is query), None)
         if profile is None:
-            session.run(
+            session.run_statement(
                 lambda rows, query=query: session.executor.profiled(  # type: ignore[misc]
                     query, rows, parameters
                 ),

@@ -25,6 +25,7 @@ from phantomdb.core.activity.texts import normalized
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import MemoryBudgetExceeded
+from phantomdb.core.frontends.responses import error_of
 from phantomdb.core.python_functions.context import run_until_committed
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.core.query.live.queries import BoundQuery, LiveQuery
@@ -76,6 +77,11 @@ class GraphqlResult(msgspec.Struct, eq=False):
             self._data = msgspec.json.decode(self.json).get("data")
         return self._data
 
+    def raise_for_errors(self) -> Self:
+        if self.errors:
+            raise error_of(self)
+        return self
+
     def __repr__(self) -> str:
         return f"<phantomdb GraphQL response {self.json[:SHOWN_BYTES].decode(errors='ignore')}" + (
             "...>" if len(self.json) > SHOWN_BYTES else ">"
@@ -97,6 +103,11 @@ class GraphqlSubscription(Subscription[GraphqlResult]):
         source._on_ready = self._wake
         self._session: Session | None = None  # that is listed for it
         self.on_close: Callable[[], None] | None = None  # called once, in the thread that closes it
+
+    @property
+    def is_live_query(self) -> bool:
+        """Whether it begins with the whole result, so that a subscriber who starts over misses nothing."""
+        return self._write is None
 
     def list_as(self, session: Session, parent: Session, text: str) -> Self:
         """Shows the subscription in pg_stat_activity until it ends, where pg_terminate_backend() can end it."""
@@ -227,7 +238,17 @@ class GraphqlSession:
         if isinstance(result, GraphqlResult):
             return result
         result.close()
-        return _refused("A subscription has more than one result; begin() gives them.", NOT_SUBSCRIBED)
+        return _refused("A subscription has more than one result; subscribe() gives them.", NOT_SUBSCRIBED)
+
+    def subscribe(
+        self, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
+    ) -> GraphqlSubscription:
+        """Begins a subscription. Raises GraphqlFailed, and InvalidArgument for a query."""
+        begun = self.begin(text, variables, operation_name, may_change=False)
+        if isinstance(begun, GraphqlResult):
+            begun.raise_for_errors()
+            raise InvalidArgument("subscribe() takes `subscription { ... }`; graphql() runs queries and mutations")
+        return begun
 
     def begin(
         self,
@@ -469,7 +490,7 @@ class GraphqlSession:
 
         if not fields:
             return use([])
-        whole = partial(session.run, work, writes=writes, uses_rows=routine is None or not writes)
+        whole = partial(session.run_statement, work, writes=writes, uses_rows=routine is None or not writes)
         if routine is not None and session.transaction_state.rows is None:
             return self._in_time(partial(run_until_committed, session, whole, routine))
         return self._in_time(whole)
@@ -520,7 +541,7 @@ def _as_routine(run: Run, run_fields: Callable[[Run], T], *, writes: bool) -> T:
 
 def _as_statement(run: Run, run_field: Callable[[Run], T], *, writes: bool) -> T:
     """Runs a generated field beside those in Python."""
-    return run.session.run(lambda _rows: run_field(run), writes=writes)
+    return run.session.run_statement(lambda _rows: run_field(run), writes=writes)
 
 
 def _lift(

@@ -273,7 +273,7 @@ class Statements:
         used, strong = description.bound.used if description.bound else (), self.session.engine.store.term.locks.strong
         if not strong or strong.keys().isdisjoint(self.session.catalog.with_tables_below(used)):
             return False
-        self.session.run(lambda rows: rows.unguarded.use_tables(used), writes=False, is_query=False)
+        self.session.run_statement(lambda rows: rows.unguarded.use_tables(used), writes=False, is_query=False)
         return True
 
     def origins(self, names: tuple[str, ...]) -> list[tuple[int, int]] | None:

@@ -204,6 +204,19 @@ class App:
             database.at_close(stack.close)
 
 
+def opened_with(app: object, open_database: Callable[[], Database]) -> Database:
+    """Opens a database, and starts the app on it. Raises TypeError if that is no App."""
+    if not isinstance(app, App):
+        raise TypeError(f"app must be a phantomdb.App, not {app!r}")
+    database = open_database()
+    try:
+        app.start(database)
+    except BaseException:
+        database.close()
+        raise
+    return database
+
+
 def _definitions_of(new: Resolver) -> Iterator[object]:
     """What a field's place in the schema depends on, besides the code of its function."""
     yield _annotations_of(new.function)

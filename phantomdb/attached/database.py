@@ -12,7 +12,6 @@ from phantomdb.attached.activity import AskingOwner
 from phantomdb.attached.sequences import WorkerSequences
 from phantomdb.attached.store import AttachedStore
 from phantomdb.core.database import Database
-from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.instance import MEMORY, Use, use_alone
 from phantomdb.core.options import Options
 from phantomdb.core.storage.timestamps import AsOf, timestamp_of
@@ -26,11 +25,11 @@ class AttachedDatabase(Database):
 
     on_close: Callable[[], object] | None = None  # called once, when it is detached by close()
 
-    def __init__(self, connection: socket.socket, process_count: int = 1) -> None:
+    def __init__(self, connection: socket.socket, process_count: int = 1, name: str = "main") -> None:
         store = self.attached_store = AttachedStore(connection, process_count)
         try:
             store.link.start()
-            super().__init__(store.home, store.options)
+            super().__init__(store.home, store.options, name)
             self.queries.tables.sequences = WorkerSequences(store)
             AskingOwner(self.queries, store.link)
         except BaseException:
@@ -55,10 +54,16 @@ class AttachedDatabase(Database):
     def copy(
         self, path: str | os.PathLike[str] = MEMORY, *, as_of: AsOf = None, **options: Unpack[OptionArguments]
     ) -> Database:
-        """As Database.copy(), but only into a folder."""
-        if os.fspath(path) == MEMORY:
-            raise FeatureNotSupported("a copy in memory of a database to which this process is attached; name a folder")
-        return super().copy(path, as_of=as_of, **options)
+        """As Database.copy(). One in memory is made from a checkpoint in a temporary folder."""
+        if os.fspath(path) != MEMORY:
+            return super().copy(path, as_of=as_of, **options)
+        import tempfile
+
+        with (
+            tempfile.TemporaryDirectory(dir=self.options.temporary_folder) as folder,
+            super().copy(folder, as_of=as_of, **options) as stored,
+        ):
+            return stored.copy()
 
     def close(self) -> None:
         super().close()

@@ -269,12 +269,21 @@ def shell(
         str, typer.Option("--format", help="How results are written: table, csv, jsonl, markdown.")
     ] = "table",
     read_only: Annotated[bool, typer.Option("--read-only", help="Refuse statements that change something.")] = False,
+    database: Annotated[
+        str | None, typer.Option("--database", "-d", help="One of CREATE DATABASE; default: the URL's, or main.")
+    ] = None,
 ) -> None:
     """Run SQL: from the keyboard, from a pipe, or from --command. \\? lists its commands."""
     from phantomdb.cli.shell import checked_format, run_shell
 
     raise typer.Exit(
-        run_shell(target, commands=command or (), format_name=checked_format(format_name), read_only=read_only)
+        run_shell(
+            target,
+            commands=command or (),
+            format_name=checked_format(format_name),
+            read_only=read_only,
+            database=database,
+        )
     )
 
 

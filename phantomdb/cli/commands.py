@@ -36,7 +36,7 @@ def run_command(shell: ShellState, line: str) -> None:
     name, _, rest = line.partition(" ")
     if name in _OF_DUMPS:
         return
-    command = COMMANDS.get(name)
+    command = COMMANDS.get("\\c" if name == "\\connect" else name)  # as pg_dump --create writes it
     if command is None:
         raise CommandError(f"there is no command {name}; \\? lists them")
     argument = rest.strip()
@@ -65,6 +65,13 @@ def _show(shell: ShellState, description: Description) -> None:
     drawn = table(description.columns, BOXED if shell.is_on_terminal else PLAIN, is_counted=False)
     parts = ["\n    ".join([f"{heading}:", *lines]) for heading, lines in description.parts]
     shell.write("\n".join([shown(description.title), drawn, *map(shown, parts)]))
+
+
+def _connect(shell: ShellState, name: str) -> None:
+    if name:
+        shell.connect(name[1:-1].replace('""', '"') if name[0] == name[-1] == '"' else _unquoted(name))
+    if shell.is_interactive or not name:
+        shell.write(f'The database is "{shown(shell.sql.session.name)}".')
 
 
 def _listing(rows: Callable[[Query, str], Rows]) -> Callable[[ShellState, str], None]:
@@ -194,6 +201,7 @@ COMMANDS = {
     "\\df": Command("[PATTERN]", "functions", _listing(catalog.functions)),
     "\\dn": Command("[PATTERN]", "schemas", _listing(catalog.schemas)),
     "\\l": Command("[PATTERN]", "databases in this folder", _listing(catalog.databases)),
+    "\\c": Command("[NAME]", "go on in another database; without a name, show which this is", _connect),
     "\\explain": Command("[analyze] [STATEMENT]", "how a statement, or the last one, is run", _explain),
     "\\timing": Command("[on|off]", "show how long each statement takes", _switch("is_timed", "Timing")),
     "\\x": Command("[on|off]", "one column below the other", _switch("is_expanded", "Expanded display")),

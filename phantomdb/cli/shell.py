@@ -86,9 +86,11 @@ class Shell(ShellState):
 # -------------------------------------------------------------------- running it
 
 
-def run_shell(target: str, *, commands: Sequence[str], format_name: str, read_only: bool) -> int:
+def run_shell(
+    target: str, *, commands: Sequence[str], format_name: str, read_only: bool, database: str | None = None
+) -> int:
     """The exit status."""
-    with opened(target) as db:
+    with opened(target, database=database) as db:
         is_interactive = not commands and sys.stdin.isatty() and sys.stdout.isatty()
         terminal = keyboard() if is_interactive else None
         shell = Shell(
@@ -98,9 +100,8 @@ def run_shell(target: str, *, commands: Sequence[str], format_name: str, read_on
             format_name=format_name,
             is_interactive=is_interactive,
             data=sys.stdin.buffer if commands else None,
+            is_read_only=read_only,
         )
-        if read_only:
-            shell.sql.execute("SET default_transaction_read_only = on")
         try:
             if terminal is not None:
                 return converse(shell, terminal)

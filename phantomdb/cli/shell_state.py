@@ -26,7 +26,7 @@ from phantomdb.cli.drawing import Rows, drawer, shown
 from phantomdb.cli.failures import described
 from phantomdb.cli.statements import StatementScanner
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedFunction
+from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedDatabase, UndefinedFunction
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.query.result.converted import as_stored
 
@@ -78,9 +78,11 @@ class ShellState:
         format_name: str = "table",
         is_interactive: bool = False,
         data: IO[bytes] | None = None,
+        is_read_only: bool = False,
     ) -> None:
         self.db, self.errors, self.is_interactive, self.data = db, errors, is_interactive, data
-        self.sql = sql_session(db)
+        self._is_read_only = is_read_only
+        self.sql = self._session_on(db.name)
         self.standard_output = self.output = output
         self.format_name = format_name
         self.is_timed = self.is_expanded = False
@@ -94,6 +96,21 @@ class ShellState:
         self.is_script = not is_interactive and data is None
         self.collected: Collected | None = None  # while a COPY FROM STDIN gets its lines
         self._names: Names | None = None  # for cached_names()
+
+    def _session_on(self, name: str) -> Any:
+        sql = sql_session(self.db, name)
+        if self._is_read_only:
+            sql.execute("SET default_transaction_read_only = on")
+        return sql
+
+    def connect(self, name: str) -> None:
+        """\\c: goes on in a new session on that database. After an error the old session is as it was."""
+        if self.state:
+            raise CommandError("\\c: a transaction is open; end it with COMMIT or ROLLBACK first")
+        if not self.query("SELECT 1 FROM pg_catalog.pg_database WHERE datname = ?", [name]).rows:
+            raise UndefinedDatabase(f'database "{name}" does not exist; \\l lists the databases')
+        before, self.sql, self._names = self.sql, self._session_on(name), None
+        before.session.close()
 
     def include(self, path: str) -> None:
         """Run the lines of a file. Shell implements it, because they may have commands."""
@@ -230,7 +247,7 @@ class ShellState:
         """Rows for the shell's own use. In a failed transaction it uses another session."""
         sql = self.sql
         if sql.session.transaction_state.is_failed:
-            sql = sql_session(self.db)
+            sql = sql_session(self.db, sql.session.name)
         result = self.run(lambda: sql.execute(text, parameters))
         return Rows(result.names, result.types, result.fetchall())
 
@@ -341,11 +358,12 @@ def page(text: str, output: TextIO) -> None:
         subprocess.run(command, input=text + "\n", text=True, check=False, env=os.environ | {"LESSCHARSET": "utf-8"})
 
 
-def sql_session(db: phantomdb.Database | RemoteDatabase) -> Any:
+def sql_session(db: phantomdb.Database | RemoteDatabase, name: str | None = None) -> Any:
     if isinstance(db, phantomdb.Database):
         from phantomdb.core.frontends import frontend
 
-        return frontend("sql").session(db.session())
+        return frontend("sql").session(db.session(name))
+    from phantomdb.client.pool import Pool
     from phantomdb.client.session import RemoteSession
 
-    return RemoteSession(db._pool, "serializable")
+    return RemoteSession(Pool(db._pool.target.on(name), db._pool.driver), "serializable")

@@ -10,9 +10,10 @@ event loop (awaited/driver.py). From the bottom up:
     connection.py           a session: calls, their cancellation, and going on after a loss
     sources.py              how an operation on a connection becomes a blocking or an awaited method
     pool.py, threads.py     the connections of one client; one for each thread
+    settings.py             the one set of settings of a session()
     pages.py, rows.py       results that come in pages
-    statements.py, transactions.py, turns.py, documents.py, key_values.py, streams.py, files.py, loading.py, upkeep.py
-                            the operations
+    statements.py, transactions.py, turns.py, documents.py, key_values.py, streams.py, files.py, loading.py,
+    copying.py, upkeep.py   the operations
     api.py                  the methods that both APIs have
     database.py, awaited/   connect(), blocking and for asyncio
     session.py, dbapi.py    connections of phantomdb.dbapi

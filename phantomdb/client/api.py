@@ -17,9 +17,8 @@ from phantomdb.core.support.resource import Resource
 INSTEAD = {
     "options": "the options are set by the server's arguments; stats() has its figures",
     "queries": "sql(), graphql() and collection() ask the server's engine",
-    "frontend": "sql(), graphql() and documents are available; other frontends are in the server's process",
+    "frontend": "sql(), graphql(), subscribe() and documents are available; other frontends are in the server",
     "trace": "statements run in the server, which makes spans with `phantomdb serve --traces`",
-    "copy": "checkpoint(path) makes the copy on the server's machine, and connect(path) or open(path) uses it",
     **dict.fromkeys(
         ("create_function", "create_aggregate", "remove_function"),
         "code is never sent to a server; register it on the database that phantomdb.server.application() is given",
@@ -75,3 +74,8 @@ class DatabaseMethods(QueryMethods):
     def path(self) -> str:
         """The folder, or the servers' URL without its key."""
         return self._pool.target.name
+
+    @property
+    def name(self) -> str:
+        """The database of CREATE DATABASE in which its calls run."""
+        return self._pool.target.database

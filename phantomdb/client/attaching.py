@@ -18,7 +18,7 @@ TRIES = 3  # since a server that has just lost its last client ends
 _shared: WeakValueDictionary[str, AttachedDatabase] = WeakValueDictionary()
 
 
-def attached(target: str | os.PathLike[str], key: str = "") -> AttachedDatabase:
+def attached(target: str | os.PathLike[str], key: str = "", name: str = "main") -> AttachedDatabase:
     """Raises the errors of connect(), and FeatureNotSupported if no process can attach to the folder's server."""
     if key or "://" in os.fsdecode(target):
         raise InvalidArgument("attach=True takes a folder and no key: the program reads the database's files itself")
@@ -26,8 +26,8 @@ def attached(target: str | os.PathLike[str], key: str = "") -> AttachedDatabase:
     folder = SharedFolder(os.path.abspath(target))
     for _ in range(TRIES - 1):
         with suppress(ConnectionLost):
-            return _attach(folder)
-    return _attach(folder)
+            return _attach(folder, name)
+    return _attach(folder, name)
 
 
 def attached_once(folder: str) -> AttachedDatabase:
@@ -40,7 +40,7 @@ def attached_once(folder: str) -> AttachedDatabase:
     return database
 
 
-def _attach(folder: SharedFolder) -> AttachedDatabase:
+def _attach(folder: SharedFolder, database_name: str) -> AttachedDatabase:
     path, connection = folder.server(), socket.socket(socket.AF_UNIX)
     try:
         with short(path) as name:
@@ -49,6 +49,6 @@ def _attach(folder: SharedFolder) -> AttachedDatabase:
     except OSError as error:
         connection.close()
         raise ConnectionLost(f"the server of the folder does not answer: {error}") from None
-    database = AttachedDatabase(connection)
+    database = AttachedDatabase(connection, name=database_name)
     database.on_close = folder.leave
     return database

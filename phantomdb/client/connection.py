@@ -18,6 +18,7 @@ from phantomdb.client.dialing import Dialer, Watch
 from phantomdb.client.states import LOST_BLOCK, NONE, ConnectionState, SessionState
 from phantomdb.client.texts import Effect, looks_like_query
 from phantomdb.core.errors import DatabaseClosed, ForkedProcess, InvalidArgument, PhantomError
+from phantomdb.core.frontends.responses import GraphqlResponse
 from phantomdb.core.values import Type
 from phantomdb.protocol.answers import Documents, Done, Failure, Message, Rows, State
 from phantomdb.protocol.drivers import Driver
@@ -55,6 +56,7 @@ _READING = frozenset(
         "database",
         "upload",
         "download",
+        "copy_database",
         "written",
         "route",
         "collection_route",
@@ -117,6 +119,7 @@ class Connection:
         self.version = 0  # of the protocol, as agreed with the server
         self.statements: dict[str, Statement] = {}
         self.notices: Sequence[str] = ()  # of the last SQL
+        self.unread: list[GraphqlResponse] = []  # the failed mutations of its transaction; see responses.py
         self.results: dict[int, Any] = {}  # weak references to the readers of unread pages
         self._forgotten: list[int] = []  # results that were dropped before their end
         self.keys: tuple[Any, ...] = ("kv",)  # how calls of keys begin; a snapshot has its own
@@ -348,7 +351,7 @@ class Connection:
         if rows.state & _NEW_ROUTES:
             self._routes.renew()
         if rows.settings is not None:
-            self.session.settings = rows.settings
+            self.session.settings, self.session.has_run_set = rows.settings, True
         if rows.taken_values is not None:
             self.session.taken_values = dict(rows.taken_values)
 

@@ -10,31 +10,35 @@ import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from types import TracebackType
-from typing import TYPE_CHECKING, Self, TypeVar, cast
+from typing import TYPE_CHECKING, Self, TypeVar, Unpack, cast
 
 from phantomdb.client import api
 from phantomdb.client.api import INSTEAD
 from phantomdb.client.connection import Connection
 from phantomdb.client.key_values import RemoteKeyValue
 from phantomdb.client.pool import Pool
-from phantomdb.client.servers import target_of
+from phantomdb.client.servers import MEMORY, target_of
 from phantomdb.client.statements import Parameters
-from phantomdb.client.streams import LiveFeed, NotificationFeed, RemoteSubscription, keys_feed, rows_feed
+from phantomdb.client.streams import GraphqlFeed, LiveFeed, NotificationFeed, RemoteSubscription, keys_feed, rows_feed
 from phantomdb.client.threads import Threads
-from phantomdb.client.turns import RUN_TIMEOUT_S, Attempts
+from phantomdb.client.turns import Attempts
 from phantomdb.client.upkeep import EmbeddedOnly, value_of
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.roles import AnyRole
-from phantomdb.core.storage.transactions import Isolation
+from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation
 from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.servers import Target
 
 if TYPE_CHECKING:
     from phantomdb.client.documents import RemoteDocuments
+    from phantomdb.core.database import Database
     from phantomdb.core.frontends.documents import Collection
+    from phantomdb.core.frontends.responses import GraphqlResponse
     from phantomdb.core.notifications.messages import Notification
+    from phantomdb.core.options.arguments import OptionArguments
     from phantomdb.core.query.live.queries import LiveUpdate
     from phantomdb.core.storage.feed import Batch
+    from phantomdb.core.storage.timestamps import AsOf
     from phantomdb.core.tables.changes import RowBatch
 
 __all__ = ["INSTEAD", "EmbeddedOnly", "RemoteDatabase", "RemoteTransaction", "RetryableConflict", "connect"]
@@ -42,11 +46,11 @@ __all__ = ["INSTEAD", "EmbeddedOnly", "RemoteDatabase", "RemoteTransaction", "Re
 T = TypeVar("T")
 
 
-def connect(target: str | os.PathLike[str], *, key: str = "") -> RemoteDatabase:
+def connect(target: str | os.PathLike[str], *, key: str = "", database: str | None = None) -> RemoteDatabase:
     """A database that any number of programs use at a time. `target` is its folder or the address of its servers,
     phantomdb://[KEY@]host[:port][,host...][/name][?server=KEY]; see docs/guides/clients.md. `key` is the API key, as in
     the URL. Raises ConnectionLost, DatabaseLocked or Unauthorized."""
-    return RemoteDatabase(target_of(target, key=key))
+    return RemoteDatabase(target_of(target, key=key).on(database))
 
 
 class _Collections(api.QueryMethods):
@@ -139,11 +143,11 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         return timestamp
 
     def session(
-        self, *, role: AnyRole | None = None, claims: Mapping[str, object] | str | None = None
+        self, name: str | None = None, *, role: AnyRole | None = None, claims: Mapping[str, object] | str | None = None
     ) -> RemoteDatabase:
-        """The same database with the rights of `role` and these claims, like Database.session(); close it. The key must
-        be the admin's, or that of a member of the role."""
-        return RemoteDatabase(self._pool.target.acting(role, claims))
+        """A session on the database `name` with the rights of `role` and these claims, like Database.session(); close
+        it. The key must be the admin's, or that of a member of the role."""
+        return RemoteDatabase(self._pool.target.on(name).acting(role, claims))
 
     def transaction(self, *, isolation: Isolation = "serializable") -> RemoteTransaction:
         """A new transaction; strictly serializable unless isolation="snapshot"."""
@@ -173,6 +177,12 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         """The result of a SQL query, kept up to date, like Database.live()."""
         return RemoteSubscription(self._pool, LiveFeed(text, parameters).of(self._source))
 
+    def subscribe(
+        self, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
+    ) -> RemoteSubscription[GraphqlResponse]:
+        """The responses of a GraphQL subscription, like Database.subscribe()."""
+        return RemoteSubscription(self._pool, GraphqlFeed(text, variables, operation_name).of(self._source))
+
     def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> RemoteSubscription[Batch]:
         """Committed batches of keys and values, in commit order, like Database.watch()."""
         return RemoteSubscription(self._pool, keys_feed(from_ts, timeout_s).of(self._source))
@@ -194,6 +204,15 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
     def list_collection_names(self) -> list[str]:
         names: list[str] = self.documents.list_collection_names()
         return names
+
+    def copy(
+        self, path: str | os.PathLike[str] = MEMORY, *, as_of: AsOf = None, **options: Unpack[OptionArguments]
+    ) -> Database:
+        """Like Database.copy(). The copy is in this process, and all its files are fetched from the server."""
+        from phantomdb.client.copying import copy
+
+        database: Database = self._source.run(copy, os.fspath(path), self.name, as_of, options)
+        return database
 
     def close(self) -> None:
         """Ends the connections; the database stays open for others. Results that the program still has stay

@@ -143,11 +143,10 @@ async def _find(connection: Connection, collection: str, specification: Keywords
 class Documents(Api, Generic[C]):
     """The counterpart of PyMongo's Database."""
 
-    name = "main"
     _collection: type[C]
 
     def __init__(self, source: Source, pool: Pool) -> None:
-        self._source, self._pool = source, pool
+        self._source, self._pool, self.name = source, pool, pool.target.database
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Documents) and self._source is other._source
@@ -219,7 +218,7 @@ class Collection:
 
     @property
     def full_name(self) -> str:
-        return f"main.{self.name}"
+        return f"{self.database.name}.{self.name}"
 
     def _insert(self, method: str, documents: Iterable[object], arguments: Arguments, named: Keywords) -> Any:
         source = self.database._source_of(named.pop("session", None))

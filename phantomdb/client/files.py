@@ -180,11 +180,16 @@ async def _fetch_written(connection: Connection, paths: list[str]) -> None:
         if path not in paths:
             raise CorruptionError(f"the server has sent a file that the text does not name: {path}")
         with appearing(path) as file:
-            while size:
-                data = Done.of(await connection.call("download", written.file, min(size, PIECE_BYTES))).value
-                await connection.driver.slowly(file.write, data)
-                size -= len(data)
+            await download_part(connection, written.file, size, file)
     await connection.call("download", written.file, 1)  # its end, at which the server drops it
+
+
+async def download_part(connection: Connection, number: int, size: int, file: IO[bytes]) -> None:
+    """Writes the next `size` bytes of a download to the file."""
+    while size:
+        data = Done.of(await connection.call("download", number, min(size, PIECE_BYTES))).value
+        await connection.driver.slowly(file.write, data)
+        size -= len(data)
 
 
 # -------------------------------------------------------------------- pieces

@@ -6,7 +6,6 @@ import atexit
 import contextlib
 import os
 import time
-import warnings
 import weakref
 from collections import deque
 
@@ -15,6 +14,7 @@ from phantomdb.client.connection import CALLING, IDLE, LONGEST_PAUSE_S, PAUSE_S,
 from phantomdb.client.dialing import Dialer, is_out_of_files
 from phantomdb.client.routes import Routes
 from phantomdb.client.servers import FolderServer
+from phantomdb.client.settings import SessionSettings
 from phantomdb.client.turns import Turns
 from phantomdb.core.errors import DatabaseClosed, PhantomError
 from phantomdb.protocol.drivers import Driver
@@ -34,7 +34,8 @@ class Pool:
         self._is_routed = routes is not None
         self._routes = routes or Routes(target, lambda target, routes: Pool(target, driver, routes))
         self.is_closed = False
-        self._has_connected = self._had_settings = False
+        self._has_connected = False
+        self.settings = SessionSettings() if target.is_session else None
         self.tables: set[str] = set()  # names known to be tables, not collections
         self.turns = Turns()
         self._idle: deque[Connection] = deque()
@@ -86,20 +87,8 @@ class Pool:
             await self.driver.sleep(pause_s)
             pause_s = min(2 * pause_s, LONGEST_PAUSE_S)
 
-    def warn_of_settings(self) -> None:
-        """Called when a thread or task begins without settings. It cannot get those of another: released programs share
-        a session among threads, each of which sets a user of its own."""
-        if self.target.is_session and (self._had_settings or any(one.session.settings for one in self.connections())):
-            warnings.warn(
-                "SET and SET ROLE of this session were run in another thread or task, and do not hold in this one: "
-                "run them again, or pass role= and claims= to session()",
-                RuntimeWarning,
-                stacklevel=5,
-            )
-
     def give_back(self, connection: Connection) -> None:
         """The next caller gets the connection if it holds nothing. Otherwise it ends, after its unread results."""
-        self._had_settings |= bool(connection.session.settings)
         if connection.lender is not None:
             self._routes.end_transaction(connection)
         if (connection.is_idle if self._is_routed else connection.is_plain) and len(self._idle) < IDLE_MAX:

@@ -5,22 +5,20 @@ from __future__ import annotations
 import copy
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from phantomdb.client import files, given_files
 from phantomdb.client.connection import Connection, Statement
 from phantomdb.client.pages import Items, Paged, Rest
 from phantomdb.client.rows import RemoteRows, rows_of
-from phantomdb.client.states import NONE
+from phantomdb.client.states import BEGUN, NONE
 from phantomdb.client.texts import Effect, effects_of
 from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.frontends.responses import GraphqlResponse, watched
 from phantomdb.core.query.result import Result, Row
 from phantomdb.protocol.answers import Done, Rows, State
 from phantomdb.protocol.errors import NotSendable
 from phantomdb.protocol.types import type_of_wire
-
-if TYPE_CHECKING:
-    from phantomdb.frontends.graphql.frontend import GraphqlResult
 
 Parameters = Sequence[object] | Mapping[str, object]
 _CHANGES = ("INSERT", "UPDATE", "DELETE", "MERGE")  # tags
@@ -157,12 +155,16 @@ async def _executemany(connection: Connection, text: str, rows: Sequence[Paramet
 
 async def graphql(
     connection: Connection, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
-) -> GraphqlResult:
+) -> GraphqlResponse:
     """Runs a GraphQL operation, like Database.graphql()."""
+    response = response_of(Done.of(await connection.call("graphql", text, variables, operation_name)).value)
+    return watched(text, response, connection.unread) if connection.session.transaction is BEGUN else response
+
+
+def response_of(json: bytes) -> GraphqlResponse:
     import msgspec
 
     from phantomdb.frontends.graphql.frontend import GraphqlResult
 
-    json = Done.of(await connection.call("graphql", text, variables, operation_name)).value
     response = msgspec.json.decode(json)
     return GraphqlResult(json, response.get("errors"), response.get("extensions"))

@@ -46,6 +46,7 @@ class SessionState:
         self.commit_leaves_state = False  # the open transaction has made such, or has made a SET
         self.reported = 0  # the number of the State in the last answer
         self.settings: dict[str, str] = {}  # made by SET outside transactions
+        self.has_run_set = False  # for settings.py, which clears it
         self.isolation: str | None = None  # for transactions that BEGIN starts
         # By sequence, the values that its statements have taken in borrowed sessions, and that it has yet to be told.
         self.taken_values: dict[int, int] | None = None

@@ -12,7 +12,10 @@ from typing import Any, Generic, Self, TypeVar
 from phantomdb.client.connection import LOSSES_MAX, Connection
 from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Only, Source
+from phantomdb.client.statements import response_of
 from phantomdb.client.upkeep import value_of
+from phantomdb.core.errors import FeedLost
+from phantomdb.core.frontends.responses import GraphqlResponse
 from phantomdb.core.notifications.messages import Notification
 from phantomdb.core.query.live.queries import LiveUpdate, RowStep
 from phantomdb.core.storage.feed import Batch, Change
@@ -126,6 +129,26 @@ class LiveFeed(Feed[LiveUpdate]):
 
     def read(self, item: Any) -> LiveUpdate:
         return live_update_of(item)
+
+
+class GraphqlFeed(Feed[GraphqlResponse]):
+    """The responses of a GraphQL subscription. A query starts over after a lost connection, as LiveFeed does."""
+
+    def __init__(self, text: str, variables: Mapping[str, object] | None, operation_name: str | None) -> None:
+        super().__init__()
+        self._arguments, self._may_start_over = (text, variables, operation_name), True
+
+    async def subscribe(self, connection: Connection) -> int:
+        if not self._may_start_over:
+            self.close()
+            raise FeedLost("the subscription was interrupted: subscribe again, with its last `token` as `since`")
+        answer = Subscribed.of(await connection.call("subscribe", "graphql", *self._arguments))
+        self._may_start_over = answer.about
+        return answer.subscription
+
+    def read(self, item: object) -> GraphqlResponse:
+        assert isinstance(item, bytes)
+        return response_of(item)
 
 
 class CommitFeed(Feed[T]):

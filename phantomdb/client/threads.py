@@ -7,6 +7,7 @@ from typing import Any
 
 from phantomdb.client.connection import CALLING, IDLE, Connection
 from phantomdb.client.pool import Pool
+from phantomdb.client.settings import CallerSettings
 from phantomdb.client.sources import Operation, Source
 from phantomdb.client.states import NONE
 from phantomdb.client.transactions import Transaction
@@ -32,7 +33,16 @@ class Threads(Source):
         connection: Connection | None = getattr(self._local, "connection", None)
         if connection is None or connection.state is not IDLE:
             connection = self.connection()
+        if self._pool.settings is not None:
+            operation, arguments = self._settings().run, (operation, *arguments)
         return finish_in_turn(connection.turn, operation, connection, arguments, named)
+
+    def _settings(self) -> CallerSettings:
+        """This thread's, in a session()."""
+        assert self._pool.settings is not None
+        if (settings := getattr(self._local, "settings", None)) is None:
+            settings = self._local.settings = CallerSettings(self._pool.settings)
+        return settings
 
     @property
     def current(self) -> Connection | None:
@@ -40,7 +50,7 @@ class Threads(Source):
         return getattr(self._local, "connection", None)
 
     def inherited(self) -> dict[str, str]:
-        return self.connection().session.settings if self._pool.target.is_session else {}
+        return {} if self._pool.settings is None else self._settings().values
 
     def transaction(self) -> Transaction:
         """Yet to begin. That of a session() runs on this thread's connection, unless that has one already."""
@@ -48,7 +58,7 @@ class Threads(Source):
         if not pool.target.is_session:
             return Transaction(pool.take_idle() or BLOCKING.finish(pool.take()), pool.give_back)
         if (own := self.connection()).session.transaction is NONE:
-            return Transaction(own, lambda _: None, is_in_session=True)
+            return Transaction(own, lambda _: None, self._settings())
         return Transaction(BLOCKING.finish(pool.take(own.session.settings)), pool.give_back)
 
     def connection(self) -> Connection:
@@ -57,12 +67,10 @@ class Threads(Source):
         if connection is None or not connection.is_open:
             if type(self._local) is not threading.local:  # gevent has patched this process since
                 self._local = threading.local()
-            self._pool.warn_of_settings()
-            connection = self._local.connection = BLOCKING.finish(self._pool.take())
+            connection = self._local.connection = BLOCKING.finish(self._pool.take(self.inherited()))
             self._local.lease = _Lease(self._pool, connection)
         elif connection.state is CALLING and _is_calling_here(connection):
-            settings = connection.session.settings if self._pool.target.is_session else None
-            return BLOCKING.finish(self._pool.take(settings))  # a separate one for the signal handler
+            return BLOCKING.finish(self._pool.take(self.inherited()))  # a separate one for the signal handler
         return connection
 
 

@@ -7,9 +7,11 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.client.connection import Connection
+from phantomdb.client.settings import CallerSettings
 from phantomdb.client.sources import Operation, Source
 from phantomdb.client.states import BEGUN
 from phantomdb.core.errors import PhantomError, TransactionClosed
+from phantomdb.core.frontends.responses import unread_error
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.protocol.answers import Done, Rows
 from phantomdb.protocol.errors import TransactionLost
@@ -19,13 +21,13 @@ if TYPE_CHECKING:
 
 
 class Transaction(Source):
-    """`release` gets the connection when the transaction has ended, however that was. `is_in_session`: it is the
-    connection of a session(), which must go on afterwards with its role and settings."""
+    """`release` gets the connection when the transaction has ended, however that was. `settings` are given if it is
+    the connection of a session(), which must go on afterwards with its role and settings."""
 
     def __init__(
-        self, connection: Connection, release: Callable[[Connection], None], *, is_in_session: bool = False
+        self, connection: Connection, release: Callable[[Connection], None], settings: CallerSettings | None = None
     ) -> None:
-        self._is_in_session = is_in_session
+        self._settings = settings
         self.connection: Connection | None = connection  # None once its end has begun
         self._driver, self._release = connection.driver, release
         self._snapshot_timestamp = 0  # once it has ended
@@ -71,6 +73,8 @@ class Transaction(Source):
         connection = self.connection or self.own()
         call = ("begin", isolation, turn, True) if holds else ("begin", isolation, turn)
         try:
+            if self._settings is not None:
+                await self._settings.give(connection)
             answer = await connection.call(*call)
             if (
                 beside is not None
@@ -84,10 +88,15 @@ class Transaction(Source):
         except BaseException:
             self.abandon()
             raise
+        connection.unread.clear()
         connection.session.transaction, connection.snapshot_timestamp = BEGUN, Done.value_of(answer)
 
     async def commit(self) -> int:
         connection = self.own()
+        if connection.unread:
+            error = unread_error(connection.unread)
+            await self.rollback()
+            raise error
         timestamp: int = await self._end(connection, connection.call, "commit")
         return timestamp
 
@@ -104,19 +113,17 @@ class Transaction(Source):
 
     def end(self, error: BaseException | None) -> Steps[object]:
         """At the end of a `with` block."""
-        connection = self.connection
-        if error is None and connection is not None:
-            return self._end(connection, connection.call, "commit")
-        return self.rollback(error)
+        return self.commit() if error is None and self.connection is not None else self.rollback(error)
 
     async def _end(self, connection: Connection, call: Operation, name: str) -> Any:
         self.connection, self._snapshot_timestamp = None, connection.snapshot_timestamp
         try:
             answer = await self._driver.in_turn(connection.turn, call, name)
-            if self._is_in_session and name == "commit" and connection.session.commit_leaves_state:
+            if self._settings is not None and name == "commit" and connection.session.commit_leaves_state:
                 self._note_end(connection)
                 with suppress(PhantomError):  # the next call says what is lost
                     await self._driver.in_turn(connection.turn, _learn_state, connection)
+                self._settings.take(connection)
         except BaseException as error:
             if connection.session.transaction is BEGUN and not _is_refused_commit(name, error):
                 self._drop(connection)
@@ -130,7 +137,7 @@ class Transaction(Source):
     def _drop(self, connection: Connection) -> None:
         """Ends the transaction at the server. That takes no await, so it also works in a task whose every await is
         cancelled."""
-        if self._is_in_session:
+        if self._settings is not None:
             connection.post("rollback")
         else:
             connection.close()

@@ -16,7 +16,6 @@ from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.transactions import HOLD_MAX_S, name_of
 from phantomdb.core.support.bounded import Bounded
 
-RUN_TIMEOUT_S = 30.0
 TURNS = 1000  # calls that take turns after a conflict; then it runs without again
 FUNCTIONS_MAX = 10_000
 

@@ -152,7 +152,7 @@ class Connection(Resource):
                 self._session.begin()
             if self._history is not None:
                 self._history.spoil()
-            return self._session.run(partial(function, self._session), writes=False)
+            return self._session.run_statement(partial(function, self._session), writes=False)
         except TRANSLATED as error:
             raise translated(error) from error
 

@@ -113,6 +113,10 @@ class Target(Struct, frozen=True):
     identity: dict[str, str] = field(default_factory=dict)  # the role and claims of its sessions, for `hello`
     is_session: bool = False  # of session(): transactions and feeds have the role and settings of their caller
 
+    def on(self, database: str | None) -> Target:
+        """Returns the target for another database of the same servers; None leaves it as it is."""
+        return self if database is None else replace(self, database=database)
+
     def acting(self, role: AnyRole | None, claims: Mapping[str, object] | str | None) -> Target:
         """Returns the target for sessions with this role and these claims; None leaves either as it is."""
         identity = {
@@ -156,7 +160,7 @@ def target_of_url(text: str, *, key: str = "", database: str | None = None) -> T
         Servers(servers),
         "phantomdb://" + ",".join(map(shown, addresses)),
         key or unquote(user),
-        parts.path.strip("/") or database or "main",
+        unquote(parts.path.strip("/")) or database or "main",
         options=options,
     )
 

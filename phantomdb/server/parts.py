@@ -24,7 +24,7 @@ from starlette.responses import Response
 from starlette.routing import BaseRoute
 from starlette.types import ASGIApp
 
-from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors import InvalidArgument, PhantomError
 from phantomdb.core.frontends import frontend, installed
 from phantomdb.server import console, failures
 from phantomdb.server.admission.admission import Admission
@@ -104,6 +104,10 @@ def application(
     argument: object = database
     if isinstance(argument, str | os.PathLike):
         raise TypeError(f"application() takes an open database: phantomdb.open({os.fspath(argument)!r})")
+    if database.name != "main":
+        raise InvalidArgument(
+            f"application() serves all databases, this one below /databases/{database.name}: leave out database="
+        )
     service = Service(database, admission or Admission.of_folder(database.path, options or ServerOptions()), host)
     warn_of_exposure(database, service.options)
     if admission is None:

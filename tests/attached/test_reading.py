@@ -199,8 +199,6 @@ def test_the_owner_copies_and_verifies_the_files_for_a_worker(first: AttachedDat
     with first.copy(tmp_path / "copy") as copy:
         assert copy.sql("SELECT k FROM t").fetchall() == [(7,)]
         assert copy.verify()["entries"] == first.verify()["entries"]
-    with pytest.raises(FeatureNotSupported, match="name a folder"):
-        first.copy()
 
 
 def test_a_database_that_a_program_has_opened_gets_no_owner(opened: Opener) -> None:

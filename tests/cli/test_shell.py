@@ -385,6 +385,25 @@ def test_commands_given_by_option_run_in_order(
     assert "use one of" in capsys.readouterr().err
 
 
+@pytest.mark.parametrize("is_served", [False, True])
+def test_the_shell_reaches_every_database(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], is_served: bool
+) -> None:
+    def run(*commands: str, options: tuple[str, ...] = ()) -> tuple[int, str, str]:
+        target = phantomdb.url(db, "phantomdb") if is_served else db.path
+        words = [word for command in commands for word in ("-c", command)]
+        return main(monkeypatch, "shell", target, "--format", "csv", *options, *words), *capsys.readouterr()
+
+    with phantomdb.open(tmp_path) as db:
+        db.sql('CREATE DATABASE "a b"')
+        name = "SELECT current_database() AS d"
+        shown = run(name, "\\c main", name, '\\connect "a b"', name, options=("-d", "a b"))[1]
+        assert shown == "d\na b\nd\nmain\nd\na b\n"
+        assert "lists the databases" in run("\\c nowhere")[2]
+        assert "a transaction is open" in run("BEGIN", "\\c main")[2]
+        assert "read_only_transaction" in run("\\c main", "CREATE TABLE t ()", options=("--read-only",))[2]
+
+
 @pytest.mark.slow
 @pytest.mark.usefixtures("ctrl_c")  # the child would ignore what we do
 def test_interrupt_ends_the_statement(tmp_path: Path) -> None:

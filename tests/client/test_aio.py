@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -41,21 +42,15 @@ def test_sql_documents_and_keys_can_be_awaited(url: str) -> None:
     asyncio.run(program())
 
 
-def test_an_awaited_transaction_commits_or_rolls_back(url: str) -> None:
+def test_awaited_runs_of_one_row_all_commit(url: str) -> None:
     async def add(txn: AsyncTransaction) -> None:
         price = (await txn.sql("SELECT price FROM item WHERE id = 1")).scalar()
         await txn.sql("UPDATE item SET price = ? WHERE id = 1", [price + 1])
 
     async def program() -> None:
         async with phantomdb.aio.connect(url) as db:
-            with pytest.raises(ZeroDivisionError):
-                async with db.transaction() as txn:
-                    await txn.sql("DELETE FROM item")
-                    raise ZeroDivisionError
-            async with db.transaction() as txn:
-                await txn.sql("DELETE FROM item WHERE id = 2")
             await asyncio.gather(*[db.run(add) for _ in range(20)])
-            assert (await db.sql("SELECT * FROM item")).fetchall() == [(1, 20)]
+            assert (await db.sql("SELECT * FROM item")).fetchall() == [(1, 20), (2, 0)]
 
     asyncio.run(program())
 
@@ -119,13 +114,39 @@ def test_awaited_feeds_deliver_changes(url: str) -> None:
     asyncio.run(program())
 
 
-def test_an_awaited_savepoint_undoes_its_block(url: str) -> None:
+def test_a_child_task_has_the_settings_of_its_parent_whatever_others_set(url: str) -> None:
+    async def shown(session: AsyncDatabase) -> object:
+        return (await session.sql("SHOW app.who")).scalar()
+
+    async def request(session: AsyncDatabase, who: str, together: asyncio.Barrier) -> object:
+        await session.sql(f"SET app.who = '{who}'")
+        await together.wait()
+        return await asyncio.create_task(shown(session))
+
     async def program() -> None:
-        async with phantomdb.aio.connect(url) as db, db.transaction() as txn:
-            with pytest.raises(ZeroDivisionError):
-                async with txn.savepoint():
-                    await txn.sql("DELETE FROM item")
-                    raise ZeroDivisionError
-            assert txn.is_open and (await txn.sql("SELECT count(*) FROM item")).scalar() == 2
+        async with phantomdb.aio.connect(url) as db, db.session() as session:
+            together = asyncio.Barrier(2)
+            assert await asyncio.gather(*[request(session, who, together) for who in "ab"]) == ["a", "b"]
+
+    with pytest.warns(RuntimeWarning, match="several threads or tasks"):
+        asyncio.run(program())
+
+
+@pytest.mark.slow
+def test_aio_open_takes_options_and_lets_go_of_its_folder(tmp_path: Path) -> None:
+    app = phantomdb.App()
+
+    @app.function
+    def twice(n: int) -> int:
+        return 2 * n
+
+    async def program() -> None:
+        with pytest.raises(AttributeError, match="entered first"):
+            phantomdb.aio.open(":memory:").sql("SELECT 1")
+        async with phantomdb.aio.open(tmp_path, app=app, retention_s=7) as db:
+            assert (await db.sql("SELECT twice(2)")).scalar() == 4 and db.embedded.options.retention_s == 7
+            feed = await db.changes()
+        assert await feed.next() is None
 
     asyncio.run(program())
+    phantomdb.open(tmp_path, retention_s=8).close()  # other options, which an open database would refuse

@@ -257,3 +257,17 @@ def test_a_new_session_waits_for_a_server_that_is_away(
             monkeypatch.setattr(Dialer, "dial", refused_twice)
             db.run(lambda txn: txn.sql("INSERT INTO item VALUES (1, 0)"))
     assert served.ids() == [1] and not refusals
+
+
+def test_a_graphql_query_starts_over_and_its_changes_say_that_they_cannot(relay: Relay) -> None:
+    with (
+        phantomdb.connect(relay.url) as db,
+        db.subscribe("subscription { item { id } }") as query,
+        db.subscribe("subscription { _changes { token } }") as changes,
+    ):
+        assert next(query).data == {"item": []}
+        relay.cut()
+        db.sql("INSERT INTO item VALUES (1, 0)")
+        assert next(query).data == {"item": [{"id": 1}]}
+        with pytest.raises(phantomdb.errors.FeedLost, match="`since`"):
+            next(changes)

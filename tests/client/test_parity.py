@@ -36,6 +36,7 @@ OF_THE_ENGINE = {
     Snapshot: "changed_since check_open engine timestamp",
     TransactionKeyValue: "cover get_validated own_writes validate",
     LiveQuery: "names types",
+    DocumentDatabase: "name",
 }
 
 
@@ -81,8 +82,8 @@ def test_remote_classes_have_the_methods_and_arguments_of_local_ones(here: type,
         if callable(method := getattr(here, name)) and not isinstance(method, type):
             arguments = taken(getattr(there, name))
             wanted = taken(method)
-            if (here, name) == (Database, "session"):  # a client's database and user are those of its address
-                wanted = ["role", "claims"]
+            if (here, name) == (Database, "session"):  # a client's user is that of its key
+                wanted = ["name", "role", "claims"]
             assert arguments is None or arguments == wanted, name
 
 

@@ -19,7 +19,7 @@ import pytest
 import sqlalchemy
 
 import phantomdb
-from phantomdb.client.errors import ConnectionLost, Unauthorized
+from phantomdb.client.errors import Unauthorized
 from phantomdb.client.folder import is_served
 from phantomdb.core.errors import DatabaseClosed, DatabaseLocked, InvalidArgument
 from phantomdb.core.roles import Role
@@ -92,8 +92,13 @@ def test_nobody_gets_in_without_the_password(folder: Path, password: str) -> Non
         pytest.raises(pymongo.errors.OperationFailure, match="password is wrong"),
     ):
         client.main.item.find_one()
-    with pytest.raises(ConnectionLost):
-        Link(("127.0.0.1", port))
+    with pytest.raises(Unauthorized, match="password is wrong"):
+        phantomdb.connect(f"phantomdb://127.0.0.1:{port}", key=password)
+    link = Link(("127.0.0.1", port))
+    for call in (["private_port"], ["sql", "SELECT 1"], ["copy_database"]):  # without hello
+        link.send([0, *call])
+        assert isinstance(error_of(Failure.of(link.answer(0)).error), Unauthorized)
+    link.close()
 
 
 def test_a_node_port_does_not_tell_the_password() -> None:
@@ -180,3 +185,13 @@ def test_mistakes_are_named(tmp_path: Path) -> None:
         phantomdb.url(None)
     with phantomdb.open(tmp_path), pytest.raises(DatabaseLocked, match=r"phantomdb.url\(db\)"):
         phantomdb.url(tmp_path)
+
+
+def test_only_the_admin_copies_a_served_database() -> None:
+    with (
+        phantomdb.open(":memory:") as db,
+        phantomdb.connect(phantomdb.url(db, "phantomdb")) as client,
+        client.session(role="writer") as writer,
+        pytest.raises(phantomdb.errors.InsufficientPrivilege),
+    ):
+        writer.copy()

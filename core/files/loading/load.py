@@ -161,7 +161,9 @@ def load_batches(
         if not statement_triggers and any(trigger.for_statement for trigger in table.triggers):
             insert = partial(_insert, session, table.id, columns, source, statement_triggers=False)
             loaded = (
-                session.run(insert, target=table.id) if session.in_transaction else _commit(session, table.id, insert)
+                session.run_statement(insert, target=table.id)
+                if session.in_transaction
+                else _commit(session, table.id, insert)
             )
         elif session.in_transaction:
             loaded = _run_insert(session, table.id, columns, source)
@@ -173,7 +175,7 @@ def load_batches(
 
 def _run_insert(session: Session, number: int, columns: Sequence[Column], batches: Iterable[Batch]) -> int:
     """Inserts as one statement, each of whose attempts iterates over `batches`."""
-    return session.run(partial(_insert, session, number, columns, batches), target=number)
+    return session.run_statement(partial(_insert, session, number, columns, batches), target=number)
 
 
 def _load_alone(
@@ -191,10 +193,10 @@ def _load_alone(
     whole, store = Rereading(chain(few, pending), lambda: _stoppable(batches)), session.engine.store
     if is_free and store.engine.routing is None and not store.is_attached:
         with _transaction(session):
-            may_ingest = session.run(lambda rows: _may_ingest(rows.unguarded, number), writes=False)
+            may_ingest = session.run_statement(lambda rows: _may_ingest(rows.unguarded, number), writes=False)
             if may_ingest and store.replica is None:  # a node's tables come only from the shared log
                 with contextlib.suppress(RetryableConflict):  # it has left nothing, and an insert can wait
-                    return session.run(
+                    return session.run_statement(
                         lambda rows: _Ingest(session, rows.unguarded, number, columns).run(whole), target=number
                     )
         if may_ingest and store.replica is not None:
@@ -210,7 +212,7 @@ def _commit(session: Session, number: int, insert: Callable[[RowTransaction], in
     """Inserts in a transaction of its own, and tries again after a conflict, as a single statement does."""
 
     def work() -> int:
-        count = session.run(insert, target=number)
+        count = session.run_statement(insert, target=number)
         session.commit()
         return count
 
@@ -239,7 +241,7 @@ def _load_instead(
         change.run(None, rows.unguarded, values, ())
 
     if values or runs_if_empty:
-        session.run(insert, target=view.id)
+        session.run_statement(insert, target=view.id)
     return len(values)  # as in PostgreSQL, whatever the triggers return
 
 
@@ -395,7 +397,7 @@ def _load_in_parts(session: Session, number: int, columns: Sequence[Column], bat
                 loaded += part.row_count
     except BaseException:
         with contextlib.suppress(PhantomError), _transaction(session):  # the first error counts
-            session.run(lambda rows: _take_back(rows.unguarded, number, loaded), target=number)
+            session.run_statement(lambda rows: _take_back(rows.unguarded, number, loaded), target=number)
         raise
     return loaded
 

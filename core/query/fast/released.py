@@ -82,7 +82,7 @@ class SessionChange(FastStatement):
     def run(self, session: Session, parameters: Parameters) -> Result | None:
         if (values := self._fits(parameters)) is None:
             return None
-        return session.run(
+        return session.run_statement(
             lambda rows: session.executor.change(self._program, rows, values) if self.is_for(rows.catalog) else None,
             target=self._program.table,
         )

@@ -223,7 +223,7 @@ class Prepared:
     def _execute_in(self, session: Session, values: Parameters) -> Result:
         if (program := self.program) is None or self.guarded is not None:
             return session.execute(self.statement, values, self.tag, self.used, self.catalog.version)
-        return session.run(partial(self._change, session, program, values), target=program.table)
+        return session.run_statement(partial(self._change, session, program, values), target=program.table)
 
     def _change(self, session: Session, program: ChangeProgram, values: Parameters, rows: RowTransaction) -> Result:
         if rows.catalog.version != self.catalog.version:
@@ -318,4 +318,4 @@ def _time_out(session: Session, _values: Parameters) -> NoReturn:
     def work(_rows: RowTransaction) -> NoReturn:
         raise StatementTimeout
 
-    session.run(work, writes=False, uses_rows=False)
+    session.run_statement(work, writes=False, uses_rows=False)

@@ -301,7 +301,7 @@ class LiveResult:
                 raise StalePlan
             return use(partial(self.session.query_unguarded, rows))
 
-        return self.session.run(work, writes=False)
+        return self.session.run_statement(work, writes=False)
 
     def _follow_links(self, bound: BoundQuery) -> None:
         """Watches the rows to which the links lead now. A commit may have changed one of these rows before the hub knew

@@ -27,12 +27,12 @@ def analyze(session: Session, table: int) -> TableStatistics:
     """Computes and saves the statistics of a table, in the session's transaction or one of its own. May raise
     UndefinedTable."""
     if session.in_transaction:
-        statistics = session.run(lambda rows: _saved(session, rows, table))
+        statistics = session.run_statement(lambda rows: _saved(session, rows, table))
         session.engine.statistics.adopt(session.catalog.table(table), statistics)
         return statistics
     session.begin("snapshot", is_optimistic=True)  # lets others write to the table meanwhile
     try:
-        statistics = session.run(lambda rows: _saved(session, rows, table))
+        statistics = session.run_statement(lambda rows: _saved(session, rows, table))
         session.commit()
     except BaseException:
         session.rollback()

@@ -6,68 +6,141 @@ with db.session(role="member", claims={"sub": "ada"}) as ada:
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any, Self
+import os
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing
+from functools import wraps
+from typing import TYPE_CHECKING, Self, TypeVar, Unpack
 
+from phantomdb.core.methods import SessionMethods
+from phantomdb.core.query.sessions.program_transactions import (
+    RowsWanted,
+    SessionKeyValue,
+    SessionTransaction,
+)
 from phantomdb.core.query.sessions.session import Session
+from phantomdb.core.roles import Role
+from phantomdb.core.storage.limits import KV_PREFIX
+from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation, KeyTransaction, run
 
 if TYPE_CHECKING:
-    from phantomdb.core.frontends.documents import Collection
-    from phantomdb.core.frontends.interfaces import GraphqlResponse
-    from phantomdb.core.query.live.queries import LiveQuery
-    from phantomdb.core.query.result import Result
-    from phantomdb.core.storage.transactions import Isolation
+    from phantomdb.core.files.arguments import DialectArguments
+    from phantomdb.core.notifications.hub import Listener
+    from phantomdb.core.storage.feed import Batch
+
+T = TypeVar("T")
 
 
-class ProgramSession(Session):
-    """Has the methods of Database for queries, each with the session's role. One thread at a time may use it."""
-
-    __iter__ = None  # else Python would iterate by __getitem__
-
-    def sql(self, text: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> Result:
-        result: Result = self.frontend("sql").execute_stored(text, parameters)
-        return result.for_programs()
-
-    def executemany(self, text: str, rows: Iterable[Sequence[object] | Mapping[str, object]]) -> Result:
-        result: Result = self.frontend("sql").execute_each(text, list(rows))
-        return result.for_programs()
-
-    def graphql(
-        self, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
-    ) -> GraphqlResponse:
-        result: GraphqlResponse = self.frontend("graphql").execute(text, variables, operation_name)
-        return result
+class ProgramSession(Session, SessionMethods):
+    """Has the methods of Database for queries, transactions and feeds, each with the session's role and settings. One
+    thread at a time may use it."""
 
     @property
-    def documents(self) -> Any:
-        return self.frontend("document")
+    def kv(self) -> SessionKeyValue:
+        """Keys and values, in the session's transaction if transaction() or run() has begun one."""
+        return SessionKeyValue(self)
 
-    def collection(self, name: str) -> Collection:
-        collection: Collection = self.documents.collection(name)
-        return collection
+    def transaction(self, *, isolation: Isolation = "serializable") -> SessionTransaction:
+        """Begins the session's transaction, to which its own statements belong, too. If one of them fails outside of a
+        savepoint, the commit raises TransactionAborted. Raises InvalidTransactionState if one is open."""
+        self._begin_for_program(isolation)
+        return SessionTransaction(self, is_run=False)
 
-    __getitem__ = collection
-
-    def live(self, text: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> LiveQuery:
-        query: LiveQuery = self.frontend("sql").live(text, parameters)
-        return query
-
-    @contextmanager
-    def transaction(self, *, isolation: Isolation = "serializable") -> Iterator[Self]:
-        """A block whose statements commit together, or not at all if it raises. Raises TransactionAborted if one of
-        them has failed."""
+    def _begin_for_program(self, isolation: Isolation, age: int | None = None) -> KeyTransaction:
         self.begin(isolation, is_optimistic=True)
-        self.transaction_state.current()[0].holder.is_programs = True
+        transaction, _ = self.transaction_state.current()
+        transaction.holder.is_programs = True
+        if age is not None:
+            transaction.holder.age = age
+        return transaction
+
+    def run(
+        self,
+        function: Callable[[SessionTransaction], T],
+        *,
+        isolation: Isolation = "serializable",
+        timeout_s: float = RUN_TIMEOUT_S,
+        **of_statement: bool,
+    ) -> T:
+        """Like Database.run(), in the session's transaction; if that is open, in a second one with the same role and
+        settings. A plug-in's function that takes `rows` is passed on to run_statement(), which had this name."""
+        if not of_statement and self.cancellation is None:  # inside a statement, only a plug-in calls it
+            try:
+                if not self.in_transaction:
+                    return self._run_transaction(function, isolation, timeout_s)
+                with closing(self.another()) as second:
+                    return second._run_transaction(function, isolation, timeout_s)
+            except RowsWanted:
+                pass
+        return self.run_statement(function, **of_statement)  # type: ignore[arg-type]
+
+    def _run_transaction(self, function: Callable[[SessionTransaction], T], level: Isolation, timeout_s: float) -> T:
+        def begin(age: int | None) -> KeyTransaction:
+            self.rollback()  # an attempt that has failed while it waited for its turn
+            return self._begin_for_program(level, age)
+
+        @wraps(function)  # calls of one function take turns, by its name
+        def attempt(_transaction: KeyTransaction) -> T:
+            self.transaction_state.follow_snapshot()  # which a wait for its turn has moved
+            with SessionTransaction(self, is_run=True) as transaction:
+                return function(transaction)
+
         try:
-            yield self
-            with self.failing():
-                self.commit()
+            return run(begin, attempt, timeout_s=timeout_s)
         finally:
             self.rollback()
+
+    def load(
+        self,
+        table: str,
+        data: object,
+        columns: Sequence[str] | None = None,
+        *,
+        schema: str | None = None,
+        create: bool = False,
+        **dialect: Unpack[DialectArguments],
+    ) -> int:
+        """Like Database.load()."""
+        return load(self, table, data, columns, schema, create, dialect)
+
+    def listen(self, *channels: str, timeout_s: float | None = None) -> Listener:
+        """Like Database.listen(), for the session's database."""
+        from phantomdb.core.notifications.hub import Listener
+
+        return Listener(self.engine, self.name, channels, None, timeout_s)
+
+    def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> Iterator[Batch]:
+        """Like Database.watch(). Raises InsufficientPrivilege."""
+        from phantomdb.core.storage.feed import watch
+
+        self.identity.require(Role.READER, "use keys and values")
+        return watch(self.engine.store, KV_PREFIX, from_ts, timeout_s)
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+
+def load(
+    session: Session,
+    table: str,
+    data: object,
+    columns: Sequence[str] | None,
+    schema: str | None,
+    create: bool,
+    dialect: DialectArguments,
+) -> int:
+    """The work of Database.load(), in this session."""
+    sql = session.frontend("sql")
+    if isinstance(data, str | os.PathLike):
+        from phantomdb.core.files.importing import Importer, Quiet, load_job, loaded_rows
+
+        job = load_job(table, os.fspath(data), columns, schema or "", create, dialect)
+        return loaded_rows(Importer(sql, job, Quiet).run())
+    from phantomdb.core.files.arguments import check_load
+    from phantomdb.core.files.loading import load as rows
+
+    check_load(columns, dialect, is_file=False)
+    return rows.load(session, table, data, columns, schema=schema or "", execute=sql.execute if create else None)

@@ -39,4 +39,4 @@ class Resumption:
             with context.use(replace(running, **self._kept)):
                 return compute() if view is None else view.with_all_writes(compute)
 
-        return session.run(in_context, writes=False, uses_rows=False)
+        return session.run_statement(in_context, writes=False, uses_rows=False)

@@ -57,7 +57,9 @@ class CallingSession(Protocol):
     def nested(
         self, rows: RowTransaction, function: Callable[[], T], *, is_enclosed: bool, may_write: bool = True
     ) -> T: ...
-    def run(self, function: Callable[[RowTransaction], T], *, writes: bool = True, uses_rows: bool = True) -> T: ...
+    def run_statement(
+        self, function: Callable[[RowTransaction], T], *, writes: bool = True, uses_rows: bool = True
+    ) -> T: ...
     def interpreter(self) -> Interpreter: ...
     def take_identity(self, other: Any) -> None: ...
 
@@ -221,7 +223,7 @@ class DetachedRoutines:
             session.search_path = tuple(dict.fromkeys((schema.name, *context.current().search_path, DEFAULT_SCHEMA)))
         session = sessions[function]
         with nullcontext() if self._table is None else session.identity.as_owner(self._table):
-            return session.run(
+            return session.run_statement(
                 lambda rows: SessionRoutines(ref(session), ref(rows.unguarded)).call(
                     function, arguments, False, columns, types
                 ),

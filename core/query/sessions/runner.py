@@ -66,7 +66,7 @@ class StatementRunner:
         self._context_of, self._check_deferred = context_of, check_deferred
 
     def run(self, work: Work[T], writes: bool, uses_rows: bool, is_query: bool) -> T:
-        """The arguments are those of Session.run()."""
+        """The arguments are those of Session.run_statement()."""
         if self._call_stack.depth:  # the timeout is that of the outermost statement
             return self._run_inside(work, writes, uses_rows, is_query)
         session = self._session

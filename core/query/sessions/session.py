@@ -17,7 +17,7 @@ from functools import cache, partial
 from importlib import import_module
 from threading import get_ident
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar
 from weakref import ref
 
 from phantomdb.core import context as statement_context
@@ -121,7 +121,7 @@ class Session(SessionState):
             stored.pop(CLAIMS, None)
         self._configuration().start_with(stored)
 
-    def another(self) -> Session:
+    def another(self) -> Self:
         """A new session with the same role, settings and search path."""
         self.transaction_state.require_open()
         session = type(self)(self._database, self.name)
@@ -258,7 +258,7 @@ class Session(SessionState):
                     raise
                 raise RetryableConflict(str(error)) from None  # it cannot start again in a transaction that has ended
 
-        return self.run(work, writes=False, uses_rows=False)
+        return self.run_statement(work, writes=False, uses_rows=False)
 
     def rows_of(self, transaction: KeyTransaction) -> RowTransaction:
         return self.guard(self.all_rows_of(transaction))
@@ -427,7 +427,7 @@ class Session(SessionState):
         if self.temporary.at_commit and transaction.core.write_count:
             definitions.apply_on_commit(self, rows)
         if transaction._draft_key or transaction.holder.for_commit:
-            self.run(self._end_definitions, writes=False, uses_rows=False, is_query=False)
+            self.run_statement(self._end_definitions, writes=False, uses_rows=False, is_query=False)
 
     def _end_definitions(self, rows: RowTransaction) -> None:
         rows.transaction.holder.lock_for_commit(waits=True)
@@ -490,7 +490,7 @@ class Session(SessionState):
 
     # ---------------------------------------------------------------- statements
 
-    def run(
+    def run_statement(
         self,
         function: Callable[[RowTransaction], T],
         *,
@@ -513,6 +513,9 @@ class Session(SessionState):
         if identity.role is not _ADMIN:
             function = partial(self._run_guarded, function)
         return self._runner.run(function, writes, uses_rows, is_query)
+
+    if not TYPE_CHECKING:  # its released name, which a ProgramSession has given to transactions
+        run = run_statement
 
     def define(self, rows: RowTransaction, apply: Callable[[Catalog], Change], *, least: Role = Role.ADMIN) -> Change:
         """Changes the catalog in the transaction of `rows`, and does the resulting work on rows. The reads of that work
@@ -594,7 +597,7 @@ class Session(SessionState):
         if not self.temporary.are_used and rows.skips_last_statement():
             return
         if rows.has_deferred_triggers:  # as a statement, which can be cancelled
-            self.run(lambda _rows: rows.pending.fire_triggers(), writes=False)
+            self.run_statement(lambda _rows: rows.pending.fire_triggers(), writes=False)
         if rows.transaction.is_pessimistic:
             self.transaction_state.renew(rows)
             self._runner.run_pessimistic(self._run_deferred, rows)
@@ -636,7 +639,7 @@ class Session(SessionState):
             statement = self._as_one_plan(statement)
         traits = facts(statement.plan).traits if isinstance(statement, plan.Query) else MODIFIES
         writes = bool(traits & MODIFIES)
-        result = self.run(
+        result = self.run_statement(
             partial(self._execute, statement, parameters, tag, used, version, writes),
             writes=writes,
             uses_rows=not traits & WRITES or self._uses_rows(statement),
@@ -650,7 +653,7 @@ class Session(SessionState):
         """Fails a serializable transaction of BEGIN with the conflict that its commit is sure to meet."""
         state = self.transaction_state
         if state.has_begun and self.isolation == "serializable" and state.current()[0].holder.is_outdated():
-            self.run(_raise_conflict, writes=False, uses_rows=False)
+            self.run_statement(_raise_conflict, writes=False, uses_rows=False)
 
     @property
     def may_run_inline(self) -> bool:
@@ -733,7 +736,7 @@ class Session(SessionState):
             rows.use_tables(used)
             return self.executor.stream(query, rows, parameters, use)
 
-        return self.run(work, writes=False, uses_rows=self._uses_rows(query))
+        return self.run_statement(work, writes=False, uses_rows=self._uses_rows(query))
 
     def paused(
         self, query: plan.Query, parameters: Sequence[object], used: Iterable[int], version: int
@@ -753,7 +756,7 @@ class Session(SessionState):
             rows.fence_all(used, writes=False)
             return begun
 
-        return self.run(work, writes=False)
+        return self.run_statement(work, writes=False)
 
     def stream_part(
         self,
@@ -772,7 +775,7 @@ class Session(SessionState):
             with closing(self.executor.stream_part(query, rows, parameters, part)) as pieces:
                 return [use(piece) for piece in pieces][-1]
 
-        return self.run(work, writes=False)
+        return self.run_statement(work, writes=False)
 
     def execute_many(
         self, statement: plan.Statement | plan.Steps, parameters: Sequence[Sequence[object]], version: int | None = None
@@ -787,7 +790,7 @@ class Session(SessionState):
                 return sum(max(0, self.executor.execute(one, rows, row, "").row_count) for row in parameters)
             return self.executor.execute_many(one, rows, parameters)
 
-        return self.run(work, target=one)
+        return self.run_statement(work, target=one)
 
     def insert_rows(
         self, statement: plan.Insert, parameters: Sequence[Sequence[object]], used: Iterable[int], version: int
@@ -799,7 +802,7 @@ class Session(SessionState):
             rows.fence_all(used, writes=True)
             return self.executor.insert_rows(statement, rows, parameters)
 
-        return self.run(work, target=statement)
+        return self.run_statement(work, target=statement)
 
     def activity(self, name: str, catalog: Catalog) -> Iterable[Mapping[str, object]]:
         """The rows of "sessions", "locks", "statements", "traffic", "tls" or "memory" that its role may see."""
@@ -823,7 +826,7 @@ class Session(SessionState):
     def discard_temporary(self) -> None:
         """Drops all temporary tables, views, sequences and functions."""
         if self.temporary.are_used:
-            self.run(
+            self.run_statement(
                 partial(definitions.drop_temporary, self), writes=False
             )  # a transaction that only reads may do it, too
 

@@ -125,6 +125,7 @@ class SessionState(SessionFields):
     defines_concurrently = False  # the running definition says CONCURRENTLY
     is_repeated = False  # `commits` makes the call again, after a conflict
     has_row_work = False  # the last attempt had a definition that works on rows
+    has_run_set = False  # since a server has last told its client the settings; the values may be the same
     settings: Settings
     if not TYPE_CHECKING:
         settings = property(attrgetter("_settings"), _assign_settings)
@@ -217,6 +218,7 @@ class SessionState(SessionFields):
         """Calls `change`, which changes settings of this session. A rollback undoes it. A local change is undone by a
         commit, too, and has no effect outside a transaction."""
         self.identity.policy_values = {}
+        self.has_run_set |= not is_local
         state = self.transaction_state
         if state.transaction is not None or state.is_autocommit:
             self.settings.change_in_transaction(change, is_local=is_local)

@@ -113,7 +113,7 @@ def aggregate(
 
     def merge(part: list[Document]) -> None:
         stages = [{"$documents": [{"$literal": document} for document in part]}, pipeline[-1]]
-        session.run(lambda rows: list(Aggregation(session, runner.name, stages, let, None, locale).run(rows)))
+        session.run_statement(lambda rows: list(Aggregation(session, runner.name, stages, let, None, locale).run(rows)))
 
     for part in parts_of(session, documents, lambda document: len(values.encode(document)) + OPERATION_BYTES):
         run_part(part, merge)

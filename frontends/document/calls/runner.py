@@ -208,7 +208,7 @@ class CollectionRunner:
 
     def _run(self, core: Session, what: str, run: Callable[[RowTransaction], T]) -> T:
         try:
-            return core.backend.run(core, "documents", f"{self.name}.{what}", core.run, run)
+            return core.backend.run(core, "documents", f"{self.name}.{what}", core.run_statement, run)
         except UnicodeEncodeError as error:
             raise invalid_text(error) from None
 
@@ -222,7 +222,7 @@ class CollectionRunner:
                     core,
                     "documents",
                     f"{self.name}.define",
-                    core.run,
+                    core.run_statement,
                     lambda rows: table_in(core, rows, self.name) or create(core, rows, self.name, least=Role.WRITER),
                 )
         with self.read():

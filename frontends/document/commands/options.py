@@ -104,7 +104,7 @@ def create_collection(session: Session, name: str, given: Mapping[str, object], 
             if shard_key is not None and (table := find(session, rows.catalog, name)) is not None:
                 sharding.shard(session, rows, table, shard_key)
 
-    session.run(work)
+    session.run_statement(work)
 
 
 def _wanted(session: Session, options: Mapping[str, object]) -> Document:
@@ -198,7 +198,7 @@ def run_change(session: Session, command: Mapping[str, object]) -> Document:
         views.change(session, rows, view, source, options.get("pipeline", pipeline_of(view)))
         return {}
 
-    return session.run(work)
+    return session.run_statement(work)
 
 
 def _change_table(session: Session, rows: RowTransaction, table: Table, options: Mapping[str, object]) -> Document:
@@ -262,5 +262,5 @@ def run_convert(session: Session, command: Mapping[str, object]) -> Document:
                 "the order of the inserts into %r is not known: its cap removes the lowest _id first", name
             )
 
-    session.run(work)
+    session.run_statement(work)
     return {}

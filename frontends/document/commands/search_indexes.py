@@ -83,7 +83,7 @@ def _define(session: Session, given: object, work: Callable[[RowTransaction, Tab
             )
         return work(rows, table or create(session, rows, name))
 
-    return session.backend.run(session, "documents", f"{name}.define", session.run, run)
+    return session.backend.run(session, "documents", f"{name}.define", session.run_statement, run)
 
 
 def _named(table: Table, options: Mapping[str, object]) -> Document:

@@ -42,7 +42,7 @@ class Context:
         name = self.session.name
         if self.session.catalog.database(name) is None:
             with without_receipt(self.session):
-                self.session.run(
+                self.session.run_statement(
                     lambda rows: (
                         None
                         if rows.catalog.database(name) is not None

@@ -57,7 +57,7 @@ def drop_whole_database(context: Context, command: Command) -> Document:
         else:
             session.define(rows, lambda catalog: drop_objects(catalog, [database.id], cascade=True))
 
-    session.run(work)
+    session.run_statement(work)
     return {"dropped": name, "ok": 1.0}
 
 

@@ -64,7 +64,7 @@ class TableRow(PythonType):
             assert run is not None
             session = run.session
             parameters = [*run.parameters, *(_as_type(value[name], type_) for name, type_ in types.items())]
-            return session.run(
+            return session.run_statement(
                 lambda rows: session.executor.execute(query, rows, parameters, "").fetchone(), writes=False
             )
 

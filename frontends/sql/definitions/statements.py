@@ -152,7 +152,7 @@ def run(
     try:
         while True:
             try:
-                return sql.session.run(work)
+                return sql.session.run_statement(work)
             except FieldMismatch as error:  # in CREATE TABLE AS
                 mismatches[error.label] += 1
     finally:

@@ -133,7 +133,7 @@ def _measured(
     profiles = session.executor.profiles = []
     try:
         if isinstance(statement, plan.Query) and only_reads(statement):
-            count = session.run(lambda rows: session.executor.profiled(statement, rows, values), writes=False)
+            count = session.run_statement(lambda rows: session.executor.profiled(statement, rows, values), writes=False)
         else:
             result = session.execute(statement, values)
             count = len(result) if result.has_rows else result.row_count

@@ -14,7 +14,7 @@ def run(sql: BaseSqlSession, statement: Statement) -> Result:
     session, node = sql.session, statement.node
     if "NotifyStmt" in node:
         channel, payload = node["NotifyStmt"]["conditionname"], node["NotifyStmt"].get("payload", "")
-        session.run(lambda rows: notify(session, rows, channel, payload), writes=False)
+        session.run_statement(lambda rows: notify(session, rows, channel, payload), writes=False)
     elif "ListenStmt" in node:
         listen(session, node["ListenStmt"]["conditionname"])
     else:

@@ -132,7 +132,9 @@ def _set_constraints(
         )
         return Result(tag="SET CONSTRAINTS")
     which = None if names is None else {item for name in names for item in _constraints(sql, name["RangeVar"])}
-    sql.session.run(lambda rows: rows.pending.set_mode(which, "deferred" in node), writes=False, is_query=False)
+    sql.session.run_statement(
+        lambda rows: rows.pending.set_mode(which, "deferred" in node), writes=False, is_query=False
+    )
     return Result(tag="SET CONSTRAINTS")
 
 
@@ -175,7 +177,7 @@ def _lock(sql: BaseSqlSession, _statement: Statement, node: pg.LockStmt, _parame
 
     if not sql.session.in_transaction:
         raise NoActiveTransaction("LOCK TABLE can only be used in transaction blocks")
-    sql.session.run(work, writes=False, is_query=False)
+    sql.session.run_statement(work, writes=False, is_query=False)
     return Result(tag="LOCK TABLE")
 
 

@@ -14,39 +14,38 @@ import os
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Generator, Iterable, Mapping
 from contextlib import asynccontextmanager
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar
+from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar, Unpack
 
 from phantomdb.client import api, statements
 from phantomdb.client.awaited.driver import ASYNCIO
-from phantomdb.client.awaited.streams import AsyncListener, each
+from phantomdb.client.awaited.streams import AsyncSubscription
 from phantomdb.client.awaited.tasks import Tasks
 from phantomdb.client.key_values import KeyReader, KeyValue, RemoteSnapshot, Snapshot
 from phantomdb.client.pool import Pool
-from phantomdb.client.servers import target_of
+from phantomdb.client.servers import MEMORY
 from phantomdb.client.sources import Awaited
 from phantomdb.client.statements import Parameters
-from phantomdb.client.streams import LiveFeed, NotificationFeed, keys_feed, rows_feed
-from phantomdb.client.turns import RUN_TIMEOUT_S, Attempts
+from phantomdb.client.streams import GraphqlFeed, LiveFeed, NotificationFeed, keys_feed, rows_feed
+from phantomdb.client.turns import Attempts
 from phantomdb.client.upkeep import value_of
 from phantomdb.core.query.result import Row
 from phantomdb.core.roles import AnyRole
 from phantomdb.core.storage.timestamps import AsOf
-from phantomdb.core.storage.transactions import Isolation
+from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation
 from phantomdb.protocol.drivers import BLOCKING
 from phantomdb.protocol.servers import Target
 
 if TYPE_CHECKING:
     from phantomdb.client.awaited.documents import AsyncCollection, AsyncDocuments
+    from phantomdb.core.database import Database
+    from phantomdb.core.frontends.responses import GraphqlResponse
+    from phantomdb.core.notifications.messages import Notification
+    from phantomdb.core.options.arguments import OptionArguments
     from phantomdb.core.query.live.queries import LiveUpdate
     from phantomdb.core.storage.feed import Batch
     from phantomdb.core.tables.changes import RowBatch
 
 T = TypeVar("T")
-
-
-def connect(target: str | os.PathLike[str], *, key: str = "") -> AsyncDatabase:
-    """phantomdb.connect() for asyncio: async with phantomdb.aio.connect(...) as db"""
-    return AsyncDatabase(target_of(target, key=key))
 
 
 class AsyncKeyValue(KeyValue, Awaited):
@@ -150,11 +149,13 @@ class AsyncTransaction(api.TransactionMethods, _QueryMethods):
 
 
 class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
-    """Made by phantomdb.aio.connect(); use it with `async with`. Tasks may share it: each gets its own session."""
+    """Made by phantomdb.aio.connect(); use it with `async with`. Tasks may share it: each gets its own session.
+    `awaited` makes such an object for a copy, which takes a server: that is above this package."""
 
     _source: Tasks
 
-    def __init__(self, target: Target) -> None:
+    def __init__(self, target: Target, awaited: Callable[[Database], AsyncDatabase]) -> None:
+        self._awaited = awaited
         self._start(target)
 
     def _start(self, target: Target) -> None:
@@ -183,10 +184,10 @@ class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
         return timestamp
 
     def session(
-        self, *, role: AnyRole | None = None, claims: Mapping[str, object] | str | None = None
+        self, name: str | None = None, *, role: AnyRole | None = None, claims: Mapping[str, object] | str | None = None
     ) -> AsyncDatabase:
         """async with db.session(role="member", claims={...}) as user: as for phantomdb.connect()."""
-        return AsyncDatabase(self._pool.target.acting(role, claims))
+        return AsyncDatabase(self._pool.target.on(name).acting(role, claims), self._awaited)
 
     def transaction(self, *, isolation: Isolation = "serializable") -> AsyncTransaction:
         return AsyncTransaction(self._pool, self._source, isolation)
@@ -207,21 +208,37 @@ class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
                 async with transaction:
                     return await function(transaction)
 
-    def live(self, text: str, parameters: Parameters = ()) -> AsyncGenerator[LiveUpdate, None]:
+    def live(self, text: str, parameters: Parameters = ()) -> AsyncSubscription[LiveUpdate]:
         """async for update in db.live("SELECT ...")"""
-        return each(LiveFeed(text, parameters).of(self._source), self._pool)
+        return AsyncSubscription(LiveFeed(text, parameters).of(self._source), self._pool)
+
+    def subscribe(
+        self, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
+    ) -> AsyncSubscription[GraphqlResponse]:
+        """async for response in db.subscribe("subscription { ... }")"""
+        return AsyncSubscription(GraphqlFeed(text, variables, operation_name).of(self._source), self._pool)
 
     def changes(
         self, tables: Iterable[str] | None = None, since: int | None = None, *, timeout_s: float | None = None
-    ) -> AsyncGenerator[RowBatch, None]:
-        return each(rows_feed(tables, since, timeout_s).of(self._source), self._pool)
+    ) -> AsyncSubscription[RowBatch]:
+        """async with db.changes(["job"]) as feed: it has all commits from then on."""
+        return AsyncSubscription(rows_feed(tables, since, timeout_s).of(self._source), self._pool)
 
-    def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> AsyncGenerator[Batch, None]:
-        return each(keys_feed(from_ts, timeout_s).of(self._source), self._pool)
+    def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> AsyncSubscription[Batch]:
+        return AsyncSubscription(keys_feed(from_ts, timeout_s).of(self._source), self._pool)
 
-    def listen(self, *channels: str, timeout_s: float | None = None) -> AsyncListener:
+    def listen(self, *channels: str, timeout_s: float | None = None) -> AsyncSubscription[Notification]:
         """async with db.listen("jobs") as jobs: async for notification in jobs"""
-        return AsyncListener(NotificationFeed(channels, timeout_s).of(self._source), self._pool)
+        return AsyncSubscription(NotificationFeed(channels, timeout_s).of(self._source), self._pool)
+
+    async def copy(
+        self, path: str | os.PathLike[str] = MEMORY, *, as_of: AsOf = None, **options: Unpack[OptionArguments]
+    ) -> AsyncDatabase:
+        """async with await db.copy() as copy: like copy() of phantomdb.connect()."""
+        from phantomdb.client.copying import copy
+
+        database = await self._source.run(copy, os.fspath(path), self.name, as_of, options)
+        return await self._awaited(database).__aenter__()
 
     async def create_collection(self, name: str, **options: object) -> AsyncCollection:
         collection: AsyncCollection = await self.documents.create_collection(name, **options)

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Awaitable
+from collections.abc import Awaitable
 from typing import TYPE_CHECKING, Any, Self, Unpack
 
-from phantomdb.client.awaited.streams import each
+from phantomdb.client.awaited.streams import AsyncSubscription
 from phantomdb.client.documents import Collection, Documents, Pipeline, RemoteCursor
 from phantomdb.client.pages import Paged
 from phantomdb.client.streams import EventFeed
@@ -119,9 +119,9 @@ class AsyncCollection(Signatures, Collection):  # type: ignore[misc]
 
     def watch(
         self, pipeline: Pipeline | None = None, full_document: str | None = None, **named: Any
-    ) -> AsyncGenerator[Document, None]:
+    ) -> AsyncSubscription[Document]:
         """async for event in collection.watch(); the `_id` of an event is for `resume_after`"""
-        return each(
+        return AsyncSubscription(
             EventFeed(self.name, pipeline=pipeline, full_document=full_document, **named).of(self.database._source),
             self.database._pool,
         )
@@ -132,8 +132,8 @@ class AsyncDocuments(Documents[AsyncCollection]):
 
     def watch(
         self, pipeline: Pipeline | None = None, full_document: str | None = None, **named: Any
-    ) -> AsyncGenerator[Document, None]:
+    ) -> AsyncSubscription[Document]:
         """The change events of all collections."""
-        return each(
+        return AsyncSubscription(
             EventFeed(None, pipeline=pipeline, full_document=full_document, **named).of(self._source), self._pool
         )

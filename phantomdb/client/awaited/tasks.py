@@ -28,6 +28,7 @@ from phantomdb.client.awaited.driver import ASYNCIO, wake
 from phantomdb.client.connection import CALLING, Connection
 from phantomdb.client.dialing import is_out_of_files
 from phantomdb.client.pool import Pool
+from phantomdb.client.settings import CallerSettings, SessionSettings
 from phantomdb.client.sources import Operation, Source
 from phantomdb.client.states import NONE
 from phantomdb.client.transactions import Transaction
@@ -53,11 +54,14 @@ class _Owner:
         self.others: list[Connection] = []  # overlapping calls have left something in them
         self.transactions = 0
         self.has_ended = False
-        self.first_settings: dict[str, str] = {}  # in a session(): those of the task that has started it
+        self.settings: CallerSettings | None = None  # in a session()
+
+    def inherited(self) -> dict[str, str]:
+        return {} if self.settings is None else self.settings.values
 
 
-# For each session(), the last task that has used it among the running one and those that have started it.
-_ANCESTORS: ContextVar[WeakKeyDictionary[_Sessions, _Owner]] = ContextVar("ancestors")
+# For each session(), the settings of the last task that has used it among the running one and its parents.
+_ANCESTORS: ContextVar[WeakKeyDictionary[SessionSettings, CallerSettings]] = ContextVar("ancestors")
 
 
 class _Sessions:
@@ -76,33 +80,22 @@ class _Sessions:
     def owner(self) -> _Owner:
         """Returns the _Owner of the running task."""
         task = asyncio.current_task(self.loop)
-        if task is None:  # a callback of the loop
+        if task is None or (owner := self._owners.get(task)) is None:
             owner = _Owner()
-            owner.has_ended = True
-            return owner
-        if task not in self._owners:
-            self._owners[task] = _Owner()
-            task.add_done_callback(self._end)
-            if self._pool.target.is_session:
-                self._inherit(self._owners[task])
-        return self._owners[task]
-
-    def _inherit(self, owner: _Owner) -> None:
-        ancestors = _ANCESTORS.get(WeakKeyDictionary()).copy()
-        owner.first_settings = self.inherited(ancestors.get(self, owner))
-        if not owner.first_settings:
-            self._pool.warn_of_settings()
-        ancestors[self] = owner
-        _ANCESTORS.set(ancestors)
-
-    def inherited(self, owner: _Owner) -> dict[str, str]:
-        if owner.connection is None or not self._pool.target.is_session:
-            return owner.first_settings
-        return owner.connection.session.settings
+            if (session := self._pool.settings) is not None:
+                ancestors = _ANCESTORS.get(WeakKeyDictionary()).copy()
+                owner.settings = ancestors[session] = CallerSettings(session, ancestors.get(session))
+                _ANCESTORS.set(ancestors)
+            if task is None:  # a callback of the loop
+                owner.has_ended = True
+            else:
+                self._owners[task] = owner
+                task.add_done_callback(self._end)
+        return owner
 
     def _end(self, task: asyncio.Task[Any]) -> None:
         owner = self._owners.pop(task)
-        owner.has_ended, owner.first_settings = True, self.inherited(owner)
+        owner.has_ended = True
         self._resting.pop(owner, None)
         while owner.others:
             self._pool.give_back(owner.others.pop())
@@ -114,6 +107,8 @@ class _Sessions:
 
     async def call(self, owner: _Owner, operation: Operation, arguments: Arguments, named: Keywords) -> Any:
         connection = owner.connection
+        if owner.settings is not None:
+            operation, arguments = owner.settings.run, (operation, *arguments)
         if connection is not None and connection.is_open and not (owner.calls and connection.session.is_plain):
             self._resting.pop(owner, None)
             self._busy += 1
@@ -170,7 +165,7 @@ class _Sessions:
         owner.calls += is_own
         owner.transactions += 1
         self._working.add(connection)
-        return Transaction(connection, partial(self._release, owner), is_in_session=is_own)
+        return Transaction(connection, partial(self._release, owner), owner.settings if is_own else None)
 
     def _release(self, owner: _Owner, connection: Connection) -> None:
         owner.transactions -= 1
@@ -192,7 +187,7 @@ class _Sessions:
         else:
             await self._wait_in_queue()
         try:
-            if settings := self.inherited(owner):
+            if settings := owner.inherited():
                 return await self._pool.take(settings)
             return (
                 self._pool.take_idle()
@@ -279,9 +274,9 @@ class Tasks(Source):
     def inherited(self) -> dict[str, str]:
         try:
             sessions = self.sessions()
-        except RuntimeError:  # no task has set anything yet
-            return {}
-        return sessions.inherited(sessions.owner())
+        except RuntimeError:  # no loop runs
+            return {} if self._pool.settings is None else self._pool.settings.values
+        return sessions.owner().inherited()
 
     def apply(self, operation: Operation, arguments: Arguments, named: Keywords) -> Any:
         try:

@@ -12,7 +12,10 @@ import contextlib
 import inspect
 import itertools
 import os
+import shutil
+import tempfile
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
 
 from phantomdb.core.errors import (
@@ -44,6 +47,7 @@ from phantomdb.protocol.answers import (
     State,
     Subscribed,
     Wire,
+    Written,
 )
 from phantomdb.protocol.errors import Overloaded, Unauthorized, described
 from phantomdb.protocol.types import type_to_wire
@@ -63,6 +67,7 @@ from phantomdb.server.options import NO_CLUSTER_WITH_WORKERS
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
     from phantomdb.core.query.sessions.settings import SettingsSnapshot
+    from phantomdb.core.storage.timestamps import AsOf
     from phantomdb.core.support.shortcuts import Reason
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState
@@ -94,7 +99,9 @@ _KINDS = dict.fromkeys(
         "keep",
     ),
     Kind.CONTROL,
-) | dict.fromkeys(("load", "copy", "script", "import", "export", "database", "uploaded"), Kind.TRANSFER)
+) | dict.fromkeys(
+    ("load", "copy", "script", "import", "export", "database", "copy_database", "uploaded"), Kind.TRANSFER
+)
 _WITHOUT_SESSION = ("cluster", "private_port")
 _STATEMENT = Kind.STATEMENT
 # The calls that the fast path (fast_calls.py) knows, and what is counted when one comes here.
@@ -366,7 +373,7 @@ class Calls(SessionCalls):
         for name, value in settings.items():
             if self.session.settings.values.get(name) != value:  # the role may lack the right to repeat a stored one
                 self.sql.execute("SELECT set_config(?, ?, false)", (name, value))
-        self._settings = dict(self.session.settings.values)
+        self._settings, self.session.has_run_set = dict(self.session.settings.values), False
 
     def call_outcome(self, session: bytes, number: int) -> Answer:
         """The commit timestamp of a call, also of a session whose connection was lost; nil if it was not committed."""
@@ -466,8 +473,10 @@ class Calls(SessionCalls):
         answer = Rows(None, None, None, result.tag, result.row_count, None, notices, self.state, number)
         if self._version > 1 and self.placement.has_new_routes():
             answer.state |= int(State.NEW_ROUTES)
-        if session.settings.values != self._settings and not session.in_transaction:
+        is_set = session.settings.values != self._settings or (session.outlives_joined and session.has_run_set)
+        if is_set and not session.in_transaction:
             answer.settings = self._settings = dict(session.settings.values)
+            session.has_run_set = False
         answer.taken_values = self.take_values()
         if not result.has_rows:
             return answer
@@ -638,6 +647,23 @@ class Calls(SessionCalls):
             raise InvalidArgument(f"there is no method {method!r} of databases here")
         self.session.identity.require(least, method)
         return Done(getattr(self.database, method)(*arguments))
+
+    def call_copy_database(self, as_of: AsOf = None) -> Answer:
+        """The files of a copy of the database, as it is now or was at `as_of`, one after the other in a download."""
+        self.session.identity.require(Role.ADMIN, "copy the database")
+        sizes = []
+        with (
+            tempfile.TemporaryDirectory(dir=self.database.options.temporary_folder) as folder,
+            self._written() as (number, download),
+        ):
+            self.database.checkpoint(folder, as_of=as_of)
+            for path in sorted(Path(folder).iterdir()):
+                self._interruption.check()
+                with path.open("rb") as file:
+                    shutil.copyfileobj(file, download)
+                    sizes.append((path.name, file.tell()))
+                path.unlink()  # so that the disk never has all of it twice
+        return Written(number, sizes)
 
     def call_access(self, role: str | None, schemas: list[str], routes: list[str]) -> Answer:
         """Reports the rights of roles, for `phantomdb access`."""

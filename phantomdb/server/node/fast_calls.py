@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Protocol
 from phantomdb.core._ext.rows.documents.rows import STALE
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
-from phantomdb.core.instance import KV_PREFIX
 from phantomdb.core.query.fast.statements import Prepared
+from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.protocol.answers import Done, Message, Rows, Wire
 
 if TYPE_CHECKING:

@@ -111,6 +111,12 @@ class FileCalls:
             self._files.pop(number).close()
         return Done(data)
 
+    def call_drop_file(self, number: int) -> Answer:
+        """Deletes an upload or a download that is no longer needed."""
+        if (file := self._files.pop(number, None)) is not None:
+            file.close()
+        return Done()
+
     def call_copy(self, text: str, parameters: object, key: int | str | None, number: int | None) -> Answer:
         """COPY FROM with a file that was uploaded, COPY TO without."""
         if number is not None:

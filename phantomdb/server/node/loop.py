@@ -358,8 +358,6 @@ class NodeServer(ServerState, Rounds):
         if hosted is not None:
             return HostedPeer(self, connection, origin, hosted)
         if is_greeting(data) and not is_encrypted:
-            if origin.password is not None:
-                raise PhantomError("the private port is for drivers; connect() takes the folder")
             return Peer(self, connection, origin)
         if origin.is_remote and not is_encrypted:  # before it sends its key
             from phantomdb.frontends.document.wire.messages import refused

@@ -1,4 +1,4 @@
-"""The port behind phantomdb.url(): the drivers' protocols on a free loopback port, with a random password.
+"""The port behind phantomdb.url(): the clients' protocols on a free loopback port, with a random password.
 
 Drivers such as JDBC cannot use a Unix socket, and every user of the machine can reach a port. So only the folder's
 owner is told the password, over the folder's socket, and whoever has it counts as that owner. It is never stored, and

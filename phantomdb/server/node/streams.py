@@ -6,6 +6,7 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors import InvalidArgument
@@ -69,6 +70,11 @@ def opened(database: Database, session: Session, kind: str, arguments: tuple[Any
             lambda: query.is_closed,
             _live_update,
             about=[list(query.names), [type_to_wire(type_) for type_ in query.types]],
+        )
+    if kind == "graphql":
+        begun = session.frontend("graphql").subscribe(*arguments)
+        return Stream(
+            database, begun.next, begun.close, lambda: begun.is_closed, attrgetter("json"), about=begun.is_live_query
         )
     if kind == "changes":
         changes = session.changes(*arguments)

@@ -17,8 +17,8 @@ import pytest
 import phantomdb
 from phantomdb.core.errors import DiskFull
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
-from phantomdb.core.instance import KV_PREFIX
 from phantomdb.core.storage import background, picker
+from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.picker import Compaction
 from tests.support.needs import missing, need
 from tests.support.paths import environment

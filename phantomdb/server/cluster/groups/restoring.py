@@ -23,9 +23,9 @@ from phantomdb.core.catalog.keys import CATALOG_PREFIX, COUNTERS, ROWS_PREFIX, V
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.database import Database
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.instance import KV_PREFIX
 from phantomdb.core.options import Options
 from phantomdb.core.storage.history import database_of, history_of, save
+from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.sharding import rules
 from phantomdb.core.storage.transactions import KeyTransaction, run
 from phantomdb.core.tables.sharding_rules import has_groups, rules_of, write_rules

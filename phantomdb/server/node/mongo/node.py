@@ -114,7 +114,7 @@ class WireNode:
         """Returns a session of the client's caller."""
         caller = self._client.caller
         assert caller is not None
-        session = self._server.database.session(user=caller.name, role=caller.role)
+        session = self._server.database.session("main", caller.name, caller.role)
         session.backend.protocol, session.backend.address = self._client.protocol, self._client.origin.address or ""
         return session
 

@@ -35,7 +35,7 @@ def thrice(connection: dbapi.Connection, text: str, *values: object) -> list[Any
 def test_a_query_of_the_time_needs_no_session(connection: dbapi.Connection, monkeypatch: pytest.MonkeyPatch) -> None:
     text = "SELECT count(*) + 2 FROM t WHERE id = ? AND at < now()"
     thrice(connection, text, 1)
-    monkeypatch.delattr(Session, "run")
+    monkeypatch.delattr(Session, "run_statement")
     assert thrice(connection, text, 1) == [2, 2, 2]
 
 
@@ -86,7 +86,7 @@ def test_each_field_of_a_statements_context_is_in_its_place() -> None:
     with phantomdb.open(":memory:") as db:
         session = db.session()
         session.identity.user, session.identity.session_user = "one", "other"
-        found, rows = session.run(lambda rows: (context.current(), rows))
+        found, rows = session.run_statement(lambda rows: (context.current(), rows))
         assert (found.now, found.statement_started, found.timezone, found.styles) == (rows.now, None, "UTC", None)
         assert (found.user, found.session_user, found.role, found.database) == (
             "one",

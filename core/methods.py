@@ -1,0 +1,99 @@
+"""The methods that a database, a session and a transaction of this process have in common."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from phantomdb.core.frontends.documents import Collection
+    from phantomdb.core.frontends.responses import GraphqlResponse
+    from phantomdb.core.query.live.queries import LiveQuery
+    from phantomdb.core.query.result import Result
+    from phantomdb.core.tables.subscription import Subscription
+
+
+class QueryMethods:
+    """SQL, GraphQL and documents, each passed on to its frontend."""
+
+    __iter__ = None  # else Python would iterate by __getitem__
+    _unread: list[GraphqlResponse] | None = None  # the failed mutations of an open transaction; see responses.py
+
+    if TYPE_CHECKING:
+
+        def frontend(self, name: str) -> Any: ...
+
+    def sql(self, text: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> Result:
+        """Runs SQL, like Database.sql()."""
+        result: Result = self.frontend("sql").execute_stored(text, parameters)
+        return result.for_programs()
+
+    def executemany(self, text: str, rows: Iterable[Sequence[object] | Mapping[str, object]]) -> Result:
+        """Runs one INSERT, UPDATE, DELETE or MERGE for each row of parameters: for all of them, or for none. The result
+        has the total `row_count`, and the rows of RETURNING in the order of the parameters."""
+        result: Result = self.frontend("sql").execute_each(text, list(rows))
+        return result.for_programs()
+
+    def graphql(
+        self, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
+    ) -> GraphqlResponse:
+        """Runs a GraphQL operation on the schema that is derived from the tables. The response has `.data`, `.errors`,
+        `.json` and raise_for_errors(). If a mutation fails in a transaction and the program reads none of these, the
+        commit raises GraphqlFailed."""
+        response: GraphqlResponse = self.frontend("graphql").execute(text, variables, operation_name)
+        if self._unread is None or not response.errors:
+            return response
+        from phantomdb.core.frontends.responses import watched
+
+        return watched(text, response, self._unread)
+
+    def _require_all_read(self) -> None:
+        """Called before a commit. Raises the error of a failed mutation that the program has not seen."""
+        if self._unread:
+            from phantomdb.core.frontends.responses import unread_error
+
+            raise unread_error(self._unread)
+
+    @property
+    def documents(self) -> Any:
+        """The document database, with drop_collection(), command() and the other methods of PyMongo's databases."""
+        return self.frontend("document")
+
+    def collection(self, name: str) -> Collection:
+        """The collection or SQL table `name`, with the methods of PyMongo's collections; `db["person"]` is the same.
+        All threads may share that of a database: each call runs in the calling thread's session."""
+        collection: Collection = self.documents.collection(name)
+        return collection
+
+    def __getitem__(self, name: str) -> Collection:
+        return self.collection(name)
+
+
+class SessionMethods(QueryMethods):
+    """What a database and a session have beyond a transaction."""
+
+    def create_collection(self, name: str, **options: object) -> Collection:
+        """Creates a collection with options, such as `validator={"$jsonSchema": ...}`. A collection without options
+        need not be created: its first document does that."""
+        collection: Collection = self.documents.create_collection(name, **options)
+        return collection
+
+    def list_collection_names(self) -> list[str]:
+        """The names of all collections and tables."""
+        names: list[str] = self.documents.list_collection_names()
+        return names
+
+    def live(self, text: str, parameters: Sequence[object] | Mapping[str, object] = ()) -> LiveQuery:
+        """Subscribes to the result of a SQL query. The first update is the whole result; later ones say what commits
+        have changed in it. Iterate over it (in asyncio with phantomdb.aio.each()), and end it with close(). Raises the
+        errors of the query."""
+        query: LiveQuery = self.frontend("sql").live(text, parameters)
+        return query
+
+    def subscribe(
+        self, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
+    ) -> Subscription[GraphqlResponse]:
+        """Begins a GraphQL subscription, and yields its responses like live() (docs/data/graphql-subscriptions.md).
+        Raises GraphqlFailed if it is refused. An error that ends it later is its last response."""
+        begun: Subscription[GraphqlResponse] = self.frontend("graphql").subscribe(text, variables, operation_name)
+        return begun

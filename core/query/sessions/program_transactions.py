@@ -1,0 +1,171 @@
+"""The transaction and the keys of a program's session, with the methods of Transaction and of `db.kv`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Any, Self
+
+from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core.errors import InvalidArgument, TransactionClosed
+from phantomdb.core.methods import QueryMethods
+from phantomdb.core.query.sessions.session import Session
+from phantomdb.core.roles import Role
+from phantomdb.core.storage.limits import KV_PREFIX
+from phantomdb.core.storage.locks import LOCK_TIMEOUT_S
+from phantomdb.core.storage.transactions import Isolation, KeyTransaction, TransactionKeyValue
+from phantomdb.core.support.resource import Resource
+from phantomdb.core.tables.rows import RowTransaction
+
+_SAVEPOINT = "\0"  # no statement can name it
+
+
+class RowsWanted(BaseException):
+    """The function of run() takes its argument for a RowTransaction, as plug-ins of earlier releases do."""
+
+
+class SessionKeyValue:
+    """Keys and values with the rights of a session's role. Its methods may raise InsufficientPrivilege."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+
+    def _keys(self, least: Role) -> KeySpace | TransactionKeyValue:
+        session, state = self._session, self._session.transaction_state
+        session.identity.require(Role.READER, "use keys and values")
+        session.identity.require(least, "change keys")
+        if (transaction := state.transaction) is None or not transaction.is_programs:
+            return KeySpace(session.engine.store.engine, KV_PREFIX)
+        if state.is_failed:
+            state.refuse()
+        keys = TransactionKeyValue(transaction.core, KV_PREFIX, transaction.term, transaction.holder)
+        keys._after_refresh = state.follow_snapshot
+        return keys
+
+    def get(self, key: bytes) -> bytes | None:
+        return self._keys(Role.READER).get(key)
+
+    def multi_get(self, keys: Iterable[bytes]) -> list[bytes | None]:
+        return self._keys(Role.READER).multi_get(keys)
+
+    def scan(
+        self, start: bytes | None = None, stop: bytes | None = None, reverse: bool = False, limit: int | None = None
+    ) -> Iterator[tuple[bytes, bytes]]:
+        return self._keys(Role.READER).scan(start, stop, reverse, limit)
+
+    def get_for_update(self, key: bytes, *, timeout_s: float = LOCK_TIMEOUT_S) -> bytes | None:
+        if not isinstance(keys := self._keys(Role.WRITER), TransactionKeyValue):
+            raise InvalidArgument("get_for_update() needs a transaction: call it inside run() or transaction()")
+        return keys.get_for_update(key, timeout_s=timeout_s)
+
+    def put(self, key: bytes, value: bytes) -> None:
+        self._keys(Role.WRITER).put(key, value)
+
+    def delete(self, key: bytes) -> None:
+        self._keys(Role.WRITER).delete(key)
+
+    def write(self, pairs: Iterable[tuple[bytes, bytes | None]] | Mapping[bytes, bytes | None]) -> None:
+        self._keys(Role.WRITER).write(pairs)
+
+    def delete_range(self, start: bytes | None = None, stop: bytes | None = None) -> None:
+        self._keys(Role.WRITER).delete_range(start, stop)
+
+
+class SessionTransaction(Resource, QueryMethods):
+    """The open transaction of a session, with the methods of Transaction. With `is_run`, a statement that fails leaves
+    it open and no statement can end it, as in Database.run()."""
+
+    commit_timestamp: int | None = None
+
+    def __init__(self, session: Session, *, is_run: bool) -> None:
+        assert isinstance(session, QueryMethods)
+        self._session, self._is_run, self.is_open = session, is_run, True
+        self._last, _ = session.transaction_state.current()  # SET TRANSACTION may replace it while it is open
+        self._unread = session._unread = []
+        session.transaction_state.is_owned = not is_run
+
+    def _open_session(self) -> Session:
+        if not self.is_open:
+            raise TransactionClosed
+        return self._session
+
+    def frontend(self, name: str) -> Any:
+        return self._open_session().frontend(name)
+
+    @property
+    def kv(self) -> SessionKeyValue:
+        return SessionKeyValue(self._open_session())
+
+    @property
+    def isolation(self) -> Isolation:
+        return self._current().isolation
+
+    @property
+    def snapshot_timestamp(self) -> int:
+        return self._current().snapshot_timestamp
+
+    def _current(self) -> KeyTransaction:
+        if self.is_open:
+            self._last = self._session.transaction_state.transaction or self._last
+        return self._last
+
+    @contextmanager
+    def savepoint(self) -> Iterator[None]:
+        """If the block raises, what it did is undone, and the transaction continues."""
+        session = self._open_session()
+        savepoints = session.transaction_state.savepoints
+        session.savepoint(_SAVEPOINT)  # with a name, or a failure would undo the whole transaction at once
+        mark = savepoints[-1]
+        try:
+            yield
+        except BaseException:
+            if self.is_open and self._current().is_open:
+                session.return_to(mark)
+            raise
+        finally:
+            if any(one is mark for one in savepoints):
+                session.release(_SAVEPOINT)
+
+    def commit(self) -> int:
+        """Like Transaction.commit()."""
+        session, transaction = self._open_session(), self._current()
+        try:
+            self._require_all_read()
+            session.transaction_state.is_owned = True
+            with session.failing():
+                session.commit()
+        finally:
+            self.rollback()
+        timestamp = self.commit_timestamp = transaction.commit_timestamp or transaction.snapshot_timestamp
+        return timestamp
+
+    def rollback(self) -> None:
+        """Discards all writes and ends the transaction."""
+        if self.is_open:
+            self._current()
+            session, self.is_open = self._session, False
+            session._unread, session.transaction_state.is_owned = None, True
+            session.rollback()
+
+    def __enter__(self) -> Self:
+        self._open_session()
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        if kind is not None:
+            self.rollback()
+        elif self.is_open:
+            self.commit()
+
+    def __del__(self) -> None:
+        engine = self._session.engine.store.engine
+        if self._session.transaction_state.transaction is self._last and not engine.in_child:
+            self.rollback()
+
+    if not TYPE_CHECKING:  # else a type checker would accept any name
+
+        def __getattr__(self, name: str) -> object:
+            """Earlier releases gave the session itself to a block, and its rows to the function of run()."""
+            if self._is_run and hasattr(RowTransaction, name):
+                raise RowsWanted
+            return getattr(self._session, name)
