@@ -72,7 +72,7 @@ nav:
       - guides/subscriptions.md
       - guides/analytics.md
       - guides/import-export.md
-      - Your own Python: guides/app.md
+      - guides/app.md
       - guides/python-in-sql.md
       - guides/sqlalchemy.md
       - guides/postgresql.md
@@ -85,6 +85,7 @@ nav:
       - guides/access.md
       - guides/owners.md
       - examples/notes/README.md
+      - examples/tracker/README.md
       - guides/shell.md
       - guides/console.md
   - Operations:

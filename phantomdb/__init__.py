@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from phantomdb.core.version import __version__ as __version__
     from phantomdb.frontends.graphql.limits import Limits
     from phantomdb.interface import AnyDatabase, AnySession, AnyTransaction
+    from phantomdb.server.users.identity import Identity
 
 __all__ = [
     "AnyDatabase",
@@ -45,6 +46,7 @@ __all__ = [
     "Collection",
     "Context",
     "Database",
+    "Identity",
     "Limits",
     "MongoClient",
     "Multirange",
@@ -70,6 +72,7 @@ _MODULES = {
     "Collection": "core.frontends.documents",
     "Context": "core.python_functions.context",
     "Database": "core.database",
+    "Identity": "server.users.identity",
     "Limits": "frontends.graphql.limits",
     "MongoClient": "client.mongo",
     "Multirange": "core.types.ranges.values",

@@ -71,7 +71,8 @@ class Context(QueryMethods):
         """Calls a function once the transaction has committed, and never if it does not. An exception in it is logged.
         Raises ReadOnlyTransaction outside a mutation, and InvalidArgument for an async function."""
         state = self._open().transaction_state
-        if not callable(function) or iscoroutinefunction(function):
+        untyped: object = function  # programs need not be typed
+        if not callable(untyped) or iscoroutinefunction(function):
             raise InvalidArgument(
                 f"after_commit() takes a plain function and then its arguments, not {function!r}; for a coroutine, "
                 "pass a function that calls asyncio.run()"

@@ -2,5 +2,5 @@
 docs/guides/app.md is the manual.
 
 app.py     the decorators, and how an App is installed in a database and started
-login.py   the login hook
+asgi.py    its GraphQL endpoint in another web application
 """

@@ -28,11 +28,15 @@ from phantomdb.frontends.graphql.limits import Limits
 from phantomdb.frontends.graphql.python.annotations import require_distinct_names
 from phantomdb.frontends.graphql.python.types import Dataclass, Enumerated, parts_of
 from phantomdb.frontends.graphql.stored import StoredOperations
+from phantomdb.server.users.identity import LoginHook
 
 if TYPE_CHECKING:
+    from starlette.types import ASGIApp
+
     from phantomdb.core.database import Database
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.roles import AnyRole
+    from phantomdb.server.options import ServerOptions
 
 F = TypeVar("F", bound=Callable[..., object])
 Service = Callable[["Database"], AbstractContextManager[object]]
@@ -49,7 +53,7 @@ class App:
     def __init__(self, *, limits: Limits | None = None, version: str | None = None) -> None:
         if not isinstance(limits, Limits | None):
             raise InvalidArgument(f"limits must be a phantomdb.Limits, not {limits!r}")
-        if version is not None and not (isinstance(version, str) and version.isprintable() and version):
+        if version is not None and not _is_line(version):
             raise InvalidArgument(f"version must be a line of text, not {version!r}")
         self._limits, self._version = limits, version
         self._functions: dict[str, PythonFunction] = {}
@@ -58,6 +62,7 @@ class App:
         self._services: list[Service] = []
         self._code: list[object] = []  # all that the version covers
         self._is_in_use = False
+        self.login: LoginHook | None = None
 
     # ---------------------------------------------------------------- registration
 
@@ -66,6 +71,7 @@ class App:
     @overload
     def function(
         self,
+        /,
         *,
         volatility: Literal["volatile", "stable", "immutable"] = "volatile",
         roles: Iterable[AnyRole] = (),
@@ -97,7 +103,7 @@ class App:
     @overload
     def query(self, function: F, /) -> F: ...
     @overload
-    def query(self, *, roles: Iterable[AnyRole] = ()) -> Callable[[F], F]: ...
+    def query(self, /, *, roles: Iterable[AnyRole] = ()) -> Callable[[F], F]: ...
 
     def query(self, function: F | None = None, /, *, roles: Iterable[AnyRole] = ()) -> F | Callable[[F], F]:
         """Decorator: a field of Query, for the admin and `roles`. It reads the request's snapshot, and cannot write."""
@@ -107,7 +113,7 @@ class App:
     @overload
     def mutation(self, function: F, /) -> F: ...
     @overload
-    def mutation(self, *, roles: Iterable[AnyRole] = ()) -> Callable[[F], F]: ...
+    def mutation(self, /, *, roles: Iterable[AnyRole] = ()) -> Callable[[F], F]: ...
 
     def mutation(self, function: F | None = None, /, *, roles: Iterable[AnyRole] = ()) -> F | Callable[[F], F]:
         """Decorator: a field of Mutation, for the admin and `roles`. It runs again after a conflict, so its side
@@ -118,9 +124,18 @@ class App:
     def field(self, table: str, *, roles: Iterable[AnyRole] | None = None) -> Callable[[F], F]:
         """Decorator: a field of the rows of "table" or "schema.table". Its parameters are columns, and behind `*`
         arguments. Without `roles`, it is for all who may read these columns."""
-        if not (isinstance(table, str) and table):
+        if not _is_line(table):
             raise InvalidArgument('field() takes the name of a table: @app.field("issue")')
         return self._registrar("", table, roles)
+
+    def authenticate(self, function: F) -> F:
+        """Decorator: the login hook, which tells who has sent an HTTP request without a key or token of the server's.
+        It takes Starlette's HTTPConnection, and a Context if it reads the database, and returns an Identity or None."""
+        hook = LoginHook.of(function)
+        self._require_new(self.login is not None, "a login hook")
+        self._note(function)
+        self.login = hook
+        return function
 
     def persist(self, text: str) -> str:
         """Stores a GraphQL document, and returns the SHA-256 that requests may send in its place. With
@@ -154,7 +169,7 @@ class App:
 
     def _require_new(self, is_taken: bool, name: str) -> None:
         if is_taken:
-            raise InvalidDefinition(f"the App has {name} already; give this function another name")
+            raise InvalidDefinition(f"the App has {name} already; remove or rename one of the two")
 
     def _note(self, *code: object) -> None:
         if self._is_in_use:
@@ -202,6 +217,19 @@ class App:
             stack = ExitStack()
             stack.enter_context(self.running(database))
             database.at_close(stack.close)
+
+    def asgi(self, database: Database, options: ServerOptions | None = None) -> ASGIApp:
+        """The GraphQL endpoint, with subscriptions and the login hook, to mount in FastAPI, Django or the like."""
+        from phantomdb.app.asgi import Endpoint
+        from phantomdb.server.parts import application
+
+        if database.queries.app is not self:
+            self.start(database)
+        return Endpoint(application(database, options))
+
+
+def _is_line(text: object) -> bool:
+    return isinstance(text, str) and text.isprintable() and bool(text)
 
 
 def opened_with(app: object, open_database: Callable[[], Database]) -> Database:

@@ -89,6 +89,10 @@ def status(
         # Older servers name neither.
         for problem in filter(None, (FAULTS.get(node.get("fault")), PROBLEMS.get(node.get("problem")))):
             typer.echo(f"Node {node['node']} {problem}.")
+    apps = {node["node"]: app for node in cluster["nodes"] if node["is_alive"] and (app := node.get("app")) is not None}
+    if len(set(apps.values())) > 1:
+        each = ", ".join(f"node {node} {app or 'none'}" for node, app in apps.items())
+        typer.echo(f"The nodes run different Apps: {each}. Restart them with the same --app and code.")
     typer.echo(_verdict(cluster))
     if all((node["format"] or 0) > cluster["format"] for node in cluster["nodes"]):
         typer.echo(f"They use format {cluster['format']}, and all read a newer one: see phantomdb cluster finalize.")

@@ -21,6 +21,7 @@ class NodeStatus(TypedDict):
     compared_s: NotRequired[float | None]
     zone: NotRequired[str | None]
     fault: NotRequired[str | None]
+    app: NotRequired[str | None]
 
 
 class ReplicaStatus(TypedDict):

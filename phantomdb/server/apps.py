@@ -14,13 +14,21 @@ from phantomdb.core.query.engine import Application
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
+    from phantomdb.server.users.identity import LoginHook
 
 
 @runtime_checkable
 class ServedApp(Application, Protocol):
     """A phantomdb.App."""
 
+    login: LoginHook | None
+
     def running(self, database: Database) -> AbstractContextManager[None]: ...
+
+
+def login_hook_of(database: Database) -> LoginHook | None:
+    app = database.queries.app
+    return app.login if isinstance(app, ServedApp) else None
 
 
 def load_app(name: str) -> ServedApp:

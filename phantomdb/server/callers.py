@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING
 from urllib.parse import unquote, urlsplit
 
 import msgspec
+from starlette.datastructures import Headers
 
 from phantomdb.core.errors import InvalidArgument, PhantomError
 from phantomdb.core.roles import Role, role_named
@@ -36,15 +37,20 @@ from phantomdb.server.users.user import anonymous, is_users_role
 if TYPE_CHECKING:
     from concurrent.futures import Executor
 
+    from starlette.types import Scope
+
     from phantomdb.core.catalog.storage import CatalogCache
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.options import ServerOptions
+    from phantomdb.server.users.login import Login
     from phantomdb.server.users.tokens import Tokens
 
 ADDRESS: ContextVar[str] = ContextVar("address", default="")  # of the client, in its request's task
 TRACE_PARENT: ContextVar[str] = ContextVar("trace_parent", default="")
 _NO_KEY = "this server requires a key: Authorization: Bearer KEY"
 _NO_TOKEN = "this server requires a token or a key: Authorization: Bearer TOKEN"
+_OTHER_ORIGIN = "the cookies of a request from another origin do not count, unless --allow-origin names it"
+_NO_LOGIN = "log in first, or send a key: Authorization: Bearer KEY"
 
 
 @lru_cache(maxsize=64)  # each request asks twice, and to read an address takes long
@@ -133,16 +139,32 @@ def run_as(caller: Caller, headers: Mapping[str, str]) -> Caller | PhantomError:
 class Callers:
     """The admission's keys, for the event loop. Keys are checked in `pool`. `catalogs` has the roles of tokens."""
 
-    def __init__(self, admission: Admission, pool: Executor, catalogs: CatalogCache) -> None:
-        self._catalogs = catalogs
+    def __init__(
+        self, admission: Admission, pool: Executor, catalogs: CatalogCache, login: Login | None = None
+    ) -> None:
+        self._catalogs, self._login = catalogs, login
         self._admission, self._keys, self._pool = admission, admission.keys, pool
         self.knows, self.require = self._keys.knows, self._keys.require
         self._tokens, self._anonymous_role = tokens_of(admission.options), admission.options.anonymous_role
 
-    async def of(self, client: str | None, headers: Mapping[str, str]) -> Caller | PhantomError:
-        """The caller of a request, or the error to raise if the route needs a caller."""
+    async def of(
+        self, client: str | None, headers: Mapping[str, str], scope: Scope | None = None
+    ) -> Caller | PhantomError:
+        """The caller of a request, or the error to raise if the route needs a caller. `scope` is for the login hook."""
         caller = await self._sender(client, headers)
+        if self._login is not None and scope is not None:
+            caller = await self._or_by_login(caller, client, headers, scope)
         return caller if isinstance(caller, PhantomError) else run_as(caller, headers)
+
+    async def _or_by_login(
+        self, caller: Caller | PhantomError, client: str | None, headers: Mapping[str, str], scope: Scope
+    ) -> Caller | PhantomError:
+        is_anonymous = isinstance(caller, Caller) and caller.user is not None and not caller.user.signer
+        if self._login is None or not (is_anonymous or isinstance(caller, Unauthorized)):
+            return caller
+        if "cookie" in headers and is_cross_site(headers, self._admission.options.allow_origin):
+            return caller if is_anonymous else Unauthorized(_OTHER_ORIGIN)
+        return await self._login.caller(scope, client or "") or caller
 
     async def _sender(self, client: str | None, headers: Mapping[str, str]) -> Caller | PhantomError:
         kind, _, key = headers.get("authorization", "").partition(" ")
@@ -155,14 +177,25 @@ class Callers:
                 )
             if self._tokens is not None:
                 return Unauthorized(_NO_TOKEN)
+            if self._login is not None:
+                return Unauthorized(_NO_LOGIN)
             if self._keys.requires_key or kind.lower() == "bearer":
                 return Unauthorized(NO_KEYS_LEFT if self._keys.has_no_keys_left else _NO_KEY)
             return local_caller(client, headers, self._admission.options.allow_origin)
         except PhantomError as error:
             return error
 
+    async def by_message(self, bearer: str, scope: Scope) -> Caller | PhantomError:
+        """By the key or token in a WebSocket's first message, which the login hook gets as a header."""
+        try:
+            return await self.by_bearer(bearer)
+        except Unauthorized as error:
+            others = [header for header in scope["headers"] if header[0] != b"authorization"]
+            scope = {**scope, "headers": [*others, (b"authorization", f"Bearer {bearer}".encode(errors="replace"))]}
+            return await self._or_by_login(error, ADDRESS.get(), Headers(scope=scope), scope)
+
     async def by_bearer(self, text: str) -> Caller:
-        """By a key or a token; a WebSocket sends it in its first message. Raises Unauthorized or Overloaded."""
+        """By a key or a token. Raises Unauthorized or Overloaded."""
         if self._tokens is None or text.count(".") != 2:
             return await self.by_key(text)
         from phantomdb.server.users.tokens import UnknownKey

@@ -60,7 +60,7 @@ class Guard:
         caller = (
             DatabaseClosed()
             if self._service.is_closing
-            else await self._service.callers.of(self._address(scope, headers), headers)
+            else await self._service.callers.of(self._address(scope, headers), headers, scope)
         )
         scope.setdefault("state", {})["caller"] = caller
         ADDRESS.set(client[0] if client else "")

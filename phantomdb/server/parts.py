@@ -130,7 +130,7 @@ def application(
         ],
         middleware=[
             *_behind_proxies(service.options),
-            *_cross_origin(service.options),
+            *_cross_origin(service.options, has_cookies=service.login is not None),
             Middleware(DatabasePaths),
             Middleware(Guard, service=service),
             *([] if host is None else [Middleware(Relay, host=host)]),
@@ -183,8 +183,8 @@ def _routes_of_frontends(service: Service) -> list[BaseRoute]:
     return found
 
 
-def _cross_origin(options: ServerOptions) -> list[Middleware]:
-    """The middleware that answers CORS preflights, if other origins are allowed."""
+def _cross_origin(options: ServerOptions, *, has_cookies: bool) -> list[Middleware]:
+    """The middleware that answers CORS preflights, if other origins are allowed. Only named ones may send cookies."""
     if not options.allow_origin:
         return []
     from starlette.middleware.cors import CORSMiddleware
@@ -193,6 +193,7 @@ def _cross_origin(options: ServerOptions) -> list[Middleware]:
         Middleware(
             CORSMiddleware,
             allow_origins=options.allow_origin,
+            allow_credentials=has_cookies and "*" not in options.allow_origin,
             allow_methods=["*"],
             allow_headers=["*"],
             max_age=PREFLIGHT_S,

@@ -19,7 +19,7 @@ import threading
 import time
 from collections.abc import Callable, Coroutine, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from contextvars import ContextVar
 from functools import partial
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
@@ -31,6 +31,7 @@ from phantomdb.core._ext.storage.disk.files import forbid_disk_reads
 from phantomdb.core.activity.backends import Backends
 from phantomdb.core.errors import DatabaseClosed, PhantomError
 from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
+from phantomdb.core.python_functions.context import Context, call_with_context
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.core.support.budgets import Budget, run_within
 from phantomdb.core.support.cancellation import Cancellation
@@ -39,6 +40,7 @@ from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server.admission.budgets import run_budgeted
 from phantomdb.server.admission.quotas import Capacity, Place, Quota
 from phantomdb.server.admission.turns import Turn
+from phantomdb.server.apps import login_hook_of
 from phantomdb.server.callers import ADDRESS, TRACE_PARENT, Callers
 from phantomdb.server.cluster.request_term import OnlyReads, in_term
 from phantomdb.server.failures import Forbidden
@@ -47,6 +49,7 @@ from phantomdb.server.routes.declared import route_of
 from phantomdb.server.routes.leases import Lease, Leases
 from phantomdb.server.users.allowances import Allowance, Allowances
 from phantomdb.server.users.exposure import EXPOSURE, Exposure
+from phantomdb.server.users.login import Login
 from phantomdb.server.users.tickets import TICKET, Ticket, open_ticket
 
 if TYPE_CHECKING:
@@ -98,7 +101,9 @@ class Service:
             self._traces = provider_for(self.options.traces)
             database.trace(self._traces)
         self.pool = ThreadPoolExecutor(THREADS_MAX, "phantomdb-request")
-        self.callers = Callers(admission, self.pool, database.queries.tables.catalogs)
+        hook = login_hook_of(database)
+        self.login = hook and Login(hook, self._with_context, self.limits.request_timeout_s)
+        self.callers = Callers(admission, self.pool, database.queries.tables.catalogs, self.login)
         self.exposure = Exposure.of(self.options)
         self.allowances = Allowances(self.options)
         self.leases = Leases(self.limits.transactions, self.callers, self._roll_back)
@@ -128,6 +133,14 @@ class Service:
             self.host.require(
                 reads_anywhere=reads_anywhere, max_staleness_s=max_staleness_s, in_transaction=in_transaction
             )
+
+    def _with_context(self, function: Callable[[Context], T]) -> T:
+        """For the login hook: the admin's transaction that only reads, which a follower can run too."""
+        self.require(reads_anywhere=True)
+        with closing(self.database.session()) as session:
+            session.settings.statement_timeout_s = self.limits.request_timeout_s
+            session.begin(read_only=True, is_optimistic=True)
+            return session.run_routine(partial(call_with_context, session, function, may_write=False))
 
     def caller(self, connection: HTTPConnection) -> Caller:
         """The request's caller. Raises Unauthorized, Forbidden, or CorruptionError if the keys cannot be read."""
@@ -379,6 +392,8 @@ class Service:
         for cancellation in self.working.copy():
             cancellation.cancel()
         self.pool.shutdown()
+        if self.login is not None:
+            self.login.close()
         for session in busy:
             session.close()
         if self._traces is not None:

@@ -2,19 +2,28 @@
 
 from __future__ import annotations
 
+import hashlib
 import logging
 from dataclasses import dataclass
 from typing import Annotated
 
 from graphql import GraphQLError
+from starlette.requests import HTTPConnection
 
 import phantomdb
-from phantomdb import Context, Row
+from phantomdb import Context, Identity, Row
 
 app = phantomdb.App()
 log = logging.getLogger("tracker")
 
 Issue = Annotated[Row, "issue"]
+
+
+@app.authenticate
+def identify(request: HTTPConnection, context: Context) -> Identity | None:
+    token = request.cookies.get("session", "")
+    login = context.row("SELECT name FROM login WHERE token_hash = ?", [hashlib.sha256(token.encode()).hexdigest()])
+    return None if login is None else Identity("member", {"sub": login["name"]})
 
 
 @dataclass

@@ -34,14 +34,16 @@ class Condition(msgspec.Struct, frozen=True):
     has_lock_table: bool = False  # False from versions up to 0.2.0
     contact_s: float = inf  # RootContact.lasted_s; older versions do not tell, and are taken to have contact
     is_full: bool = False  # only the reserve of its disk is left; older versions have none
+    app: str = ""  # the version of its App; empty if it has none
 
 
 class Conditions:
-    """What one node knows of the condition of all. `reserve_bytes` is the free space that a node should have. Health
-    keeps `fault`, `contact`, `free_bytes` and `is_full` up to date."""
+    """What one node knows of the condition of all. `reserve_bytes` is the free space that a node should have, and
+    `app` as in Condition. Health keeps `fault`, `contact`, `free_bytes` and `is_full` up to date."""
 
-    def __init__(self, replica: int, secrets: Path, reserve_bytes: int) -> None:
+    def __init__(self, replica: int, secrets: Path, reserve_bytes: int, app: str = "") -> None:
         self._replica, self._secrets, self.reserve_bytes = replica, secrets, reserve_bytes
+        self._app = app
         self.time = ClusterTime(replica)
         self.fault: Fault | None = None
         self.contact = RootContact()
@@ -55,7 +57,18 @@ class Conditions:
         machine_s, agreed_s = self.time.machine_s(), self.time.agreed_s()
         fault, contact_s, is_full = self.fault or "", self.contact.lasted_s, self.is_full
         return Condition(
-            machine_s, self.free_bytes, changed_ns, data, committed, differs, fault, agreed_s, True, contact_s, is_full
+            machine_s,
+            self.free_bytes,
+            changed_ns,
+            data,
+            committed,
+            differs,
+            fault,
+            agreed_s,
+            True,
+            contact_s,
+            is_full,
+            self._app,
         )
 
     def learn(self, replica: int, data: bytes, asked_ns: int | None = None) -> Condition:
@@ -65,6 +78,9 @@ class Conditions:
         was_cut_off = replica in self._others and self._others[replica][1].fault == "cut_off"
         if was_cut_off and not (condition.fault or condition.contact_s):  # it has restarted, and not found out yet
             condition = msgspec.structs.replace(condition, fault="cut_off")
+        if condition.app not in (self._app, self.apps().get(replica)):
+            facts = {"node": replica, "runs": condition.app or None, "here": self._app or None}
+            log.warning("app", extra={"facts": {**facts, "is": "other code; give all nodes the same --app"}})
         self._others[replica] = time.monotonic(), condition
         (self.with_lock_table.add if condition.has_lock_table else self.with_lock_table.discard)(replica)
         if asked_ns is not None:
@@ -72,6 +88,10 @@ class Conditions:
         if keys.adopt(self._secrets, condition.keys, condition.keys_ns):
             log.info("keys", extra={"facts": {"from_node": replica}})
         return condition
+
+    def apps(self) -> dict[int, str]:
+        """The version of the App that each node has last reported, this one included."""
+        return {self._replica: self._app} | {replica: its.app for replica, (_, its) in list(self._others.items())}
 
     def is_current(self, replica: int) -> bool:
         """Whether a node is known to run a version that compares data, and checks the term of forwarded requests."""

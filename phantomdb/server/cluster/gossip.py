@@ -46,6 +46,7 @@ class Gossip:
             identity.replica,
             served.secrets,
             RESERVE_SEGMENTS * served.database.options.log_segment_bytes,
+            "" if served.app is None else served.app.version,
         )
         self.on_news: Callable[[], object] = lambda: None
         self._mutex = threading.Lock()  # guards the identity and `_is_closed`

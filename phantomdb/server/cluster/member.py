@@ -717,6 +717,9 @@ class Member:
                 self.transactions.agent.requests,
             )
         )
+        apps = self.gossip.conditions.apps()
+        for node in seen.nodes:
+            node.app = apps.get(node.node)
         seen.spread = groups_status.seen(self.groups, faults)
         return seen
 

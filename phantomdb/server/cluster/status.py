@@ -26,7 +26,8 @@ class Node(msgspec.Struct):
     nodes have different data and none has a majority. `compared_s`: time since all its data was last found equal to the
     others'. `fault`: why it leads nothing that another node can lead: stopping; disk_full, also nearly; disk_fails, it
     is read-only, hangs, or has damaged files; differs; clock, 5 s or more from the cluster's time; copying, it is far
-    behind; cut_off, it cannot reach the leader or get its commits, while others can."""
+    behind; cut_off, it cannot reach the leader or get its commits, while others can. `app`: the version of the
+    App that it runs; empty: none; null: not known yet."""
 
     node: int
     address: str | None
@@ -40,6 +41,7 @@ class Node(msgspec.Struct):
     compared_s: float | None = None
     zone: str | None = None
     fault: Fault | None = None
+    app: str | None = None
 
 
 class Status(msgspec.Struct):

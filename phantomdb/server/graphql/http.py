@@ -65,6 +65,7 @@ def routes(service: Service) -> Iterable[BaseRoute]:
             request.method == "GET"
             and "query" not in request.query_params
             and ("text/html" in request.headers.get("accept", ""))
+            and "has_no_pages" not in request.scope["state"]
         ):
             return RedirectResponse("../graphiql" if request.url.path.endswith("/") else "graphiql", 303)  # a browser
         media_type = answer_type(request.headers.get("accept", ""))

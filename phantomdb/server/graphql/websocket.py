@@ -162,7 +162,7 @@ class GraphqlSocket:
         try:
             if isinstance(authorization, str):
                 bearer = authorization.removeprefix("Bearer").strip()
-                self._socket.state.caller = await self._service.callers.by_bearer(bearer)
+                self._socket.state.caller = await self._service.callers.by_message(bearer, self._socket.scope)
             return self._service.caller(self._socket)
         except PhantomError as error:
             self._note("login", code_of(error), time.perf_counter())

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import httpx
+import uvicorn
 from starlette.applications import Starlette
 from starlette.routing import Mount
 
@@ -23,6 +24,7 @@ from phantomdb.server.connections import HttpServer, http_config
 from phantomdb.server.listening import listen
 from phantomdb.server.node.loop import NodeServer
 from phantomdb.server.service import Service
+from tests.support.waiting import PATIENCE_S
 
 ITEMS = """
 CREATE TABLE item (id integer PRIMARY KEY, name text NOT NULL, price numeric(10,2));
@@ -65,6 +67,22 @@ def served(setup: str = ITEMS, below: str = "", **options: Any) -> Iterator[Clie
             # Nothing is encrypted, and to load the certificate authorities takes longer than most tests.
             with Client(base_url=f"http://127.0.0.1:{at.getsockname()[1]}{below}", timeout=30, verify=False) as client:
                 client.service = app.state.service
+                yield client
+        finally:
+            server.should_exit = True
+            thread.join()
+
+
+@contextmanager
+def web_server(asgi: Any) -> Iterator[httpx.Client]:
+    """A client of any ASGI application, which gets no lifespan."""
+    server = uvicorn.Server(uvicorn.Config(asgi, log_config=None, lifespan="off"))
+    with listen("127.0.0.1", 0) as at:
+        thread = threading.Thread(target=server.run, args=([at],))
+        thread.start()
+        try:
+            url = f"http://127.0.0.1:{at.getsockname()[1]}"
+            with httpx.Client(base_url=url, timeout=PATIENCE_S, verify=False) as client:
                 yield client
         finally:
             server.should_exit = True

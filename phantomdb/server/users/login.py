@@ -1,0 +1,80 @@
+"""Asks an App's login hook who has sent a request that has no key and no token of the server's.
+
+A browser adds cookies to the requests of any page, and WebSockets know no CORS. So the hook is not asked about a
+request with cookies that comes from a page of another origin, unless the server allows that origin.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import logging
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextvars import copy_context
+from functools import partial
+from typing import TYPE_CHECKING
+
+from starlette.requests import HTTPConnection
+
+from phantomdb.core.errors import PhantomError
+from phantomdb.protocol.errors import Overloaded, Unauthorized
+from phantomdb.server.admission.authentication import Caller
+from phantomdb.server.users.identity import Identity, LoginHook, user_of
+
+if TYPE_CHECKING:
+    from starlette.types import Scope
+
+    from phantomdb.core.python_functions.context import Context
+
+THREADS = 16  # of their own, so that requests which nobody has admitted yet take none from the others
+_USERS_PATHS = "/graphql", "/collections", "/pages"
+WithContext = Callable[[Callable[["Context"], object]], object]  # calls a function in a transaction that only reads
+log = logging.getLogger("phantomdb.server")
+
+
+class Login:
+    """The hook of one server."""
+
+    def __init__(self, hook: LoginHook, with_context: WithContext, timeout_s: float) -> None:
+        self._hook, self._with_context, self._timeout_s = hook, with_context, timeout_s
+        self._pool = ThreadPoolExecutor(THREADS, "phantomdb-login")
+
+    async def caller(self, scope: Scope, address: str) -> Caller | PhantomError | None:
+        """None: the hook knows no such user, or users do not get this route."""
+        if not scope["path"].removeprefix(scope.get("root_path", "")).startswith(_USERS_PATHS):
+            return None
+        try:
+            async with asyncio.timeout(self._timeout_s):
+                identity = await self._ask(HTTPConnection(scope))
+            if identity is None:
+                return None
+            if not isinstance(identity, Identity):
+                raise TypeError(f"the login hook has returned a {type(identity).__name__}, not an Identity or None")
+            user = user_of(identity, address)
+        except TimeoutError:
+            return Overloaded("the login hook has not answered in time")
+        except Exception as error:
+            if isinstance(error, Unauthorized) or (isinstance(error, PhantomError) and error.retry):
+                return error
+            log.exception("the login hook has failed")
+            return PhantomError("internal error; the server's log has the traceback")
+        if user.refusal is not None:
+            return Unauthorized("the login has expired")
+        return Caller(identity.role, identity.role, None, user)
+
+    async def _ask(self, request: HTTPConnection) -> object:
+        function, request_name, context_name = self._hook
+        call = partial(function, **{request_name: request})
+        if inspect.iscoroutinefunction(function):
+            return await call()  # type: ignore[misc]
+
+        def blocking() -> object:
+            if context_name is None:
+                return call()
+            return self._with_context(lambda context: call(**{context_name: context}))
+
+        return await asyncio.get_running_loop().run_in_executor(self._pool, copy_context().run, blocking)
+
+    def close(self) -> None:
+        self._pool.shutdown(wait=False)

@@ -1,0 +1,178 @@
+"""An App in another web application, and its login hook."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+from datetime import UTC, datetime, timedelta
+from typing import Any
+
+import httpx
+import pytest
+from fastapi import FastAPI
+from starlette.requests import HTTPConnection
+from websockets.exceptions import ConnectionClosed
+from websockets.sync.client import ClientConnection, connect
+
+import phantomdb
+from phantomdb import App, Context, Identity
+from phantomdb.errors import InvalidArgument, InvalidDefinition
+from phantomdb.server import ServerOptions, application, keys
+from tests.support.server.served import web_server
+from tests.support.waiting import PATIENCE_S
+
+pytestmark = pytest.mark.slow
+SCHEMA = """
+CREATE TABLE login (token text PRIMARY KEY, name text); INSERT INTO login VALUES ('a', 'ada'), ('b', 'bob');
+CREATE TABLE note (id serial PRIMARY KEY, owner text); INSERT INTO note (owner) VALUES ('ada'), ('bob');
+CREATE ROLE member; CREATE ROLE visitor; GRANT SELECT ON note TO member;
+ALTER TABLE note ENABLE ROW LEVEL SECURITY;
+CREATE POLICY own ON note USING (owner = current_setting('request.jwt.claims')::jsonb ->> 'sub')"""
+ADA = {"cookie": "theme=dark; session=a"}
+
+app = App()
+
+
+@app.authenticate
+def identify(request: HTTPConnection, context: Context) -> Identity | None:
+    token = request.cookies.get("session") or request.headers.get("authorization", "").removeprefix("Bearer ")
+    match token:
+        case "broken":
+            raise KeyError("a secret")
+        case "writing":
+            context.sql("DELETE FROM login")
+        case "admin":
+            return Identity("admin")
+        case "old" | "brief":
+            return Identity("member", {"sub": "ada"}, datetime.now(UTC) + timedelta(seconds=token == "brief"))
+    login = context.row("SELECT name FROM login WHERE token = ?", [token])
+    return login and Identity("member", {"sub": login["name"]})
+
+
+@app.query(roles=["public"])
+def me(context: Context) -> str:
+    return f"{context.role} {context.claims.get('sub')}"
+
+
+@app.mutation(roles=["member"])
+def add(context: Context) -> int:
+    with context.as_admin():
+        return context.sql("INSERT INTO note (owner) VALUES (?) RETURNING id", [context.claims["sub"]]).scalar()
+
+
+@contextmanager
+def in_fastapi(db: Any, own: App = app, **options: Any) -> Iterator[httpx.Client]:
+    outer = FastAPI()
+    outer.mount("/api/graphql", own.asgi(db, ServerOptions(**options)))
+    with web_server(outer) as client:
+        yield client
+
+
+@pytest.fixture(scope="module")
+def site() -> Iterator[httpx.Client]:
+    with phantomdb.open(":memory:") as db:
+        db.sql(SCHEMA)
+        with in_fastapi(db, allow_origin=("https://friend.example",)) as client:
+            yield client
+
+
+def ask(client: httpx.Client, text: str, headers: dict[str, str] | None = None, path: str = "/api/graphql/") -> Any:
+    """The data, or the code of the first error."""
+    answer = client.post(path, json={"query": text}, headers=headers).json()
+    return answer["errors"][0]["extensions"]["code"] if "errors" in answer else answer["data"]
+
+
+@contextmanager
+def subscribed(client: httpx.Client, headers: dict[str, str], **payload: str) -> Iterator[ClientConnection]:
+    url = f"ws://{client.base_url.netloc.decode()}/api/graphql/"
+    with connect(url, subprotocols=["graphql-transport-ws"], additional_headers=headers, proxy=None) as socket:
+        socket.send(json.dumps({"type": "connection_init", "payload": payload}))
+        assert json.loads(socket.recv(PATIENCE_S))["type"] == "connection_ack"
+        socket.send(json.dumps({"type": "subscribe", "id": "1", "payload": {"query": "subscription { note { id } }"}}))
+        yield socket
+
+
+def pushed(socket: ClientConnection) -> list[int]:
+    return [note["id"] for note in json.loads(socket.recv(PATIENCE_S))["payload"]["data"]["note"]]
+
+
+def test_the_hook_gives_role_and_claims_by_a_cookie_or_a_token_of_its_own(site: httpx.Client) -> None:
+    assert ask(site, "{ me note { owner } }", ADA) == {"me": "member ada", "note": [{"owner": "ada"}]}
+    assert ask(site, "{ me }", {"authorization": "Bearer b"}) == {"me": "member bob"}
+    for headers in ({}, {"cookie": "session=x"}, {"authorization": "Bearer x"}, {"cookie": "session=old"}):
+        assert ask(site, "{ me }", headers) == "unauthorized"
+    assert ask(site, "{ me }", ADA | {"phantomdb-role": "admin"}) == "forbidden"
+
+
+def test_only_graphql_is_mounted_and_get_runs_no_mutation(site: httpx.Client) -> None:
+    assert site.post("/api/graphql/sql", json={"sql": "SELECT 1"}, headers=ADA).status_code == 400
+    assert site.get("/api/graphql/", headers=ADA | {"accept": "text/html, */*"}).status_code == 400
+    assert site.get("/api/graphql/", params={"query": "mutation { add }"}, headers=ADA).status_code == 405
+    assert site.get("/api/graphql/", params={"query": "{ me }"}, headers=ADA).json() == {"data": {"me": "member ada"}}
+
+
+@pytest.mark.parametrize("token", ["broken", "writing", "admin"])
+def test_a_hook_that_fails_admits_nobody(site: httpx.Client, token: str, caplog: pytest.LogCaptureFixture) -> None:
+    answer = site.post("/api/graphql/", json={"query": "{ me }"}, headers={"cookie": f"session={token}"})
+    assert answer.status_code == 500 and "secret" not in answer.text
+    assert "the login hook has failed" in caplog.text
+    assert ask(site, "{ me }", ADA) == {"me": "member ada"}
+
+
+def test_cookies_count_only_from_our_own_origin_and_the_allowed_ones(site: httpx.Client) -> None:
+    assert ask(site, "{ me }", ADA | {"origin": "https://other.example"}) == "unauthorized"
+    with pytest.raises(ConnectionClosed, match="4403"), subscribed(site, ADA | {"origin": "https://other.example"}):
+        pass
+    answer = site.post("/api/graphql/", json={"query": "{ me }"}, headers=ADA | {"origin": "https://friend.example"})
+    assert answer.status_code == 200 and answer.headers["access-control-allow-credentials"] == "true"
+
+
+def test_subscriptions_have_the_identity_until_it_expires(site: httpx.Client) -> None:
+    with subscribed(site, ADA) as ada, subscribed(site, {}, Authorization="Bearer b") as bob:
+        assert (pushed(ada), pushed(bob)) == ([1], [2])
+        added = ask(site, "mutation { add }", {"cookie": "session=b"})["add"]
+        assert pushed(bob) == [2, added]
+    with pytest.raises(ConnectionClosed, match="4403"), subscribed(site, {"cookie": "session=brief"}) as brief:
+        while True:
+            brief.recv(PATIENCE_S)
+
+
+def test_a_server_asks_the_hook_only_where_users_are_admitted_and_no_key_is_given(tmp_path: Any) -> None:
+    own, asked = App(), []
+    own.query(roles=["public"])(me)
+
+    @own.authenticate
+    async def by_header(request: HTTPConnection) -> Identity | None:
+        asked.append(request.url.path)
+        return Identity("member", {"sub": name}) if (name := request.headers.get("x-name")) else None
+
+    with phantomdb.open(tmp_path, app=own) as db:
+        db.sql(SCHEMA)
+        key = {"authorization": f"Bearer {keys.add(tmp_path, 'boss', phantomdb.core.roles.Role.ADMIN)}"}
+        with web_server(application(db, ServerOptions(anonymous_role="visitor"))) as client:
+            assert ask(client, "{ me }", key, "/graphql") == {"me": "admin None"}
+            assert client.get("/health").status_code == 200
+            assert client.post("/sql", json={"sql": "SELECT 1"}, headers={"x-name": "ada"}).status_code == 401
+            assert not asked
+            assert ask(client, "{ me }", {}, "/graphql") == {"me": "visitor None"}
+            assert ask(client, "{ me }", {"x-name": "ada"}, "/databases/main/graphql") == {"me": "member ada"}
+            found = client.post("/collections/note/find", json={}, headers={"x-name": "bob"})
+            assert "bob" in found.text and "ada" not in found.text
+
+
+async def awaited_with_context(request: HTTPConnection, context: Context) -> None: ...
+def without_request(context: Context) -> None: ...
+def with_two(request: HTTPConnection, other: int) -> None: ...
+
+
+@pytest.mark.parametrize("function", [awaited_with_context, without_request, with_two, "text"])
+def test_a_hook_that_cannot_be_called_is_refused(function: Any) -> None:
+    with pytest.raises(InvalidDefinition, match="login hook"):
+        App().authenticate(function)
+
+
+@pytest.mark.parametrize("arguments", [("writer",), ("",), ("member", "{}"), ("member", {}, datetime(2030, 1, 1))])
+def test_an_identity_has_a_role_of_create_role(arguments: Any) -> None:
+    with pytest.raises(InvalidArgument):
+        Identity(*arguments)
