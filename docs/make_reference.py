@@ -71,8 +71,12 @@ def members(cls: type) -> dict[str, tuple[str, str]]:
     """The declaration and the description of each public member of a class, including those that it inherits."""
     found: dict[str, tuple[str, str]] = {}
     for base in (base for base in cls.__mro__ if base.__module__.startswith("phantomdb.")):
-        for node in definitions_in(base.__module__)[base.__name__].body:
+        body = definitions_in(base.__module__)[base.__name__].body
+        described = {node.name for node in body if isinstance(node, ast.FunctionDef) and ast.get_docstring(node)}
+        for node in body:
             match node:
+                case ast.FunctionDef() if node.name in described and not ast.get_docstring(node):
+                    pass  # an overload or a setter
                 case ast.FunctionDef() | ast.AsyncFunctionDef():
                     found.setdefault(node.name, (signature(node.name, node), prose(node)))
                 case ast.AnnAssign(target=ast.Name(id=name)) | ast.Assign(targets=[ast.Name(id=name)]):

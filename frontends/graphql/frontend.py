@@ -43,7 +43,7 @@ from phantomdb.frontends.graphql.errors import MUTATION_REFUSED, NOT_SUBSCRIBED,
 from phantomdb.frontends.graphql.explain import explain_queries
 from phantomdb.frontends.graphql.fields.resolvers import RUN, CompiledResolver, require_own_name, resolver, role_names
 from phantomdb.frontends.graphql.lifting import with_locations
-from phantomdb.frontends.graphql.limits import Limits, stricter
+from phantomdb.frontends.graphql.limits import LIMITS, Limits, narrowed, stricter
 from phantomdb.frontends.graphql.operations import CompiledOperation, Operation, Request, select_operation
 from phantomdb.frontends.graphql.planning.compiler import Run
 from phantomdb.frontends.graphql.schema.builder import Schema
@@ -160,7 +160,8 @@ class GraphqlSession:
     def limits(self) -> Limits:
         """The limits of each request. Those that are set on Database.frontend() hold in all threads, sessions and
         transactions. Those that are set on the frontend of one session or transaction replace them there."""
-        return self._limits or self._cache.limits or _DEFAULT_LIMITS
+        limits = self._limits or self._cache.limits or _DEFAULT_LIMITS
+        return narrowed(limits, setting) if (setting := self.session.settings.values.get(LIMITS)) else limits
 
     @limits.setter
     def limits(self, limits: Limits) -> None:

@@ -11,12 +11,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
+from functools import lru_cache
 
+import msgspec
 from graphql import FieldNode, GraphQLError
 from msgspec.structs import asdict
 
+from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.support.structs import PublicStruct
 
+LIMITS = "request.graphql.limits"  # a setting with Limits as JSON, by which a remote session can narrow its own
 ASSUMED_ROWS, ASSUMED_INNER_ROWS = 100, 10
 TOO_DEEP, TOO_MANY_FIELDS, TOO_COSTLY = "query_too_deep", "too_many_fields", "query_too_costly"
 PAGE_TOO_LARGE, TOO_MANY_ROWS = "page_too_large", "too_many_rows"
@@ -57,6 +61,15 @@ def stricter(first: Limits, second: Limits) -> Limits:
     both["introspection"] = first.introspection and second.introspection
     both["persisted_only"] = first.persisted_only or second.persisted_only
     return Limits(**both)
+
+
+@lru_cache(maxsize=64)
+def narrowed(limits: Limits, setting: str) -> Limits:
+    """The limits within those of the setting LIMITS. May raise InvalidParameterValue."""
+    try:
+        return stricter(limits, msgspec.json.decode(setting, type=Limits))
+    except msgspec.DecodeError as error:
+        raise InvalidParameterValue(f"{LIMITS} must be a JSON object with fields of Limits: {error}") from None
 
 
 class Meter:

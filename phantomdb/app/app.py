@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Literal, TypeVar, overload
 from graphql import GraphQLError
 from msgspec.structs import replace
 
+from phantomdb.core.database import Database
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.errors.statements import InvalidDefinition
 from phantomdb.core.python_functions.registered import PythonFunction, described_function
@@ -28,18 +29,19 @@ from phantomdb.frontends.graphql.limits import Limits
 from phantomdb.frontends.graphql.python.annotations import require_distinct_names
 from phantomdb.frontends.graphql.python.types import Dataclass, Enumerated, parts_of
 from phantomdb.frontends.graphql.stored import StoredOperations
+from phantomdb.server.options import ServerOptions
 from phantomdb.server.users.identity import LoginHook
 
 if TYPE_CHECKING:
     from starlette.types import ASGIApp
 
-    from phantomdb.core.database import Database
+    from phantomdb.client.awaited.database import AsyncDatabase
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.roles import AnyRole
-    from phantomdb.server.options import ServerOptions
+    from phantomdb.interface import AnyDatabase
 
 F = TypeVar("F", bound=Callable[..., object])
-Service = Callable[["Database"], AbstractContextManager[object]]
+BackgroundWork = Callable[[Database], AbstractContextManager[object]]
 
 
 class App:
@@ -59,7 +61,7 @@ class App:
         self._functions: dict[str, PythonFunction] = {}
         self._resolvers: dict[tuple[str, str, str], Resolver] = {}
         self._operations: list[str] = []
-        self._services: list[Service] = []
+        self._services: list[BackgroundWork] = []
         self._code: list[object] = []  # all that the version covers
         self._is_in_use = False
         self.login: LoginHook | None = None
@@ -161,7 +163,7 @@ class App:
 
         return register
 
-    def _add_service(self, service: Service, *code: object) -> None:
+    def _add_service(self, service: BackgroundWork, *code: object) -> None:
         """Adds background work. Its context is entered with the database by running(): on every node, and in every
         program that has the App, so work that is to be done once needs a lock. `code`: what the version is to cover."""
         self._note(*code)
@@ -218,14 +220,29 @@ class App:
             stack.enter_context(self.running(database))
             database.at_close(stack.close)
 
-    def asgi(self, database: Database, options: ServerOptions | None = None) -> ASGIApp:
-        """The GraphQL endpoint, with subscriptions and the login hook, to mount in FastAPI, Django or the like."""
+    def asgi(self, database: AnyDatabase | AsyncDatabase, options: ServerOptions | None = None) -> ASGIApp:
+        """The GraphQL endpoint, with subscriptions and the login hook, to mount in FastAPI, Django or the like. An open
+        or attached database gets the App here. With one of connect(), its server must run the App. Raises
+        InvalidArgument if it does not, and FeatureNotSupported for an option that needs the engine."""
         from phantomdb.app.asgi import Endpoint
-        from phantomdb.server.parts import application
+        from phantomdb.app.remote import RemoteService
+        from phantomdb.client.api import DatabaseMethods
+        from phantomdb.client.awaited.opened import OpenedDatabase
+        from phantomdb.server.admission.admission import Admission
+        from phantomdb.server.service import Service
 
-        if database.queries.app is not self:
-            self.start(database)
-        return Endpoint(application(database, options))
+        given, options = (
+            database.embedded if isinstance(database, OpenedDatabase) else database,
+            options or ServerOptions(),
+        )
+        if isinstance(given, DatabaseMethods):
+            has_code = bool(self._functions or self._resolvers or self._services)
+            return Endpoint(RemoteService(self, given, options, has_code=has_code))
+        if not isinstance(given, Database):
+            raise TypeError(f"asgi() takes a database from open() or connect(), not a {type(given).__name__}")
+        if given.queries.app is not self:
+            self.start(given)
+        return Endpoint(Service(given, Admission.of_folder(given.path, options)))
 
 
 def _is_line(text: object) -> bool:
@@ -256,6 +273,6 @@ def _definitions_of(new: Resolver) -> Iterator[object]:
 
 
 def _annotations_of(target: object) -> tuple[tuple[str, str], ...]:
-    """Without the names of modules, since a program's own is `__main__` or not."""
+    """Without addresses and the names of modules, which may differ between processes."""
     hints = getattr(target, "__annotations__", {})
-    return tuple([(name, re.sub(r"\w+\.", "", repr(hint))) for name, hint in hints.items()])
+    return tuple([(name, re.sub(r"\w+\.| at 0x\w+", "", repr(hint))) for name, hint in hints.items()])

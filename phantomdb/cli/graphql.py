@@ -31,6 +31,10 @@ def schema(
             show_default=False,
         ),
     ] = None,
+    app: Annotated[
+        str | None,
+        typer.Option(metavar="MODULE:NAME", help="For a folder: with the fields of this App.", show_default=False),
+    ] = None,
 ) -> None:
     """Print the schema in GraphQL's schema language."""
     from graphql import print_schema
@@ -38,9 +42,9 @@ def schema(
     from phantomdb.frontends.graphql.schema.compatibility import breaking_changes
 
     if check is None:
-        typer.echo(print_schema(_introspected(target, role)))
+        typer.echo(print_schema(_introspected(target, role, app)))
         return
-    changes = breaking_changes(_read(check), _introspected(target, role))
+    changes = breaking_changes(_read(check), _introspected(target, role, app))
     for change in changes:
         typer.echo(change)
     if changes:
@@ -59,7 +63,7 @@ def _read(path: Path) -> GraphQLSchema:
         raise InvalidArgument(f"{path} is no GraphQL schema: {reason}") from None
 
 
-def _introspected(target: str, role: str | None) -> GraphQLSchema:
+def _introspected(target: str, role: str | None, app: str | None) -> GraphQLSchema:
     """Asks as a client does, so that a server's answer has the fields that its program has added."""
     from graphql import build_client_schema, get_introspection_query
 
@@ -70,7 +74,14 @@ def _introspected(target: str, role: str | None) -> GraphQLSchema:
     one_of = {name: True for name in inspect.signature(get_introspection_query).parameters if name.endswith("one_of")}
     query = get_introspection_query(specified_by_url=True, **one_of)
     is_remote = "://" in target or is_served(target)
+    if is_remote and app is not None:
+        raise InvalidArgument("a server answers with the App that it runs: leave out --app, or name a copy's folder")
     with phantomdb.connect(target) if is_remote else phantomdb.open(target, read_only=True) as database:
+        if app is not None and isinstance(database, phantomdb.Database):
+            from phantomdb.server.apps import load_app
+
+            load_app(app).install(database.queries)
+            database.frontend("graphql").limits = phantomdb.Limits()  # the App's may forbid introspection
         if role is None:
             response = database.graphql(query)
         else:

@@ -21,7 +21,7 @@ INSTEAD = {
     "trace": "statements run in the server, which makes spans with `phantomdb serve --traces`",
     **dict.fromkeys(
         ("create_function", "create_aggregate", "remove_function"),
-        "code is never sent to a server; register it on the database that phantomdb.server.application() is given",
+        "code is never sent to a server; put it into a phantomdb.App, for `phantomdb serve --app`",
     ),
     **dict.fromkeys(("register", "unregister"), "a frame goes as a parameter: sql('SELECT * FROM ? AS a', [frame])"),
     "ingest": "load() adds rows, and kv.write() keys",

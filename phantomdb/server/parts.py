@@ -109,11 +109,19 @@ def application(
             f"application() serves all databases, this one below /databases/{database.name}: leave out database="
         )
     service = Service(database, admission or Admission.of_folder(database.path, options or ServerOptions()), host)
-    warn_of_exposure(database, service.options)
-    if admission is None:
-        _warn_of_unused(service.options, is_node=host is not None)
-    elif options not in (None, admission.options):
+    if admission is not None and options not in (None, admission.options):
         log.warning("application() ignores `options`, since it takes those of `admission`")
+    return application_of(service, listeners or {}, tls, is_embedded=admission is None)
+
+
+def application_of(
+    service: Service, listeners: Mapping[str, socket.socket], tls: ssl.SSLContext | None, *, is_embedded: bool
+) -> Starlette:
+    """application() for a service that the caller has made. `is_embedded`: as for Lifetime."""
+    host = service.host
+    warn_of_exposure(service.database, service.options)
+    if is_embedded:
+        _warn_of_unused(service.options, is_node=host is not None)
 
     @asynccontextmanager
     async def lifespan(_app: Starlette) -> AsyncIterator[None]:
@@ -143,7 +151,7 @@ def application(
             Exception: _broken,
         },
     )
-    lifetime = Lifetime(service, listeners or {}, tls, is_embedded=admission is None)  # last: nothing fails after it
+    lifetime = Lifetime(service, listeners, tls, is_embedded=is_embedded)  # last: nothing fails after it
     app.state.service, app.state.backups, app.state.lifetime = service, lifetime.backups, lifetime
     return app
 

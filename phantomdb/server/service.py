@@ -31,6 +31,7 @@ from phantomdb.core._ext.storage.disk.files import forbid_disk_reads
 from phantomdb.core.activity.backends import Backends
 from phantomdb.core.errors import DatabaseClosed, PhantomError
 from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
+from phantomdb.core.frontends import frontend
 from phantomdb.core.python_functions.context import Context, call_with_context
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.core.support.budgets import Budget, run_within
@@ -58,6 +59,7 @@ if TYPE_CHECKING:
     from phantomdb.core.database import Database
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.storage.term import Term
+    from phantomdb.frontends.graphql.frontend import GraphqlSession
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.cluster.database_host import DatabaseHost
@@ -133,6 +135,11 @@ class Service:
             self.host.require(
                 reads_anywhere=reads_anywhere, max_staleness_s=max_staleness_s, in_transaction=in_transaction
             )
+
+    def graphql(self, session: Session) -> GraphqlSession:
+        """What runs a GraphQL request of this session."""
+        graphql: GraphqlSession = frontend("graphql").session(session)
+        return graphql
 
     def _with_context(self, function: Callable[[Context], T]) -> T:
         """For the login hook: the admin's transaction that only reads, which a follower can run too."""

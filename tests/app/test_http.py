@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import json
+import re
+import subprocess
+import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 from typing import Any
 
 import httpx
@@ -17,8 +21,9 @@ from websockets.sync.client import ClientConnection, connect
 
 import phantomdb
 from phantomdb import App, Context, Identity
-from phantomdb.errors import InvalidArgument, InvalidDefinition
+from phantomdb.errors import FeatureNotSupported, InvalidArgument, InvalidDefinition
 from phantomdb.server import ServerOptions, application, keys
+from tests.support.paths import ROOT
 from tests.support.server.served import web_server
 from tests.support.waiting import PATIENCE_S
 
@@ -26,12 +31,53 @@ pytestmark = pytest.mark.slow
 SCHEMA = """
 CREATE TABLE login (token text PRIMARY KEY, name text); INSERT INTO login VALUES ('a', 'ada'), ('b', 'bob');
 CREATE TABLE note (id serial PRIMARY KEY, owner text); INSERT INTO note (owner) VALUES ('ada'), ('bob');
+CREATE FUNCTION note_broken(n note) RETURNS integer STABLE LANGUAGE sql AS 'SELECT 1 / (n.id - n.id)';
 CREATE ROLE member; CREATE ROLE visitor; GRANT SELECT ON note TO member;
-ALTER TABLE note ENABLE ROW LEVEL SECURITY;
+GRANT EXECUTE ON FUNCTION note_broken TO member; ALTER TABLE note ENABLE ROW LEVEL SECURITY;
 CREATE POLICY own ON note USING (owner = current_setting('request.jwt.claims')::jsonb ->> 'sub')"""
+DJANGO = """
+import asyncio
+from importlib import import_module
+from types import SimpleNamespace
+import django, httpx, phantomdb
+from django.conf import settings
+from django.core.asgi import get_asgi_application
+from django.core.management import call_command
+from starlette.requests import HTTPConnection
+
+urlpatterns = []
+settings.configure(
+    SECRET_KEY="test", ROOT_URLCONF=__name__, ALLOWED_HOSTS=["*"],
+    INSTALLED_APPS=["django.contrib." + name for name in ("auth", "contenttypes", "sessions")],
+    DATABASES=dict(default=dict(ENGINE="django.db.backends.sqlite3", NAME="site.db")))
+django.setup()
+call_command("migrate", verbosity=0)
+from django.test import Client
+browser = Client()
+browser.force_login(django.contrib.auth.get_user_model().objects.create_user("ada"))
+db, app = phantomdb.open(":memory:"), phantomdb.App()
+db.sql("CREATE ROLE member")
+
+@app.query(roles=["member"])
+def me(context: phantomdb.Context) -> int:
+    return context.claims["sub"]
+
+{hook}
+{mount}
+
+async def main():
+    async with httpx.AsyncClient(transport=httpx.ASGITransport(application), base_url="http://localhost") as client:
+        print((await client.post("/graphql", json=dict(query="{{ me }}"))).status_code)
+        client.cookies["sessionid"] = browser.cookies["sessionid"].value
+        print((await client.post("/graphql", json=dict(query="{{ me }}"))).text)
+        print((await client.get("/other")).status_code)
+
+asyncio.run(main())
+"""
 ADA = {"cookie": "theme=dark; session=a"}
 
 app = App()
+WHO = app.persist("{ who: me }")
 
 
 @app.authenticate
@@ -69,12 +115,23 @@ def in_fastapi(db: Any, own: App = app, **options: Any) -> Iterator[httpx.Client
         yield client
 
 
-@pytest.fixture(scope="module")
-def site() -> Iterator[httpx.Client]:
-    with phantomdb.open(":memory:") as db:
-        db.sql(SCHEMA)
-        with in_fastapi(db, allow_origin=("https://friend.example",)) as client:
-            yield client
+@pytest.fixture(scope="module", params=["open", "attach", "connect", "aio"])
+def site(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[httpx.Client]:
+    """Over a database of each kind. The last one is not `main`."""
+    with ExitStack() as stack:
+        if request.param == "attach":
+            db: Any = stack.enter_context(phantomdb.connect(tmp_path_factory.mktemp("attached"), attach=True))
+        else:
+            db = stack.enter_context(phantomdb.open(":memory:", app=None if request.param == "open" else app))
+        if request.param == "connect":
+            db = stack.enter_context(phantomdb.connect(phantomdb.url(db, "phantomdb")))
+        if request.param == "aio":
+            db.sql("CREATE DATABASE shop")
+            stack.enter_context(db.session("shop")).sql(SCHEMA)
+            db = phantomdb.aio.connect(phantomdb.url(db, "phantomdb"), database="shop")
+        else:
+            db.sql(SCHEMA)
+        yield stack.enter_context(in_fastapi(db, allow_origin=("https://friend.example",), graphql_fields=3))
 
 
 def ask(client: httpx.Client, text: str, headers: dict[str, str] | None = None, path: str = "/api/graphql/") -> Any:
@@ -110,6 +167,72 @@ def test_only_graphql_is_mounted_and_get_runs_no_mutation(site: httpx.Client) ->
     assert site.get("/api/graphql/", headers=ADA | {"accept": "text/html, */*"}).status_code == 400
     assert site.get("/api/graphql/", params={"query": "mutation { add }"}, headers=ADA).status_code == 405
     assert site.get("/api/graphql/", params={"query": "{ me }"}, headers=ADA).json() == {"data": {"me": "member ada"}}
+
+
+def test_limits_batches_and_persisted_queries_are_those_of_a_server(site: httpx.Client) -> None:
+    assert ask(site, "{ a: me b: me c: me d: me }", ADA) == "too_many_fields"
+    assert ask(site, "{ me", ADA) == "GRAPHQL_PARSE_FAILED"
+    persisted = {"extensions": {"persistedQuery": {"sha256Hash": WHO}}}
+    answers = site.post("/api/graphql/", json=[persisted, {"query": "{ me }"}], headers=ADA).json()
+    assert answers == [{"data": {"who": "member ada"}}, {"data": {"me": "member ada"}}]
+
+
+def test_a_subscription_that_is_refused_or_fails_ends_with_one_error(site: httpx.Client) -> None:
+    def events(text: str) -> list[str]:
+        answer = site.post("/api/graphql/", json={"query": text}, headers=ADA | {"accept": "text/event-stream"})
+        results = [json.loads(line[5:]) for line in answer.text.splitlines() if line.startswith("data: ")]
+        return [result["errors"][0]["extensions"]["code"] for result in results]
+
+    assert events("subscription { nothing }") == ["GRAPHQL_VALIDATION_FAILED"]
+    assert events("subscription { note(limit: -1) { id } }") == ["invalid_limit"]
+    assert events("subscription { note { broken } }") == ["division_by_zero"]
+
+
+def test_nobody_gets_the_rights_of_the_connection_s_key_without_a_login() -> None:
+    with phantomdb.open(":memory:") as served, phantomdb.connect(phantomdb.url(served, "phantomdb")) as db:
+        with in_fastapi(db, App()) as client:
+            assert ask(client, "{ __typename }") == "unauthorized"
+
+
+@pytest.mark.heavy
+def test_django_serves_the_endpoint_with_its_own_sessions_as_the_manual_says(tmp_path: Path) -> None:
+    blocks = re.findall(r"```py\n(.*?)```", (ROOT / "docs/guides/app.md").read_text("utf-8"), re.DOTALL)
+    [mount], [hook] = (
+        [block for block in blocks if word in block] for word in ("get_asgi_application", "SessionStore")
+    )
+    (tmp_path / "site_.py").write_text(DJANGO.format(hook=hook, mount=mount), "utf-8")
+    done = subprocess.run([sys.executable, "site_.py"], cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert done.stdout.split() == ["401", '{"data":{"me":1}}', "404"], done.stderr
+
+
+def test_a_server_without_the_app_is_refused_unless_the_app_has_no_code_for_it(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    only_login = App()
+    only_login.authenticate(identify)
+    with phantomdb.open(":memory:") as served, phantomdb.connect(phantomdb.url(served, "phantomdb")) as db:
+        db.sql(SCHEMA)
+        with pytest.raises(InvalidArgument, match="serve --app"):
+            app.asgi(db)
+        with pytest.raises(FeatureNotSupported, match="user_schema"):
+            only_login.asgi(db, ServerOptions(user_schema=("public",)))
+        App(version="older").start(served)
+        app.asgi(db)
+        assert "the server runs version older" in caplog.text
+        with in_fastapi(db, only_login) as client:
+            assert ask(client, "{ note { owner } }", ADA) == {"note": [{"owner": "ada"}]}
+            db.close()
+            assert ask(client, "{ note { owner } }", ADA) == "closed"
+
+
+def test_a_database_that_is_not_main_admits_the_users_who_may_connect(tmp_path: Any) -> None:
+    with phantomdb.open(tmp_path) as main:
+        main.sql("CREATE DATABASE shop")
+        with phantomdb.open(tmp_path, database="shop") as db, in_fastapi(db) as client:
+            db.sql(SCHEMA)
+            assert ask(client, "{ me }", ADA) == "insufficient_privilege"
+            db.sql("GRANT CONNECT ON DATABASE shop TO member")
+            assert ask(client, "{ note { owner } }", ADA) == {"note": [{"owner": "ada"}]}
 
 
 @pytest.mark.parametrize("token", ["broken", "writing", "admin"])

@@ -170,3 +170,29 @@ def test_a_coroutine_is_refused_as_a_side_effect(shop: Shop) -> None:
 
     shop.body = lambda context: context.after_commit(send)
     assert codes_of(shop.db, ACT) == ["invalid_argument"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("writes", [True, False])
+def test_over_a_connection_side_effects_wait_for_the_client_s_commit_and_leave_the_server_s_loop_alone(
+    shop: Shop, writes: bool
+) -> None:
+    with phantomdb.connect(phantomdb.url(shop.db, "phantomdb")) as db, ThreadPoolExecutor(1) as pool:
+
+        def body(context: Context) -> None:
+            context.sql("UPDATE item SET sold = sold + 1 WHERE ?", [writes])
+            context.after_commit(lambda: shop.sent.append(pool.submit(db.sql, "SELECT 7").result(PATIENCE_S).scalar()))
+
+        shop.body = body
+        for _ in range(2):  # the second time, BEGIN and COMMIT may take their fast paths
+            shop.sent.clear()
+            with suppress(KeyError), db.transaction() as transaction:
+                transaction.graphql(ACT)
+                raise KeyError
+            with db.transaction() as transaction:
+                transaction.graphql(ACT)
+                assert shop.sent == []
+            db.sql("BEGIN"), db.graphql(ACT)
+            assert shop.sent == [7]
+            db.sql("COMMIT"), db.graphql(ACT)
+            assert shop.sent == [7, 7, 7]

@@ -257,6 +257,7 @@ SETTINGS: dict[str, Setting] = {
     **_threshold("pg_trgm.similarity_threshold", "0.3", "%"),
     **_threshold("pg_trgm.strict_word_similarity_threshold", "0.5", "<<%"),
     **_threshold("pg_trgm.word_similarity_threshold", "0.6", "<%"),
+    "phantomdb.app": fixed("", "the version of the App that the database runs, if any"),
     "phantomdb.executor": Setting(
         "auto",
         partial(one_of, "phantomdb.executor", ("auto", "row", "vector")),
@@ -337,6 +338,8 @@ def value_of(session: Session, name: str) -> str:
         return database.lc_collate if name == "lc_collate" else database.lc_ctype
     if name == "max_connections" and (most := session.backend.all.connections_max) is not None:
         return str(most)
+    if name == "phantomdb.app" and session.engine.app is not None:
+        return session.engine.app.version
     if name == "is_superuser":
         return "on" if session.identity.role is Role.ADMIN else "off"
     if (

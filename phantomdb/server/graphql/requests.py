@@ -21,7 +21,6 @@ import msgspec
 
 from phantomdb.aio_readers import items
 from phantomdb.core.errors import PhantomError
-from phantomdb.core.frontends import frontend
 from phantomdb.core.roles import Role
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.tables.subscription import Subscription
@@ -84,7 +83,7 @@ class GraphqlRequests:
         self._has_run = False  # until then nothing is brief, and the event loop must not wait for the frontend to load
 
     def _graphql(self, session: Session, caller: Caller) -> GraphqlSession:
-        graphql: GraphqlSession = frontend("graphql").session(session)
+        graphql = self._service.graphql(session)
         is_admins_key = caller.key is not None and caller.role is Role.ADMIN
         graphql.restrict(self._limits(self._service.timeout_s(caller), is_admins_key))
         if self._stored is not None:

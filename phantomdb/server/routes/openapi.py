@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 from starlette.responses import Response
 
-from phantomdb import __version__
+from phantomdb.core.version import __version__
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 
 _REFERENCE = "#/components/schemas/{name}"
