@@ -349,7 +349,10 @@ class GraphqlSession:
                 variables = cast("Mapping[str, Any]", own_values(variables)) if variables else variables
                 cached = self._cache.of(self.session, self.limits, is_new=is_new)
                 cached.make_room()
-                document = self._cache.text_of(text, extensions, self.limits, self.stored)
+                if text is not None and RUN.get(None) is not None:  # from a field's code, so it need not be stored
+                    document = text
+                else:
+                    document = self._cache.text_of(text, extensions, self.limits, self.stored)
                 lifted = _lift(cached, document, variables or {}, operation_name) if self._lifts else None
                 if lifted is not None and (may_change or not lifted[0].is_mutation):
                     return _with_locations(self._run(cached, *lifted), document)

@@ -231,10 +231,8 @@ class App:
         from phantomdb.server.admission.admission import Admission
         from phantomdb.server.service import Service
 
-        given, options = (
-            database.embedded if isinstance(database, OpenedDatabase) else database,
-            options or ServerOptions(),
-        )
+        given = database.embedded if isinstance(database, OpenedDatabase) else database
+        options = options or ServerOptions()
         if isinstance(given, DatabaseMethods):
             has_code = bool(self._functions or self._resolvers or self._services)
             return Endpoint(RemoteService(self, given, options, has_code=has_code))

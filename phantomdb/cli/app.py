@@ -454,7 +454,7 @@ def serve(
         int | None,
         typer.Option(
             metavar="PORT",
-            help="Serve phantomdb.connect(), too; usually on 8643.",
+            help="For phantomdb.connect(); usually 8643.",
             min=0,
             max=65535,
             show_default=False,

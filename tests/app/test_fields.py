@@ -290,7 +290,12 @@ def test_a_table_keeps_its_type_s_name_beside_a_dataclass(db: phantomdb.Database
 
 def test_limits_and_stored_operations_hold_for_every_session() -> None:
     own = App(limits=Limits(persisted_only=True, page_rows=2))
-    own.query(roles=["member"])(issues)
+
+    @own.query(roles=["member"])
+    def issues(context: Context, ids: list[int]) -> list[Issue]:
+        shown = context.graphql("{ issue { id } }").data["issue"]  # which is not stored
+        return [{"id": one} for one in ids if {"id": one} in shown]
+
     own.persist(text := "query ($ids: [Int!]!) { issues(ids: $ids) { id } }")
     with phantomdb.open(":memory:", app=own) as db:
         db.sql(SCHEMA)
