@@ -496,8 +496,22 @@ class GraphqlSession:
             return use([])
         whole = partial(session.run_statement, work, writes=writes, uses_rows=routine is None or not writes)
         if routine is not None and session.transaction_state.rows is None:
-            return self._in_time(partial(run_until_committed, session, whole, routine))
+            return self._in_time(partial(self._until_committed, whole, routine))
         return self._in_time(whole)
+
+    def _until_committed(self, work: Callable[[], T], routine: Callable[..., object]) -> T:
+        """The response is stored with the commit, so that a client which has lost its server gets it all the same."""
+        session = self.session
+
+        def attempt() -> T:
+            result = work()
+            session.known_answer = result.json if isinstance(result, GraphqlResult) else None
+            return result
+
+        try:
+            return run_until_committed(session, attempt, routine)
+        finally:
+            session.known_answer = None
 
     def _counter_of(self, operation: Operation) -> RunCounter | None:
         """The texts that share an operation differ in their constants, which no other session may see."""

@@ -454,7 +454,7 @@ def serve(
         int | None,
         typer.Option(
             metavar="PORT",
-            help="For phantomdb.connect(); usually 8643.",
+            help="Serve connect(), too; usually 8643.",
             min=0,
             max=65535,
             show_default=False,

@@ -372,6 +372,23 @@ def test_a_call_of_several_transactions_is_not_repeated(db: RemoteDatabase, monk
     assert db.sql("SELECT count(*) FROM one").fetchall() == [(2,)]
 
 
+@pytest.mark.slow
+def test_a_mutation_in_python_runs_once_and_its_lost_answer_comes_again(
+    server: Node, db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    app, sent = phantomdb.App(), []
+
+    @app.mutation
+    def add(context: phantomdb.Context) -> int:
+        context.after_commit(sent.append, "mail")
+        return context.sql("INSERT INTO item SELECT count(*) + 7 FROM item RETURNING id").scalar()
+
+    app.start(server.database)
+    losing(db, monkeypatch, is_sent=True)
+    assert db.graphql("mutation { add }").data == {"add": 7}
+    assert (db.sql("SELECT id FROM item").fetchall(), sent) == ([(7,)], ["mail"])
+
+
 def test_subscriptions_resume_after_a_lost_connection(server: Node, db: RemoteDatabase) -> None:
     def restart(number: int) -> None:
         """And something happens while nobody listens."""

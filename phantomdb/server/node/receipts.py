@@ -33,7 +33,7 @@ from phantomdb.core.storage.transactions import KeyTransaction, Tries
 from phantomdb.core.support import clock
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.stopping import thread
-from phantomdb.protocol.answers import Documents, Rows, State, Wire
+from phantomdb.protocol.answers import Documents, Done, Rows, State, Wire
 from phantomdb.protocol.errors import STATE_LOST, AnswerLost
 from phantomdb.protocol.values import packed, unpacked
 from phantomdb.server.node.receipt_store import (
@@ -299,8 +299,8 @@ class Receipts:
         if is_all and not self._is_split:
             self._pending = transaction
             return True
-        self._is_split = True
-        self._write(transaction, answer)
+        self._is_split, known = True, self._session.known_answer
+        self._write(transaction, answer if known is None else Done(known).wire())
         return False
 
 
