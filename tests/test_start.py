@@ -166,6 +166,17 @@ def test_statements_on_few_rows_load_nothing_heavy(folder: Path, text: str) -> N
     assert "phantomdb.core.query.vector.lowering.plans" not in loaded  # texts for DuckDB
 
 
+def test_an_insert_of_values_loads_nothing_that_plans_queries(tmp_path: Path) -> None:
+    run(tmp_path, "db.sql('CREATE TABLE item (id integer PRIMARY KEY, name text)')")
+    unused = {
+        "core.indexes": "registry",
+        "core.query": "changes.merges planning.optimizer rows.executor",
+        "core.tables": "constraints",
+        "frontends.sql": "binding.from_functions binding.updatable_views routines.inlining",
+    }
+    assert not run(tmp_path, "db.sql('INSERT INTO item VALUES (1, ?)', ['cup'])") & {"random", *named(unused)}
+
+
 def test_documents_load_no_other_language(tmp_path: Path) -> None:
     loaded = run(tmp_path, "db.collection('note').insert_one({'a': 1}); db.collection('note').find_one({'a': 1})")
     assert not loaded & {"duckdb", "graphql", "numpy", "pgparse", "pyarrow"}

@@ -42,7 +42,6 @@ from phantomdb.core.catalog.objects import (
 )
 from phantomdb.core.indexes.keys import ID_BYTES, ByteRange, OrderedKeys, Row, picker
 from phantomdb.core.indexes.layout import IndexLayout
-from phantomdb.core.indexes.registry import method_of
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.plan import ROW_KEY, ROW_RECORD, Expression, FieldSource, Source
 from phantomdb.core.tables.expiry import Expiry
@@ -174,6 +173,8 @@ class TableLayout:
         )
 
     def _index_layout(self, index: Index) -> IndexLayout:
+        from phantomdb.core.indexes.registry import method_of
+
         method = method_of(index, self.table)
         if not index.has_expressions:
             return method.layout(index, self.table, self.positions)

@@ -32,7 +32,6 @@ from phantomdb.core.plans.rewrite import columns_of
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.tables import violations
 from phantomdb.core.tables.actions import plan_actions
-from phantomdb.core.tables.constraints import Reference, SharedKey
 from phantomdb.core.tables.row_triggers import BlockTrigger, Event
 from phantomdb.core.tables.rows import DEFAULT
 from phantomdb.core.tables.serials import SerialsAhead, placed_position, placing
@@ -47,6 +46,7 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.partitions.routing import Router
     from phantomdb.core.catalog.sequences import SequenceStore
     from phantomdb.core.indexes.layout import IndexLayout
+    from phantomdb.core.tables.constraints import Reference
     from phantomdb.core.tables.exclusions import Exclusion
     from phantomdb.core.tables.layout import TableLayout
     from phantomdb.core.tables.layout_cache import LayoutCache
@@ -68,6 +68,8 @@ def rules_of(layouts: LayoutCache, catalog: Catalog, table: int, *, fires_trigge
 
 def new_reference(child: TableLayout, key: ForeignKey, parent: TableLayout) -> Reference:
     """A foreign key for the writers of both tables."""
+    from phantomdb.core.tables.constraints import Reference
+
     kind = Reference
     if parent.primary_index is not None:
         from phantomdb.core.tables.tenants.references import TenantReference, tenant_columns
@@ -386,6 +388,8 @@ class TableRules(RowRules):
     ) -> None:
         """Lets a row share a unique key until a deferred check. Raises UniqueViolation if the constraint is not
         deferred."""
+        from phantomdb.core.tables.constraints import SharedKey
+
         await_deleter(core, self.number, entry)
         if (
             rows is None

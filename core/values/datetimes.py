@@ -423,7 +423,7 @@ def _of_iso(text: str) -> datetime.datetime | None:
 
 
 _from_iso = datetime.datetime.fromisoformat
-_ISO_TIMESTAMP = re.compile(
+_ISO_TIMESTAMP = pattern(
     r"[12]\d{3}-\d\d-\d\d(?:[ T]\d\d:\d\d:\d\d(?:\.\d{1,6})?(?:Z| ?[+-](?:0\d|1[0-4])(?::[0-5]\d)?)?)?", re.ASCII
 )
 

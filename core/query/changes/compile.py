@@ -19,7 +19,6 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import EFFECTS, PARAMETER, RECORD, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts, traits_of
 from phantomdb.core.plans.rewrite import columns_of, outputs, references, substitute, transform, walk
 from phantomdb.core.query.changes import effects
-from phantomdb.core.query.changes.merges import Clause, RowMerge
 from phantomdb.core.query.changes.programs import ChangeProgram, RowSubquery, over_row
 from phantomdb.core.query.changes.stable_calls import calls_stable, with_early_calls
 from phantomdb.core.query.rows.constants import copy_of, may_share
@@ -32,6 +31,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.rows.write_rules import Operation
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.query.changes.instead import ViewChange
+    from phantomdb.core.query.changes.merges import RowMerge
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.tables.row_triggers import Event
 
@@ -205,6 +205,8 @@ class _Compiler:
         return replace(program, reach=Reach(frozenset({view.id}), True, False, ()))
 
     def merge(self, statement: plan.Merge) -> ChangeProgram:
+        from phantomdb.core.query.changes.merges import Clause, RowMerge
+
         if not any(self.is_late(clause.condition or plan.TRUE) for clause in statement.clauses):
             statement = _with_choice(statement)
         self.source = statement.source

@@ -22,7 +22,7 @@ from phantomdb.core.query.fast.needs import needs_session
 from phantomdb.core.query.fast.parameters import fitting
 from phantomdb.core.query.fast.statements import Prepared, direct_run
 from phantomdb.core.query.result import Result
-from phantomdb.core.query.rows.executor import MOST_COST
+from phantomdb.core.support.pattern import pattern
 from phantomdb.core.tables.rules import takes_values
 from phantomdb.core.values import Kind, Type
 from phantomdb.core.values.casts import Caster, caster
@@ -55,6 +55,8 @@ def prepare_change(result: Prepared, statement: plan.Change, queries: PreparedQu
         values = direct.apply = ValuesChange(change, fits, _cells(program) if raw is None else (raw,), raw is not None)
         direct.apply_many = values.apply_many if program.takes_many else None
     else:
+        from phantomdb.core.query.rows.executor import MOST_COST
+
         direct.apply, direct.query = ScanChange(change, fits, query, MOST_COST, shaped, program.is_streamed), query
     direct.table, direct.fits, direct.takes_numbers = program.table, fits, change.takes_numbers
     result.needs_context = any(facts(part).traits & CONTEXT for part in computed)
@@ -147,9 +149,9 @@ def _iso_timestamp(text: str | None, *, has_zone: bool) -> datetime.datetime | N
         raise GiveUp from None
 
 
-_DATE = re.compile(r"\d{4}-\d\d-\d\d", re.ASCII)
-_TIMESTAMP = re.compile(
-    _DATE.pattern + r"[ T]\d\d:\d\d(?::\d\d(?:\.\d{1,6})?)?(Z|[+-](?:0\d|1[0-5])(?::[0-5]\d)?)?", re.ASCII
+_DATE = pattern(r"\d{4}-\d\d-\d\d", re.ASCII)
+_TIMESTAMP = pattern(
+    r"\d{4}-\d\d-\d\d[ T]\d\d:\d\d(?::\d\d(?:\.\d{1,6})?)?(Z|[+-](?:0\d|1[0-5])(?::[0-5]\d)?)?", re.ASCII
 )
 _ISO_PARSERS: dict[Kind, Caster] = {
     Kind.DATE: _iso_date,

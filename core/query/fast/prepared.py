@@ -43,10 +43,6 @@ from phantomdb.core.plans.facts import (
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.engine import SharedCache
 from phantomdb.core.query.fast.dependencies import Dependencies
-from phantomdb.core.query.planning.optimizer import optimize
-from phantomdb.core.query.planning.optimizer.keys import use_keys
-from phantomdb.core.query.rows import executor
-from phantomdb.core.query.rows.executor import RowPlan
 from phantomdb.core.support.bounded import Bounded
 
 if TYPE_CHECKING:
@@ -59,6 +55,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.planning.confinement import Confinement
     from phantomdb.core.query.planning.statistics import PlannerStatistics
     from phantomdb.core.query.planning.variants import Deciding
+    from phantomdb.core.query.rows.executor import RowPlan
 
 Values = tuple[tuple["Deciding", Any], ...]  # of some parameters and guards
 T = TypeVar("T")
@@ -106,10 +103,14 @@ class PreparedQuery(PreparedRun):
         is_exact: bool = False,
     ) -> None:
         self._engine, self.catalog, self.source, self.origin = engine, catalog, query, origin or query
+        from phantomdb.core.query.planning.optimizer import optimize
+
         self._dependencies = Dependencies(query, catalog)
         traits = facts(query.plan).traits
         self.query = optimize(_with_indexes(query, catalog) if traits & SCORES else query)
         if traits & SCANS:
+            from phantomdb.core.query.planning.optimizer.keys import use_keys
+
             self.query = use_keys(self.query, catalog)
         self.may_have_fragments = False
         if engine.store.engine.has_rules:
@@ -182,13 +183,19 @@ class PreparedQuery(PreparedRun):
         can run the query. `is_own`: a new plan that nobody else uses, for its counters. `core`: the transaction
         that will run it."""
         if is_own:
+            from phantomdb.core.query.rows import executor
+
             return executor.prepare(self.query, self.catalog, self._engine, core, is_forced=is_forced)
         if is_forced:
             if self._forced is None:
+                from phantomdb.core.query.rows import executor
+
                 self._forced = executor.prepare(self.query, self.catalog, self._engine, core, is_forced=True)
             return self._forced
         row_plan = self._plan
         if (row_plan is None and not self.is_for_vector) or (self._is_stale() and not self._is_extended()):
+            from phantomdb.core.query.rows import executor
+
             table_statistics: dict[int, PlannerStatistics] = {}
             deciding: set[Deciding] = set()
             row_plan = executor.prepare(
@@ -217,6 +224,7 @@ class PreparedQuery(PreparedRun):
         if (row_plan := self.row_plan(core)) is not None and row_plan.estimated_rows < PAUSING_ROWS:
             return None
         if not (planned := self._pausing):
+            from phantomdb.core.query.rows import executor
             from phantomdb.core.query.rows.paused import AHEAD_ROWS, may_pause
 
             first_rows = partial(executor.prepare_first_rows, self.query, self.catalog, self._engine, AHEAD_ROWS)
@@ -298,6 +306,8 @@ class PreparedQuery(PreparedRun):
         from phantomdb.core.query.rows.delegated import suits_vectors
 
         if (row_plan := None if is_own else self._exact) is None:
+            from phantomdb.core.query.rows import executor
+
             row_plan = executor.prepare(self.query, self.catalog, self._engine, is_forced=True, delegates=suits_vectors)
             self._exact = self._exact if is_own else row_plan
         return row_plan
@@ -318,6 +328,8 @@ class PreparedQuery(PreparedRun):
 
         row_plan = None if is_own else self._dividing[0]
         if row_plan is None and (query := with_divisions(self.query)) is not None:
+            from phantomdb.core.query.rows import executor
+
             row_plan = executor.prepare(query, self.catalog, self._engine, is_forced=True, delegates=is_aggregation)
         if row_plan is not None and not is_own:
             self._dividing = row_plan, list(parameters)
@@ -360,6 +372,8 @@ class PreparedQuery(PreparedRun):
     def has_many_rows(self) -> bool:
         """Whether the query is expected to read so many rows that a change with it needs the general path, where it can
         be cancelled."""
+        from phantomdb.core.query.rows import executor
+
         return (row_plan := self.row_plan()) is None or row_plan.cost > executor.MOST_COST
 
     def _give_up(self) -> None:

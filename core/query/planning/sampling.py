@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from itertools import pairwise
-from random import Random
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core._ext.rows.row_reads import sample_rows
@@ -73,6 +72,8 @@ def sample_by_reading(
 
 def some_of(rows: Sequence[T], most: int) -> list[T]:
     """Picks rows by chance, but always alike. Every n-th row would miss values that come in turns."""
+    from random import Random
+
     return list(rows) if len(rows) <= most else Random(0).sample(rows, most)
 
 

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.objects import Column, Index, StoredExpression, Table, View
-from phantomdb.core.catalog.triggers import table_for
 from phantomdb.core.errors.statements import (
     DuplicateColumn,
     FeatureNotSupported,
@@ -40,13 +39,11 @@ from phantomdb.frontends.sql.binding.scope import Scope
 from phantomdb.frontends.sql.binding.select_list import output_type, select_item
 from phantomdb.frontends.sql.binding.set_returning import SetCalls, has_set_call
 from phantomdb.frontends.sql.binding.subscripts import type_of_part, with_subscripts
-from phantomdb.frontends.sql.binding.updatable_views import UpdatableView, require_no_trigger_below, updatable
-from phantomdb.frontends.sql.definitions.expressions import INDEX, Columns
-from phantomdb.frontends.sql.routines.inlining import inlined, versioned
 from phantomdb.frontends.sql.syntax.hints import meant
 from phantomdb.frontends.sql.syntax.parse import CHANGES, change_in, kind_of, location_of
 
 if TYPE_CHECKING:
+    from phantomdb.frontends.sql.binding.updatable_views import UpdatableView
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _SYSTEM, _USER = "OVERRIDING_SYSTEM_VALUE", "OVERRIDING_USER_VALUE"
@@ -119,6 +116,8 @@ class ChangeBinder:
     def _updatable(self, view: View, position: int | None) -> UpdatableView:
         """Returns the view as one whose rows can be changed. The subqueries in the columns of a role's view become part
         of the statement, but read no more than that role may."""
+        from phantomdb.frontends.sql.binding.updatable_views import updatable
+
         names = self.queries.names
         found = updatable(names.catalog, view, position)
         if names.runs_as is None or not names.catalog.has_roles:
@@ -146,9 +145,13 @@ class ChangeBinder:
         if isinstance(relation, View) and self._event == "MERGE":
             raise FeatureNotSupported("MERGE into a view", position=position)
         if isinstance(relation, View) and relation.has_trigger_instead(self._event):
+            from phantomdb.core.catalog.triggers import table_for
+
             self._triggered, self._alias = relation, body["alias"]["aliasname"] if "alias" in body else name
             return table_for(relation), self._alias
         if isinstance(relation, View):
+            from phantomdb.frontends.sql.binding.updatable_views import require_no_trigger_below
+
             require_no_trigger_below(self.queries.names.catalog, relation, self._event, position)
             self._view = self._updatable(relation, position)
             self.queries.names.used.add(self._view.table.id)
@@ -434,6 +437,9 @@ class ChangeBinder:
         candidates += [index for index in table.indexes if index.is_unique and _uncollated_parts(index) == wanted]
         stated: list[plan.Expression] = []
         if "whereClause" in body:
+            from phantomdb.frontends.sql.definitions.expressions import INDEX, Columns
+            from phantomdb.frontends.sql.routines.inlining import inlined
+
             binder = ExpressionBinder(self.queries, Columns.of(table).scope, INDEX)
             binder.scope.relations[0].alias = self._alias
             with suppress(QueryError):  # with the names of a view, or with what no index may have, it is not compared
@@ -454,6 +460,9 @@ class ChangeBinder:
         node: pg.Node = body.get("expr") or {"ColumnRef": {"fields": [{"String": {"sval": body["name"]}}]}}
         if "collation" in body:
             node = {"CollateClause": {"arg": node, "collname": body["collation"]}}
+        from phantomdb.frontends.sql.definitions.expressions import INDEX, Columns
+        from phantomdb.frontends.sql.routines.inlining import inlined, versioned
+
         bound = ExpressionBinder(self.queries, Columns.of(table).scope, INDEX).bind_typed(node)
         bound = versioned(inlined(self.queries, bound))
         return bound.id if isinstance(bound, plan.Column) else bound

@@ -30,7 +30,6 @@ from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding import collections
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, CommonTable
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
-from phantomdb.frontends.sql.binding.from_functions import bind_functions, table_function
 from phantomdb.frontends.sql.binding.missing_rows import optional
 from phantomdb.frontends.sql.binding.names import SYSTEM_SCHEMAS
 from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation, Scope
@@ -358,6 +357,8 @@ class FromBinder:
         """Returns the state of a sequence, as one row."""
         if (rights := self.queries.names.rights) is not None:
             rights.require_use(sequence)
+        from phantomdb.frontends.sql.binding.from_functions import table_function
+
         tree, named = table_function(self.builder, "sequence state", [plan.Literal(BIGINT, sequence.id)], alias, None)
         return FromItem(tree, Scope([Relation(alias, named)], self.outer))
 
@@ -423,6 +424,8 @@ class FromBinder:
         return FromItem(plan.Filter(rows, builder.compare("<", chance, percent)), item.scope)
 
     def _function(self, body: pg.RangeFunction, before: Scope) -> FromItem:
+        from phantomdb.frontends.sql.binding.from_functions import bind_functions
+
         binder = ExpressionBinder(self.queries, Scope(before.relations, self.outer, before.columns), c.FROM)
         tree, relation = bind_functions(binder, body)
         relation.origin = body["functions"][0]["List"]["items"][0].get("FuncCall")
