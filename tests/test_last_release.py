@@ -47,6 +47,15 @@ CORRECTED = {
         "frontends/graphql/test_queries.py::test_the_schema_equals_the_stored_file",
         "frontends/graphql/test_queries.py::test_a_table_prints_as_its_type",
     ],
+    "a client's session() takes the name of a database, too": [
+        (
+            "client/test_parity.py::"
+            "test_remote_classes_have_the_methods_and_arguments_of_local_ones[Database-RemoteDatabase]"
+        )
+    ],
+    "the private port takes connect() with its password, where it hung up": [
+        "client/test_url.py::test_nobody_gets_in_without_the_password"
+    ],
     "CASCADE drops the field, as in PostgreSQL": [
         (
             "frontends/sql/definitions/test_domains_of_parts.py::"

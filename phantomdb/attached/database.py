@@ -61,7 +61,7 @@ class AttachedDatabase(Database):
 
         with (
             tempfile.TemporaryDirectory(dir=self.options.temporary_folder) as folder,
-            super().copy(folder, as_of=as_of, **options) as stored,
+            super().copy(os.path.join(folder, "copy"), as_of=as_of, **options) as stored,
         ):
             return stored.copy()
 

@@ -146,7 +146,11 @@ class Documents(Api, Generic[C]):
     _collection: type[C]
 
     def __init__(self, source: Source, pool: Pool) -> None:
-        self._source, self._pool, self.name = source, pool, pool.target.database
+        self._source, self._pool = source, pool
+
+    @property
+    def name(self) -> str:
+        return self._pool.target.database
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Documents) and self._source is other._source

@@ -130,7 +130,7 @@ def connect(
     *,
     autocommit: bool = False,
     isolation: str = "serializable",
-    name: str = "main",
+    name: str | None = None,
     shared: bool = False,
     attach: bool = False,
     **options: Any,
@@ -151,8 +151,8 @@ def connect(
     if isinstance(database, Database):
         if options:
             raise InterfaceError("options are for a path: this database is open already")
-        return Connection(database, autocommit, level, name, owns_database=False)
-    path = os.fspath(database)
+        return Connection(database, autocommit, level, name or database.name, owns_database=False)
+    path, name = os.fspath(database), name or "main"
     if shared or attach or "://" in path:
         driver = options.pop("_driver", None)  # of SQLAlchemy's asyncio dialect
         if options:

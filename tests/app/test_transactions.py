@@ -196,3 +196,8 @@ def test_over_a_connection_side_effects_wait_for_the_client_s_commit_and_leave_t
             assert shop.sent == [7]
             db.sql("COMMIT"), db.graphql(ACT)
             assert shop.sent == [7, 7, 7]
+
+
+def test_a_failed_inner_mutation_that_nobody_reads_fails_the_outer_one(shop: Shop) -> None:
+    shop.body = lambda context: (shop.buy(context), context.graphql("mutation { insertItem(rows: {id: 1}) { id } }"))
+    assert codes_of(shop.db, ACT) == ["graphql_failed"] and (shop.sold, shop.sent) == (0, [])

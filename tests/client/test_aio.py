@@ -76,20 +76,6 @@ def test_a_cancelled_task_stops_its_statement(url: str) -> None:
     assert time.monotonic() - begun < 60  # the statement would take hours
 
 
-def test_an_awaited_live_query_follows_commits(url: str) -> None:
-    async def program() -> None:
-        async with phantomdb.aio.connect(url) as db:
-            sizes = []
-            async for update in db.live("SELECT id FROM item"):
-                sizes.append(update.size)
-                if len(sizes) == 2:
-                    break
-                await db.sql("DELETE FROM item WHERE id = 1")
-            assert sizes == [2, 1]
-
-    asyncio.run(program())
-
-
 def test_awaited_feeds_deliver_changes(url: str) -> None:
     async def program() -> None:
         async with phantomdb.aio.connect(url) as db:

@@ -45,7 +45,6 @@ from phantomdb.server.node.fast_calls import FastCalls
 from phantomdb.server.node.loop import NodeServer
 from phantomdb.server.node.session_calls import SessionCalls
 from tests.support.server.served import shared_database
-from tests.support.waiting import PATIENCE_S
 
 
 @pytest.fixture(params=["open", "connect"])
@@ -209,41 +208,12 @@ def test_collections_store_documents_and_indexes(db: Any) -> None:
     assert "person" in db.list_collection_names()
 
 
-def test_graphql_gives_data_or_errors(db: Any) -> None:
-    db.sql("CREATE TABLE item (id integer PRIMARY KEY, name text)")
-    db.sql("INSERT INTO item VALUES (1, 'cup')")
-    assert db.graphql("query ($id: Int) { item(where: {id: {eq: $id}}) { name } }", {"id": 1}).data == {
-        "item": [{"name": "cup"}]
-    }
-    assert db.graphql("{ nothing }").errors
-
-
 def test_keys_are_written_read_and_scanned(db: Any) -> None:
     db.kv.write([(b"%03d" % i, b"x" * i) for i in range(200)])
     db.kv.delete(b"001")
     assert db.kv.get(b"002") == b"xx" and db.kv.get(b"001") is None
     assert db.kv.multi_get([b"003", b"001"]) == [b"xxx", None]
     assert [key for key, _ in db.kv.scan(b"190", None, True, 3)] == [b"199", b"198", b"197"]
-
-
-def test_a_transaction_spans_all_languages(db: Any) -> None:
-    db.sql("CREATE TABLE item (id integer PRIMARY KEY)")
-    with db.transaction() as txn:
-        txn.sql("INSERT INTO item VALUES (1)")
-        txn.collection("note").insert_one({"_id": 1})
-        db.collection("note").insert_one({"_id": 2}, session=txn)
-        txn.kv.put(b"a", b"1")
-        assert db.sql("SELECT count(*) FROM item").scalar() == 0
-        with pytest.raises(UniqueViolation), txn.savepoint():
-            txn.sql("INSERT INTO item VALUES (2)")
-            txn.sql("INSERT INTO item VALUES (1)")
-    assert txn.commit_timestamp is not None and not txn.is_open
-    assert db.sql("SELECT count(*) FROM item").scalar() == 1
-    assert db.collection("note").count_documents({}) == 2 and db.kv.get(b"a") == b"1"
-    with pytest.raises(ZeroDivisionError), db.transaction() as txn:
-        txn.kv.put(b"a", b"2")
-        raise ZeroDivisionError
-    assert db.kv.get(b"a") == b"1"
 
 
 def test_run_repeats_a_function_after_conflicts(db: Any) -> None:
@@ -277,23 +247,6 @@ def test_an_open_transaction_is_invisible_to_other_threads(db: Any) -> None:
     thread.join()
     db.sql("COMMIT")
     assert seen == [0] and db.sql("SELECT count(*) FROM item").scalar() == 0
-
-
-def test_live_queries_and_feeds_deliver_changes(db: Any) -> None:
-    db.sql("CREATE TABLE item (id integer PRIMARY KEY, name text)")
-    db.sql("INSERT INTO item VALUES (1, 'cup')")
-    with db.live("SELECT name FROM item ORDER BY name") as live, db.changes(["item"]) as changes:
-        assert live.names == ("name",) and live.next(PATIENCE_S).rows == [("cup",)]
-        db.sql("INSERT INTO item VALUES (2, 'bowl')")
-        assert [step.row for step in live.next(PATIENCE_S).steps] == [("bowl",)]
-        (change,) = changes.next(PATIENCE_S).changes
-        assert (change.table.name, change.key, change.values(change.new)) == ("item", (2,), {"id": 2, "name": "bowl"})
-        assert changes.next(0.01) is None
-    start = db.timestamp
-    db.kv.put(b"a", b"1")
-    assert [tuple(change) for change in next(iter(db.watch(start, timeout_s=PATIENCE_S))).changes] == [
-        (b"a", b"1", None)
-    ]
 
 
 def test_collections_are_watched(db: Any) -> None:

@@ -36,7 +36,6 @@ OF_THE_ENGINE = {
     Snapshot: "changed_since check_open engine timestamp",
     TransactionKeyValue: "cover get_validated own_writes validate",
     LiveQuery: "names types",
-    DocumentDatabase: "name",
 }
 
 

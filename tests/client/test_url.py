@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -195,3 +196,13 @@ def test_only_the_admin_copies_a_served_database() -> None:
         pytest.raises(phantomdb.errors.InsufficientPrivilege),
     ):
         writer.copy()
+
+
+def test_what_takes_an_open_database_keeps_its_name() -> None:
+    with phantomdb.open(":memory:", database="shop") as db:
+        db.session("main").sql("CREATE DATABASE shop")
+        with closing(phantomdb.dbapi.connect(db)) as connection, psycopg.connect(phantomdb.url(db)) as driver:
+            for one in (connection, driver):
+                assert one.execute("SELECT current_database()").fetchone() == ("shop",)
+        with pytest.raises(phantomdb.errors.InvalidArgument, match="/databases/shop"):
+            phantomdb.server.application(db)

@@ -103,7 +103,7 @@ def test_a_transaction_spans_all_languages(db, either):
 
     db.kv.put(b"k", b"old")
     with suppress(KeyError), either.transaction() as txn:
-        assert work(txn) == ("cy di", b"new") and txn.is_open
+        assert work(txn) == ("cy di", b"new") and txn.is_open and seen(db) == "ann ben"
         raise KeyError
     assert (seen(db), db.kv.get(b"k"), txn.is_open) == ("ann ben", b"old", False)
     with pytest.raises(errors.TransactionClosed):
@@ -125,6 +125,22 @@ def test_run_starts_again_after_a_conflict_and_goes_on_after_a_failed_statement(
         return txn.sql("UPDATE memo SET who = ? WHERE id = 1", [read[-1] + "!"]).row_count
 
     assert (either.run(work), read, seen(db)) == (1, ["ann", "al"], "al! ben")
+
+
+@pytest.mark.parametrize("isolation", ["serializable", "read committed"])
+def test_sessions_that_contend_for_a_row_all_commit(db, isolation):
+    def add(txn):
+        who = txn.sql(f"SELECT who FROM memo WHERE id = 1 {'FOR UPDATE' * (isolation != 'serializable')}").scalar()
+        txn.sql("UPDATE memo SET who = ? WHERE id = 1", [who + "+"])
+
+    def work(_):
+        with db.session() as session:
+            for _ in range(3):
+                session.run(add, isolation=isolation)
+
+    with ThreadPoolExecutor(3) as threads:
+        list(threads.map(work, range(3)))
+    assert seen(db) == f"ann{'+' * 9} ben"
 
 
 def test_a_failed_mutation_that_nobody_reads_stops_the_commit(db, either):
@@ -155,6 +171,7 @@ def test_feeds_have_all_commits_after_their_beginning(db, either):
         either.listen("bell") as bell,
         either.subscribe("subscription($id: Int!) { memoById(id: $id) { who } }", {"id": 3}) as responses,
     ):
+        assert live.names == ("string_agg",) and changes.next(0) is None
         assert (next(live).rows, next(responses).data) == ([("ann ben",)], {"memoById": None})
         db.sql("INSERT INTO memo VALUES (3, 'cy'); NOTIFY bell, 'rung'")
         assert [change.new for change in changes.next(PATIENCE_S).changes] == [(3, "cy")]

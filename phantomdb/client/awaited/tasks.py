@@ -28,7 +28,7 @@ from phantomdb.client.awaited.driver import ASYNCIO, wake
 from phantomdb.client.connection import CALLING, Connection
 from phantomdb.client.dialing import is_out_of_files
 from phantomdb.client.pool import Pool
-from phantomdb.client.settings import CallerSettings, SessionSettings
+from phantomdb.client.settings import CallerSettings
 from phantomdb.client.sources import Operation, Source
 from phantomdb.client.states import NONE
 from phantomdb.client.transactions import Transaction
@@ -61,7 +61,7 @@ class _Owner:
 
 
 # For each session(), the settings of the last task that has used it among the running one and its parents.
-_ANCESTORS: ContextVar[WeakKeyDictionary[SessionSettings, CallerSettings]] = ContextVar("ancestors")
+_ANCESTORS: ContextVar[WeakKeyDictionary[_Sessions, CallerSettings]] = ContextVar("ancestors")
 
 
 class _Sessions:
@@ -84,7 +84,7 @@ class _Sessions:
             owner = _Owner()
             if (session := self._pool.settings) is not None:
                 ancestors = _ANCESTORS.get(WeakKeyDictionary()).copy()
-                owner.settings = ancestors[session] = CallerSettings(session, ancestors.get(session))
+                owner.settings = ancestors[self] = CallerSettings(session, ancestors.get(self))
                 _ANCESTORS.set(ancestors)
             if task is None:  # a callback of the loop
                 owner.has_ended = True

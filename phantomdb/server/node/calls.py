@@ -653,11 +653,12 @@ class Calls(SessionCalls):
         self.session.identity.require(Role.ADMIN, "copy the database")
         sizes = []
         with (
-            tempfile.TemporaryDirectory(dir=self.database.options.temporary_folder) as folder,
+            tempfile.TemporaryDirectory(dir=self.database.options.temporary_folder) as private,
             self._written() as (number, download),
         ):
+            folder = Path(private, "copy")  # a checkpoint's folder gets the permissions of the database's
             self.database.checkpoint(folder, as_of=as_of)
-            for path in sorted(Path(folder).iterdir()):
+            for path in sorted(folder.iterdir()):
                 self._interruption.check()
                 with path.open("rb") as file:
                     shutil.copyfileobj(file, download)
