@@ -30,7 +30,9 @@ class Transaction(KeyTransaction, QueryMethods):
     """A unit of work that takes effect completely or not at all, isolated from others. As a context manager it commits
     at the end of the block, or rolls back on an exception. A statement that fails is undone, and the transaction stays
     open. Use it in one thread at a time. After its end, it and all that was got from it raise TransactionClosed;
-    results that are already computed stay readable."""
+    results that are already computed stay readable.
+
+    It has sql(), executemany(), graphql(), collection() and `kv`, like Database."""
 
     _ended: EndedTransaction | None = None  # None: the caller of use() may use the session again
 
