@@ -70,6 +70,7 @@ nav:
       - guides/copies.md
       - guides/web-apps.md
       - guides/subscriptions.md
+      - guides/consumers.md
       - guides/analytics.md
       - guides/import-export.md
       - guides/app.md

@@ -8,7 +8,7 @@ import threading
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Literal, NoReturn, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, Literal, NoReturn, TypeVar, Unpack, overload
 
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
@@ -29,6 +29,7 @@ from phantomdb.core.transactions import Transaction
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
 
+    from phantomdb.core.consumers.stream import ConsumerStream
     from phantomdb.core.files.arguments import DialectArguments
     from phantomdb.core.notifications.hub import Listener
     from phantomdb.core.options.arguments import OptionArguments
@@ -385,13 +386,38 @@ class Database(Resource, SessionMethods):
 
         return watch(self.store, KV_PREFIX, from_ts, timeout_s)
 
+    @overload
     def changes(
         self, tables: Iterable[str] | None = None, since: int | None = None, *, timeout_s: float | None = None
-    ) -> ChangeStream:
+    ) -> ChangeStream: ...
+    @overload
+    def changes(
+        self,
+        tables: Iterable[str] | None = None,
+        since: int | None = None,
+        *,
+        timeout_s: float | None = None,
+        consumer: str,
+    ) -> ConsumerStream[Result]: ...
+    def changes(
+        self,
+        tables: Iterable[str] | None = None,
+        since: int | None = None,
+        *,
+        timeout_s: float | None = None,
+        consumer: str | None = None,
+    ) -> ChangeStream | ConsumerStream[Result]:
         """Like watch(), for tables: yields the commits that changed rows of `tables` ("item" or "schema.item"; None:
         all), with each row before and after the change. `since` is the timestamp of the last batch that the caller has
         seen (None: start now). Raises UndefinedTable, and FeedLost if `since` or the reader is too far behind.
-        Names are looked up along this thread's search path; temporary tables have no changes to watch."""
+        Names are looked up along this thread's search path; temporary tables have no changes to watch.
+
+        With the name of a `consumer`, the stream begins after the last batch on which ack() was called, however long
+        ago (docs/guides/consumers.md). A new consumer begins at `since`. Raises ConsumerLost beyond its bound."""
+        if consumer is not None:
+            from phantomdb.core.consumers.stream import ConsumerStream
+
+            return ConsumerStream(self._thread_session(), self, consumer, tables, since, timeout_s)
         from phantomdb.core.query.live.hub import ChangeStream
 
         path = self._thread_session().search_path

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
     from phantomdb import aio, dbapi, errors
     from phantomdb.app.app import App
+    from phantomdb.app.delivery import Change
     from phantomdb.client.database import RemoteDatabase
     from phantomdb.client.mongo import AsyncMongoClient, MongoClient
     from phantomdb.core.database import Database
@@ -43,6 +44,7 @@ __all__ = [
     "AnyTransaction",
     "App",
     "AsyncMongoClient",
+    "Change",
     "Collection",
     "Context",
     "Database",
@@ -69,6 +71,7 @@ _MODULES = {
     **dict.fromkeys(("AnyDatabase", "AnySession", "AnyTransaction"), "interface"),
     "App": "app.app",
     "AsyncMongoClient": "client.mongo",
+    "Change": "app.delivery",
     "Collection": "core.frontends.documents",
     "Context": "core.python_functions.context",
     "Database": "core.database",

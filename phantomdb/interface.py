@@ -7,7 +7,7 @@ every size. Database documents the methods, and docs/guides/clients.md the few t
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol, Self, TypeVar, Unpack, runtime_checkable
+from typing import TYPE_CHECKING, Protocol, Self, TypeVar, Unpack, overload, runtime_checkable
 
 if TYPE_CHECKING:
     import os
@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from types import TracebackType
     from typing import Any
 
+    from phantomdb.core.consumers.batches import ConsumerBatch
     from phantomdb.core.database import Database
     from phantomdb.core.files.arguments import DialectArguments
     from phantomdb.core.frontends.documents import Collection
@@ -150,9 +151,19 @@ class AnySession(Queries, Protocol):
     def subscribe(
         self, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
     ) -> Feed[GraphqlResponse]: ...
+    @overload
     def changes(
         self, tables: Iterable[str] | None = None, since: int | None = None, *, timeout_s: float | None = None
     ) -> Feed[RowBatch]: ...
+    @overload
+    def changes(
+        self,
+        tables: Iterable[str] | None = None,
+        since: int | None = None,
+        *,
+        timeout_s: float | None = None,
+        consumer: str,
+    ) -> Feed[ConsumerBatch[Result]]: ...
     def listen(self, *channels: str, timeout_s: float | None = None) -> Feed[Notification]: ...
     def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> Iterator[Batch]: ...
     def close(self) -> None: ...

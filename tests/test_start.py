@@ -35,7 +35,8 @@ OPENING = {
     "core._ext.storage.value_log": "values",
     "core.catalog": "keys upkeep",
     "core.storage": """
-        background file_names limits locks manifest picker reserve store store_files stored_options term timestamps
+        background consumers file_names limits locks manifest picker reserve store store_files stored_options term
+        timestamps
         transactions tree""",
     "core.storage.locks": "holder modes table",
     "core.support": """clock declarations hints machine resource shortcuts standard_files stopping structs system

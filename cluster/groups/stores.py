@@ -40,6 +40,7 @@ class GroupStore(LocalStore):
     def _before_background(self) -> None:
         """Keep all versions until this node learns the cluster's oldest snapshot: other nodes may need any of them."""
         keep_versions(self.engine, 1)
+        self.told_positions = []
 
     def close(self) -> None:
         """Close without a flush. The log stays in any case, and a small table for each hash slot would cost several

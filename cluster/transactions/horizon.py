@@ -3,6 +3,9 @@ the oldest snapshot in the cluster needs.
 
 Each node tells the root's leader its oldest snapshot, and gets the oldest of all. Nothing but availability depends on
 this: a store refuses to read or validate at a snapshot whose versions it has dropped.
+
+The answer also has the positions of consumers, which only the root stores. A group learns them before the oldest
+snapshot that would let it drop their versions, however far its node's replica of the root may lag.
 """
 
 from __future__ import annotations
@@ -54,10 +57,11 @@ class Horizons:
             self._reports = dict.fromkeys(leadership.replica.raft.members.all, (0, self._host.now()))
 
     async def _answer(self, node: int, snapshot: int) -> Horizon:
-        self._leaderships.of(ROOT, is_upkeep=True)
+        root = self._leaderships.of(ROOT, is_upkeep=True).replica.store
         now = self._host.now()
         self._reports[node] = snapshot, now
-        return Horizon(min(its for its, when in self._reports.values() if now < when + SILENT_S), self._grants.newest)
+        oldest = min(its for its, when in self._reports.values() if now < when + SILENT_S)
+        return Horizon(oldest, self._grants.newest, root.consumer_positions())
 
     async def _keep(self) -> None:
         while True:
@@ -73,7 +77,9 @@ class Horizons:
         present = max(self._grants.now, engine.visible_timestamp, self._unadopted)
         horizon = await self._leaders.ask(ROOT, messages.HORIZON, min(oldest_snapshot(engine) or present, present))
         self.oldest = horizon.oldest or self.oldest
-        for replica in self._host.replicas.values() if self.oldest else ():
+        for group, replica in self._host.replicas.items() if self.oldest else ():
+            if group != ROOT:
+                replica.store.told_positions = horizon.consumers
             keep_versions(replica.store.engine, self.oldest)
         try:
             await self._grants.adopt(horizon.grant)  # otherwise an idle node would hold all others back

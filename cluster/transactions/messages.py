@@ -158,6 +158,7 @@ class Open(_Message, frozen=True):
 class Horizon(_Message, frozen=True):
     oldest: Number  # the oldest snapshot in the cluster; 0: not known yet
     grant: TimestampGrant  # the newest
+    consumers: list[Number] = []  # their positions, ascending
 
 
 # The request says whether a timestamp range is needed.

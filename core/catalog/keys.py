@@ -10,6 +10,7 @@ ids.
     g | id         a database's grants on types and languages                               (storage.py)
     x | id         EXECUTE on this function was revoked from PUBLIC                         (storage.py)
     m | id         what the names in an object's definitions mean                           (storage.py)
+    k | id | name  a consumer of changes in this database                        (core/storage/consumers.py)
     d | token      the version that an open transaction has made; deleted before its commit    (storage.py)
 
 Rows of tables and entries of indexes have another prefix, followed by the id (core/tables/layout.py).
@@ -34,6 +35,7 @@ USAGES: Final = b"g"
 REVOKED: Final = b"x"
 MEANINGS: Final = b"m"
 DRAFTS: Final = b"d"
+CONSUMERS: Final = b"k"
 
 ID_BYTES: Final = 4
 
@@ -80,6 +82,11 @@ def upkeep_key(table: int) -> bytes:
 
 def draft_key(token: bytes) -> bytes:
     return DRAFTS + token
+
+
+def consumer_range(database: int) -> tuple[bytes, bytes]:
+    """The range of the keys of a database's consumers."""
+    return CONSUMERS + id_prefix(database), CONSUMERS + id_prefix(database + 1)
 
 
 def after(kind: bytes) -> bytes:

@@ -43,6 +43,7 @@ from phantomdb.core.catalog.keys import (
     USAGES,
     VERSION_KEY,
     after,
+    consumer_range,
     counter_key,
     draft_key,
     id_prefix,
@@ -168,6 +169,9 @@ def _save_objects(
         keys.delete(statistics_key(number))
         if isinstance(old, Table) and old.is_flexible:
             keys.delete(shown_fields_key(number))
+        if isinstance(old, Database):
+            for key, _ in list(keys.scan(*consumer_range(number))):
+                keys.delete(key)
         if number not in private:
             keys.delete(counter_key(number))
             if isinstance(old, Sequence):

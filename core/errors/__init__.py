@@ -146,6 +146,11 @@ class FeedLost(PhantomError):
     advice = "the change feed no longer reaches back that far; read a snapshot and watch from its timestamp"
 
 
+class ConsumerLost(FeedLost):
+    code = "consumer_lost"
+    advice = "the changes after the consumer's position are gone; drop it, subscribe again, and read its tables"
+
+
 class NotLeader(PhantomError):
     """Another node of the cluster must take this call; nothing was done. Clients redirect automatically."""
 

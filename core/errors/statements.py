@@ -246,6 +246,12 @@ class NotInThatState(QueryError):
     code, sqlstate = "not_in_that_state", "55000"
 
 
+class AlreadyAcknowledged(NotInThatState):
+    """The consumer is past that commit already."""
+
+    code = "already_acknowledged"
+
+
 class ObjectInUse(QueryError):
     code, sqlstate = "object_in_use", "55006"
 

@@ -715,6 +715,11 @@ NAMES: dict[str, set[str]] = {
         "setval",
         "shobj_description",
     },
+    "query.functions.consumers": {
+        "pg_acknowledge",
+        "pg_create_consumer",
+        "pg_drop_consumer",
+    },
     "query.functions.domains": {
         "within domains",
     },

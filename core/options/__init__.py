@@ -149,6 +149,15 @@ class Options(Declared):
     retention_s: float = _stored(
         number(60.0, 0.0, 3.2e9, "seconds", "how far back AS OF may read; older versions go at compaction")
     )
+    consumer_lag_bytes: int = _stored(
+        number(
+            1024 * _MIB,
+            0,
+            64 * _TIB,
+            "bytes",
+            "the most disk space for old versions that are kept for a consumer of changes beyond `retention_s`",
+        )
+    )
     sweep_interval_s: float = _stored(
         number(
             60.0,

@@ -36,6 +36,7 @@ class OptionArguments(TypedDict, total=False):
     compaction_threads: int
     compaction_bytes_per_second: int
     retention_s: float
+    consumer_lag_bytes: int
     sweep_interval_s: float
     column_cache_bytes: int
     query_memory_bytes: int

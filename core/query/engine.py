@@ -295,10 +295,14 @@ class QueryEngine:
         return None if self._temporary is None else self._temporary.name
 
     def table_ids(
-        self, names: Iterable[str], database: str = DEFAULT_DATABASE, search_path: Collection[str] = (DEFAULT_SCHEMA,)
+        self,
+        names: Iterable[str],
+        database: str = DEFAULT_DATABASE,
+        search_path: Collection[str] = (DEFAULT_SCHEMA,),
+        as_of: int = 0,
     ) -> list[int]:
         """The ids of permanent tables, each named "table" or "schema.table". May raise UndefinedTable."""
-        catalog = self.tables.catalogs.as_of(0)
+        catalog = self.tables.catalogs.as_of(as_of)
         ids = []
         for name in names:
             schema, _, plain = name.rpartition(".")

@@ -27,8 +27,16 @@ from phantomdb.core._ext.storage.control import COMPACT, FLUSH, LOG, STOP
 from phantomdb.core._ext.storage.status import CORRUPTION, IO_ERROR, NO_MEMORY, NO_SPACE
 from phantomdb.core._ext.storage.tree.compaction import Cancel, CompactionCancelled, RateLimiter, write_tables
 from phantomdb.core._ext.storage.tree.handover import hand_over
-from phantomdb.core.errors import CommitUnknown, CorruptionError, DatabaseClosed, DiskFull, OutOfMemory, StorageError
-from phantomdb.core.storage import limits, picker
+from phantomdb.core.errors import (
+    CommitUnknown,
+    CorruptionError,
+    DatabaseClosed,
+    DiskFull,
+    OutOfMemory,
+    PhantomError,
+    StorageError,
+)
+from phantomdb.core.storage import consumers, limits, picker
 from phantomdb.core.storage.file_names import table_name
 from phantomdb.core.storage.picker import Compaction
 from phantomdb.core.storage.reserve import reserve_of, segment_bytes
@@ -85,6 +93,9 @@ class Background:
         self._resting_segment = 0  # of the log: the short one that the last rest began
         self._flush_mutex = threading.Lock()
         self._seen: deque[tuple[float, int]] = deque()  # (time, newest commit at that time); store.mutex
+        self._positions = [
+            store.tree.gc_floor_ts or 1
+        ]  # of consumers, as last read; until then any version may be needed
         self._busy: set[int] = set()  # numbers of tables being compacted; store.mutex
         self._pointers: list[dict[int, bytes]] = [{} for _ in store.tree.partitions]
         self._idle = threading.Condition(store.mutex)  # notified when a compaction ends
@@ -260,7 +271,34 @@ class Background:
                 self._seen.popleft()
             seen_s, old_ts = self._seen[0]
         old_ts = old_ts if seen_s <= now - retention_s else 0
-        return self.control.collectable(round(retention_s * 1000), old_ts, self._now_ms())
+        kept_ts = self._kept_position(self.consumer_positions())
+        kept_ts = limits.MAX_U64 if kept_ts is None else kept_ts
+        return self.control.collectable(round(retention_s * 1000), old_ts, self._now_ms(), kept_ts)
+
+    def consumer_positions(self) -> list[int]:
+        """The positions of consumers. A store that cannot be read, as while it closes, has those that it read last."""
+        with self.store.mutex:
+            with contextlib.suppress(PhantomError):
+                self._positions = self.store.consumer_positions()
+            return self._positions
+
+    def _kept_position(self, positions: list[int]) -> int | None:
+        """The position after which all versions stay. They never take more than the disk has left."""
+        if not positions or self.reserve.is_low:
+            return None
+        bytes_max = min(self.options.consumer_lag_bytes, self.reserve.free_bytes)
+        return consumers.kept_position(positions, list(self.store.tree.tables()), self.control.gc_floor_ts(), bytes_max)
+
+    def _consumer_statistics(self) -> dict[str, int | float]:
+        newest_ts = self.engine.visible_timestamp
+        positions, floor_ts = self.consumer_positions(), self.control.gc_floor_ts()
+        kept = [position for position in positions if position >= max(floor_ts, 1)]
+        return {
+            "consumers": len(positions),
+            "consumers_lost": len(positions) - len(kept),
+            "consumer_lag_s": max(0, newest_ts - kept[0] >> LOGICAL_BITS) / 1000 if kept else 0.0,
+            "consumer_lag_bytes": consumers.kept_bytes(self.store.tree.tables(), kept[0], positions[0]) if kept else 0,
+        }
 
     def _now_ms(self) -> int:
         """Returns the time by which versions expire. A node that does not know its cluster's time yet knows only that
@@ -669,6 +707,7 @@ class Background:
             "compaction_seconds": self.compaction_seconds,
             "reserve_bytes": self.reserve.held_bytes,
             "background_error": None if (error := self.error) is None else str(error),
+            **self._consumer_statistics(),
         }
 
 

@@ -270,6 +270,7 @@ class LocalStore(StoreFiles):
         with self._closing:
             if self._is_released:
                 return
+            self.background.consumer_positions()  # the last flush needs them, and can no longer read
             self.is_closed = True
             self._refuse()
             self.background.cancel()

@@ -31,6 +31,7 @@ from phantomdb.core.errors import (
 )
 from phantomdb.core.options import Options
 from phantomdb.core.storage import limits, reserve
+from phantomdb.core.storage.consumers import stored_positions
 from phantomdb.core.storage.file_names import (
     ATTACHED,
     CURRENT,
@@ -101,6 +102,7 @@ class StoreFiles:
     may hold for long."""
 
     is_being_built = False  # by building.py, which alone may open an unfinished folder
+    told_positions: list[int] | None = None  # of consumers, in a store that does not have them: that of a group
     engine_class = StoreEngine
 
     def __init__(self, directory: str | os.PathLike[str], options: Options) -> None:
@@ -398,6 +400,10 @@ class StoreFiles:
         """Whether the replica is idle: no other node needs its log, and nothing has been written since that was found
         (cluster/groups/log_truncation.py)."""
         return self.replica is not None and self.replica.last == self.rests_at
+
+    def consumer_positions(self) -> list[int]:
+        """The ascending positions of the consumers for which this store keeps versions."""
+        return stored_positions(self.engine) if self.told_positions is None else self.told_positions
 
     def release_log(self) -> None:
         """Records which log segments are no longer needed, and releases them."""

@@ -34,6 +34,8 @@ from phantomdb.core.values import Value, documents_reader
 if TYPE_CHECKING:
     from phantomdb.core.storage.sharding.feed import ShardedFeed
 
+CHANGE_BYTES = 400  # of a decoded change in memory, beside its values
+
 
 class RowChange(NamedTuple):
     """One row of a commit. `key`: the values of its primary key, or its row id if the table has none. `new`: None if
@@ -86,20 +88,23 @@ def watch_rows(
     *,
     with_old: bool = False,
     timeout_s: float | None = None,
+    bytes_max: int | None = None,
 ) -> Iterator[RowBatch]:
     """Commits after `since` (None: after now) that changed rows of the tables with ids `wanted` (None: any table),
     followed by live ones. Nothing committed after this call is missed. Ends after `timeout_s` without a commit; None
-    waits for ever. Raises FeedLost if `since`, or the reader, is too far back."""
+    waits for ever. It also ends once its commits have had `bytes_max`. Raises FeedLost if `since`, or the reader, is
+    too far back."""
     cursor = open_feed(tables.store, ROWS_PREFIX, since, wanted=lambda _until: wanted)
     try:
         decoder = RowDecoder(tables, cursor, wanted, with_old, cursor.position_ts if since is None else since)
     except SnapshotTooOld:
         cursor.close()
         raise FeedLost from None
-    return _decoded(decoder, batches_of(cursor, timeout_s))
+    return _decoded(decoder, batches_of(cursor, timeout_s), bytes_max)
 
 
-def _decoded(decoder: RowDecoder, batches: Iterator[Batch]) -> Iterator[RowBatch]:
+def _decoded(decoder: RowDecoder, batches: Iterator[Batch], bytes_max: int | None) -> Iterator[RowBatch]:
+    size = 0
     try:
         for batch in batches:
             try:
@@ -108,6 +113,9 @@ def _decoded(decoder: RowDecoder, batches: Iterator[Batch]) -> Iterator[RowBatch
                 raise FeedLost from None
             if changes:
                 yield RowBatch(batch.timestamp, changes)
+                size += sum([CHANGE_BYTES + len(value or b"") for _, value, _ in batch.changes])
+                if bytes_max is not None and size >= bytes_max:
+                    return
     finally:
         decoder.close()
 

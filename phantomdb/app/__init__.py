@@ -1,6 +1,7 @@
 """phantomdb.App: a program's own Python, which runs inside the database at every size.
 docs/guides/app.md is the manual.
 
-app.py     the decorators, and how an App is installed in a database and started
-asgi.py    its GraphQL endpoint in another web application; remote.py, if the database is in another process
+app.py        the decorators, and how an App is installed in a database and started
+asgi.py       its GraphQL endpoint in another web application; remote.py, if the database is in another process
+delivery.py   the handlers of on_change()
 """

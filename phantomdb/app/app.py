@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Literal, TypeVar, overload
 from graphql import GraphQLError
 from msgspec.structs import replace
 
+from phantomdb.app.delivery import Handler
 from phantomdb.core.database import Database
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.errors.statements import InvalidDefinition
@@ -62,6 +63,7 @@ class App:
         self._resolvers: dict[tuple[str, str, str], Resolver] = {}
         self._operations: list[str] = []
         self._services: list[BackgroundWork] = []
+        self._consumers: set[str] = set()
         self._code: list[object] = []  # all that the version covers
         self._is_in_use = False
         self.login: LoginHook | None = None
@@ -138,6 +140,25 @@ class App:
         self._note(function)
         self.login = hook
         return function
+
+    def on_change(
+        self, *tables: str, retries: int = 8, pause_s: float = 1.0, name: str | None = None
+    ) -> Callable[[F], F]:
+        """Decorator: calls `function(context, change)` for each changed row of the tables, after its commit: at least
+        once, in order, and in one process (docs/guides/consumers.md). If it raises, it is called `retries` times again,
+        after pauses that begin at `pause_s` and double; then the change goes to the table on_change.failure. `name` is
+        that of its consumer, by default the function's."""
+        if not tables or not all(type(table) is str and table for table in tables):
+            raise InvalidArgument('on_change() takes the names of tables: @app.on_change("issue")')
+
+        def register(function: F) -> F:
+            handler = Handler(function, name or getattr(function, "__name__", ""), tables, retries, pause_s)
+            self._require_new(handler.name in self._consumers, handler.name)
+            self._add_service(handler.running, function, handler.name, tables, retries, pause_s)
+            self._consumers.add(handler.name)
+            return function
+
+        return register
 
     def persist(self, text: str) -> str:
         """Stores a GraphQL document, and returns the SHA-256 that requests may send in its place. With

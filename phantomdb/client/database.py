@@ -10,7 +10,7 @@ import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from types import TracebackType
-from typing import TYPE_CHECKING, Self, TypeVar, Unpack, cast
+from typing import TYPE_CHECKING, Self, TypeVar, Unpack, cast, overload
 
 from phantomdb.client import api
 from phantomdb.client.api import INSTEAD
@@ -19,7 +19,15 @@ from phantomdb.client.key_values import RemoteKeyValue
 from phantomdb.client.pool import Pool
 from phantomdb.client.servers import MEMORY, target_of
 from phantomdb.client.statements import Parameters
-from phantomdb.client.streams import GraphqlFeed, LiveFeed, NotificationFeed, RemoteSubscription, keys_feed, rows_feed
+from phantomdb.client.streams import (
+    ConsumerFeed,
+    GraphqlFeed,
+    LiveFeed,
+    NotificationFeed,
+    RemoteSubscription,
+    keys_feed,
+    rows_feed,
+)
 from phantomdb.client.threads import Threads
 from phantomdb.client.turns import Attempts
 from phantomdb.client.upkeep import EmbeddedOnly, value_of
@@ -31,12 +39,14 @@ from phantomdb.protocol.servers import Target
 
 if TYPE_CHECKING:
     from phantomdb.client.documents import RemoteDocuments
+    from phantomdb.core.consumers.batches import ConsumerBatch
     from phantomdb.core.database import Database
     from phantomdb.core.frontends.documents import Collection
     from phantomdb.core.frontends.responses import GraphqlResponse
     from phantomdb.core.notifications.messages import Notification
     from phantomdb.core.options.arguments import OptionArguments
     from phantomdb.core.query.live.queries import LiveUpdate
+    from phantomdb.core.query.result import Result
     from phantomdb.core.storage.feed import Batch
     from phantomdb.core.storage.timestamps import AsOf
     from phantomdb.core.tables.changes import RowBatch
@@ -187,10 +197,32 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         """Committed batches of keys and values, in commit order, like Database.watch()."""
         return RemoteSubscription(self._pool, keys_feed(from_ts, timeout_s).of(self._source))
 
+    @overload
     def changes(
         self, tables: Iterable[str] | None = None, since: int | None = None, *, timeout_s: float | None = None
-    ) -> RemoteSubscription[RowBatch]:
+    ) -> RemoteSubscription[RowBatch]: ...
+    @overload
+    def changes(
+        self,
+        tables: Iterable[str] | None = None,
+        since: int | None = None,
+        *,
+        timeout_s: float | None = None,
+        consumer: str,
+    ) -> RemoteSubscription[ConsumerBatch[Result]]: ...
+    def changes(
+        self,
+        tables: Iterable[str] | None = None,
+        since: int | None = None,
+        *,
+        timeout_s: float | None = None,
+        consumer: str | None = None,
+    ) -> RemoteSubscription[RowBatch] | RemoteSubscription[ConsumerBatch[Result]]:
         """Commits that changed rows of tables, decoded, like Database.changes()."""
+        if consumer is not None:
+            return RemoteSubscription(
+                self._pool, ConsumerFeed(self, consumer, tables, since, timeout_s).of(self._source)
+            )
         return RemoteSubscription(self._pool, rows_feed(tables, since, timeout_s).of(self._source))
 
     def listen(self, *channels: str, timeout_s: float | None = None) -> RemoteSubscription[Notification]:

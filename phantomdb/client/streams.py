@@ -14,6 +14,7 @@ from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Only, Source
 from phantomdb.client.statements import response_of
 from phantomdb.client.upkeep import value_of
+from phantomdb.core.consumers.batches import ConsumerBatch, RunsSql
 from phantomdb.core.errors import FeedLost
 from phantomdb.core.frontends.responses import GraphqlResponse
 from phantomdb.core.notifications.messages import Notification
@@ -28,6 +29,7 @@ from phantomdb.protocol.errors import ConnectionLost
 from phantomdb.protocol.types import type_of_wire
 
 T = TypeVar("T")
+R = TypeVar("R")
 WAIT_S = 30.0  # the longest wait of one request, which is then repeated
 AWAIT_S = 1.0  # try_next() without max_await_time_ms
 
@@ -181,6 +183,34 @@ class RowFeed(CommitFeed[RowBatch]):
         number = Subscribed.of(await connection.call("subscribe", *self._call, None)).subscription
         self.position = position
         return number
+
+
+class ConsumerFeed(Feed[ConsumerBatch[R]]):
+    """The batches of a consumer. After a lost connection the server begins at the stored position again, so those that
+    the program has got are passed over."""
+
+    def __init__(
+        self, source: RunsSql[R], name: str, tables: Iterable[str] | None, since: int | None, timeout_s: float | None
+    ) -> None:
+        super().__init__(timeout_s)
+        self._source, self._name, self._tables = source, name, None if tables is None else list(tables)
+        self._since = since
+
+    async def subscribe(self, connection: Connection) -> int:
+        since = self.position or self._since
+        return Subscribed.of(
+            await connection.call("subscribe", "consumer", self._name, self._tables, since)
+        ).subscription
+
+    async def next(self, connection: Connection, timeout_s: float | None) -> ConsumerBatch[R] | None:
+        while (batch := await super().next(connection, timeout_s)) is not None:
+            if batch.timestamp > (self.position or 0):
+                self.position = batch.timestamp
+                break
+        return batch
+
+    def read(self, item: Any) -> ConsumerBatch[R]:
+        return ConsumerBatch(*row_batch_of(item), self._name, self._source)
 
 
 def keys_feed(since: int | None, timeout_s: float | None) -> CommitFeed[Batch]:

@@ -370,3 +370,31 @@ def test_the_manual_lists_these_differences_and_no_others():
     section = (ROOT / "docs/guides/clients.md").read_text("utf-8").split("## What differs from open")[1]
     rows = re.findall(r"^\| ([^|]+) \|", section.split("\n## ")[0], re.MULTILINE)
     assert len(rows) == len(DIFFERENCES) and all(map(str.startswith, rows, DIFFERENCES))
+
+
+def test_a_consumer_goes_on_after_what_it_has_acknowledged(either):
+    def next_keys(feed):
+        while not (batch := feed.next(PATIENCE_S)).changes:
+            batch.ack()
+        return batch, [change.key for change in batch.changes]
+
+    with either.changes(["memo"], consumer="mailer"):
+        pass
+    for key in (3, 4, 5):
+        either.sql(ADD, [key, "ann"])
+    with either.changes(["memo"], consumer="mailer") as feed:
+        next_keys(feed)[0].ack()
+        batch, keys = next_keys(feed)
+        with either.transaction() as undone:
+            batch.ack(undone)
+            undone.rollback()
+    with either.changes(["memo"], consumer="mailer") as feed:
+        batch, again = next_keys(feed)
+        with either.transaction() as transaction:
+            transaction.sql(ADD, [6, "ben"])
+            batch.ack(transaction)
+        with pytest.raises(errors.AlreadyAcknowledged):
+            batch.ack()
+    with either.changes(["memo"], consumer="mailer") as feed:
+        assert (keys, again, next_keys(feed)[1], next_keys(feed)[1]) == ([(4,)], [(4,)], [(5,)], [(6,)])
+    assert either.sql("SELECT name, pg_drop_consumer(name) FROM pg_consumers").scalar() == "mailer"

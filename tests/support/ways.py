@@ -18,7 +18,7 @@ from tests.support.cluster.servers import spread
 from tests.support.cluster.sharded_nodes import Cluster
 
 WAYS = "open", "attach", "connect", "aio.open", "aio.connect", "cluster"
-_AWAITED = "phantomdb.client.awaited.", "contextlib"  # the modules of objects that have awaited methods
+_AWAITED = "phantomdb.client.awaited.", "phantomdb.core.consumers.batches", "contextlib"  # they have awaited methods
 
 
 class Loop:
@@ -73,7 +73,7 @@ class Blocking:
         member = self._loop.call(partial(getattr, self._awaited, name))
         if not inspect.isroutine(member):
             return member
-        return lambda *given, **named: self._loop.call(partial(member, *given, **named))
+        return lambda *given, **named: self._loop.call(partial(member, *map(_unwrapped, given), **named))
 
     def run(self, function: Callable[[Blocking], object], **named: object) -> Any:
         def in_thread(transaction: object) -> Awaitable[object]:
@@ -92,6 +92,10 @@ class Blocking:
 
     def __next__(self) -> Any:
         return self.__getattr__("__anext__")()
+
+
+def _unwrapped(value: object) -> object:
+    return value._awaited if isinstance(value, Blocking) else value
 
 
 @contextmanager

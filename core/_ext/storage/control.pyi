@@ -65,7 +65,7 @@ class EngineControl:
     def reclaim_memory(self) -> None:
         """Waits for the current readers to leave, then frees the memory that was unlinked before the call: old views,
         the tables that only they referenced, and the cached blocks of those tables."""
-    def collectable(self, retention_ms: int, old_ts: int, now_ms: int = 0) -> tuple[list[int], int]:
+    def collectable(self, retention_ms: int, old_ts: int, now_ms: int = 0, kept_ts: int = ...) -> tuple[list[int], int]:
         """(sorted open snapshots, horizon): what a compaction that starts now must keep."""
     def gc_floor_ts(self) -> int:
         """The oldest timestamp that `as_of` reads may use."""

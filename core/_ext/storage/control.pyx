@@ -320,10 +320,10 @@ cdef class EngineControl:
                 if engine.guard.deferred_count == 0:
                     break
 
-    def collectable(self, uint64_t retention_ms, uint64_t old_ts, uint64_t now_ms=0):
+    def collectable(self, uint64_t retention_ms, uint64_t old_ts, uint64_t now_ms=0, uint64_t kept_ts=<uint64_t> -1):
         """(sorted open snapshots, horizon): what a compaction that starts now must keep. From now on, `as_of` reads
         before the horizon are refused. `old_ts`: a timestamp that was visible more than `retention_ms` ago by the
-        monotonic clock. `now_ms`: the time of day; 0: the machine's."""
+        monotonic clock. `now_ms`: the time of day; 0: the machine's. The horizon does not pass `kept_ts`."""
         cdef Engine engine = self.engine
         cdef uint64_t horizon, keep_ms = now_ms or coarse_unix_ms()
         cdef uint64_t *copy
@@ -337,7 +337,7 @@ cdef class EngineControl:
             horizon = load_u64(&engine.visible_ts)
             if retention_ms and keep_ms << TIMESTAMP_LOGICAL_BITS < horizon:    # 0: commits of this millisecond too
                 horizon = max(keep_ms << TIMESTAMP_LOGICAL_BITS, old_ts)
-            horizon = min(horizon, (<Sharding *> engine.sharding).kept_ts or horizon)
+            horizon = min(horizon, kept_ts, (<Sharding *> engine.sharding).kept_ts or horizon)
             if copy != NULL:
                 if count:
                     memcpy(copy, engine.snapshots, count * sizeof(uint64_t))

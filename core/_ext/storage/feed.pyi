@@ -7,6 +7,8 @@ from phantomdb.core._ext.storage.engine import Engine
 
 _Change: TypeAlias = tuple[bytes, bytes | None, bytes | None]
 
+WINDOW_BYTES: int  # of batches that are rebuilt from versions at a time
+
 class FeedCursor:
     """Batches of one keyspace, those after `from_ts` (None: after now). For one thread at a time."""
 
@@ -21,6 +23,9 @@ class FeedCursor:
     @property
     def position_ts(self) -> int:
         """Commit timestamp up to which batches were read; for a new feed, its start."""
+    @property
+    def window_ts(self) -> int:
+        """The batch after which it must pass over the tables again; 0: there is none."""
     def next_batch(self) -> tuple[int, list[_Change]] | None:
         """(timestamp, [(key, value or None, stop or None), ...]), or None when there is none yet."""
     def hurry(self) -> None:

@@ -5,8 +5,9 @@
 
 The feed reads the log, whose records are the batches in order. If the log no longer reaches back to `from_ts`, the feed
 rebuilds the batches from the versions within the retention window: it sorts and groups all versions newer than
-`from_ts` by timestamp (deletes are versions too). A feed pins its log segment and registers its position like a
-snapshot, so nothing that it still needs is collected.
+`from_ts` by timestamp (deletes are versions too). If they exceed WINDOW_BYTES it keeps the oldest batches, and passes
+over the tables again for the next ones. A feed pins its log segment and registers its position like a snapshot, so
+nothing that it still needs is collected.
 
 Batches added by ingest() are not in the log. The engine lists them, and the feed reads each from the tables once it has
 returned all earlier records.
@@ -41,6 +42,8 @@ cdef enum:
     SYNC_WAIT_MS = 10                # polling interval while waiting for a sync in progress
     CHANGE_BYTES = 300               # approximate memory of a change, besides its key and value
 
+WINDOW_BYTES = 64 << 20              # of batches that are rebuilt from versions at a time
+
 
 # The oldest segment that may hold an entry without a majority. The caller holds the commit lock.
 cdef uint64_t _uncommitted_segment(Engine engine) noexcept nogil:
@@ -71,6 +74,8 @@ cdef class FeedCursor:
     cdef bint is_registered
     cdef bint is_watching                # counted in engine.watchers
     cdef list caught_up                  # batches taken from versions, newest first; None: none left
+    cdef readonly uint64_t window_ts     # the last of them, if versions up to the position remain; else 0
+    cdef bint is_window_registered
     cdef uint64_t max_batch_bytes        # in memory
     cdef object beginnings               # of the keys that the reader needs; None: it needs all
     cdef size_t beginning_size
@@ -171,6 +176,7 @@ cdef class FeedCursor:
         self.cursor = NULL
         with nogil:                                         # the holder of the log's lock may wait for the GIL
             self._unpin()
+        self._end_window_at(0)
         if self.is_registered:
             self.engine.close_snapshot(self.position_ts)
             self.is_registered = False
@@ -178,8 +184,18 @@ cdef class FeedCursor:
             self.is_watching = False
             sub_u32(&self.engine.watchers, 1)
 
+    cdef int _end_window_at(self, uint64_t ts) except -1:
+        """Registers `ts` like a snapshot in place of the last window's end, so that the later versions stay."""
+        cdef uint64_t registered
+        cdef bint is_registered = ts and self.engine.open_snapshot(ts, &registered) == 0
+        if self.is_window_registered:
+            self.engine.close_snapshot(self.window_ts)
+        self.window_ts, self.is_window_registered = ts, is_registered
+        return 0
+
     cdef int _catch_up(self, uint64_t from_ts, uint64_t until_ts, bytes first, bytes last) except -1:
-        """All versions in (from_ts, until_ts] of internal keys from `first` to `last` (None: the keyspace's last)."""
+        """The versions in (from_ts, until_ts] of internal keys from `first` to `last` (None: the keyspace's last), or
+        their oldest batches up to `window_ts`."""
         cdef View *view
         cdef Cursor **sources
         cdef Cursor *merged
@@ -187,11 +203,11 @@ cdef class FeedCursor:
         cdef size_t tombstone_count = 0, i
         cdef uint32_t token
         cdef int moved
-        cdef dict batches = {}
+        cdef dict batches = {}, sizes = {}
         cdef const char *first_key = first
         cdef const char *last_key = NULL
         cdef size_t first_size = len(first), last_size = 0
-        cdef uint64_t size = 0
+        cdef uint64_t size = 0, change_size, window_ts = 0, window_bytes = WINDOW_BYTES
         if last is not None:
             last_key, last_size = last, len(last)
         token = guard_enter(self.engine.guard)
@@ -206,22 +222,33 @@ cdef class FeedCursor:
         merged = NULL
         try:
             with nogil:
-                moved = view_sources(view, NULL, 0, NULL, 0, 0, 0, 131072, sources) if sources != NULL else NO_MEMORY
+                moved = NO_MEMORY
+                if sources != NULL:
+                    moved = view_sources(view, NULL, 0, NULL, 0, from_ts + 1, 0, 131072, sources)
                 if moved >= 0:
                     merged = merge_cursor(sources, moved)
                     moved = NO_MEMORY if merged == NULL else merged.seek(merged, first_key, first_size)
             while moved == 1 and merged.key_size and <uint8_t> merged.key[0] == self.prefix:
                 if last_key != NULL and compare_keys(merged.key, merged.key_size, last_key, last_size) > 0:
                     break
-                if from_ts < merged.ts <= until_ts and (not batches or self.is_needed(merged.key, merged.key_size)):
+                if from_ts < merged.ts <= until_ts and (last_key == NULL or not batches
+                                                        or self.is_needed(merged.key, merged.key_size)):
                     value = None
                     if merged.kind != KIND_DELETE:
                         value = load_value(self.engine, merged.kind, merged.value, merged.value_size)
                     batches.setdefault(merged.ts, []).append(
                         (merged.key[PREFIX_BYTES:merged.key_size], value, None))
-                    size += CHANGE_BYTES + merged.key_size + (0 if value is None else len(value))
+                    change_size = CHANGE_BYTES + merged.key_size + (0 if value is None else len(value))
+                    size += change_size
+                    sizes[merged.ts] = sizes.get(merged.ts, 0) + change_size
                     if size > self.max_batch_bytes and from_ts + 1 == until_ts:
                         self._refuse()
+                    if size > window_bytes and len(batches) > 1:
+                        kept = sorted(batches)
+                        while len(kept) > 1 and size > window_bytes // 4 * 3:
+                            del batches[kept[len(kept) - 1]]
+                            size -= <uint64_t> sizes.pop(kept.pop())
+                        window_ts = until_ts = kept.pop()
                 with nogil:
                     moved = merged.next(merged)
             if moved >= 0:
@@ -241,6 +268,7 @@ cdef class FeedCursor:
             free(sources)
             view_release(view)
         self.caught_up = sorted(batches.items(), reverse=True)
+        self._end_window_at(window_ts)
         return 0
 
     cdef object _value(self, const Operation *operation, uint64_t ts):
@@ -318,6 +346,9 @@ cdef class FeedCursor:
         while True:
             if self.caught_up:
                 return self.caught_up.pop()
+            if self.window_ts:
+                self._catch_up(self.window_ts, self.position_ts, bytes([self.prefix]), None)
+                continue
             visible = load_u64(&self.engine.visible_ts)
             ingest = self._next_ingest(visible)
             if not self.has_record or self.engine.quorum != NULL:

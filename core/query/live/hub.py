@@ -153,6 +153,11 @@ class ChangeHub:
     def watcher_count(self) -> int:
         return len(self._everybody())
 
+    @property
+    def notified_ts(self) -> int:
+        """Subscribers know of all commits up to this timestamp."""
+        return self._notified_ts
+
     def catch_up(self) -> None:
         """Waits until subscribers know of everything committed so far."""
         self.tables.store.check_process()
@@ -438,6 +443,7 @@ class ChangeStream(Subscription[RowBatch]):
         self._queued_after_ts = 0
         self._read: deque[RowBatch] = deque()  # from the feed
         self._token = 0  # to resume from: the last batch taken, or the start
+        self._portion_bytes: int | None = None  # of what is read from the feed at a time; None: QUEUED_CHANGES
         self._begins = False
         queued_after_ts = hub.add_stream(self)
         with self._mutex:
@@ -537,12 +543,13 @@ class ChangeStream(Subscription[RowBatch]):
     def _read_missed(self) -> None:
         """Reads a portion of the commits between the token and the queue."""
         until_ts, count = self._queued_after_ts, 0
-        feed = watch_rows(self._hub.tables, self._wanted, self._token, with_old=True, timeout_s=0)
+        bytes_max = self._portion_bytes
+        feed = watch_rows(self._hub.tables, self._wanted, self._token, with_old=True, timeout_s=0, bytes_max=bytes_max)
         try:
             for batch in feed:
                 self._read.append(batch)
                 count += len(batch.changes)
-                if batch.timestamp >= until_ts or count >= QUEUED_CHANGES:
+                if batch.timestamp >= until_ts or (bytes_max is None and count >= QUEUED_CHANGES):
                     return
             if not self._read:
                 self._token = until_ts  # nothing was missed

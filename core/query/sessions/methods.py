@@ -7,10 +7,10 @@ with db.session(role="member", claims={"sub": "ada"}) as ada:
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import closing
 from functools import wraps
-from typing import TYPE_CHECKING, Self, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
 
 from phantomdb.core.methods import SessionMethods
 from phantomdb.core.query.sessions.program_transactions import (
@@ -24,8 +24,11 @@ from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.transactions import RUN_TIMEOUT_S, Isolation, KeyTransaction, run
 
 if TYPE_CHECKING:
+    from phantomdb.core.consumers.stream import ConsumerStream
     from phantomdb.core.files.arguments import DialectArguments
     from phantomdb.core.notifications.hub import Listener
+    from phantomdb.core.query.live.hub import ChangeStream
+    from phantomdb.core.query.result import Result
     from phantomdb.core.storage.feed import Batch
 
 T = TypeVar("T")
@@ -102,6 +105,40 @@ class ProgramSession(Session, SessionMethods):
     ) -> int:
         """Like Database.load()."""
         return load(self, table, data, columns, schema, create, dialect)
+
+    @overload
+    def changes(
+        self,
+        tables: Iterable[int | str] | None = None,
+        since: int | None = None,
+        timeout_s: float | None = None,
+        *,
+        has_definitions: bool = False,
+    ) -> ChangeStream: ...
+    @overload
+    def changes(
+        self,
+        tables: Iterable[str] | None = None,
+        since: int | None = None,
+        timeout_s: float | None = None,
+        *,
+        consumer: str,
+    ) -> ConsumerStream[Result]: ...
+    def changes(
+        self,
+        tables: Iterable[Any] | None = None,
+        since: int | None = None,
+        timeout_s: float | None = None,
+        *,
+        has_definitions: bool = False,
+        consumer: str | None = None,
+    ) -> ChangeStream | ConsumerStream[Result]:
+        """Like Database.changes(), with the rows and columns that the session's role may read."""
+        if consumer is None:
+            return super().changes(tables, since, timeout_s, has_definitions=has_definitions)
+        from phantomdb.core.consumers.stream import ConsumerStream
+
+        return ConsumerStream(self, self, consumer, tables, since, timeout_s)
 
     def listen(self, *channels: str, timeout_s: float | None = None) -> Listener:
         """Like Database.listen(), for the session's database."""

@@ -804,6 +804,12 @@ class Session(SessionState):
 
         return self.run_statement(work, target=statement)
 
+    def consumers(self, rows: RowTransaction) -> Iterable[Mapping[str, object]]:
+        """The rows of pg_consumers."""
+        from phantomdb.core.consumers.positions import listed
+
+        return listed(self, rows)
+
     def activity(self, name: str, catalog: Catalog) -> Iterable[Mapping[str, object]]:
         """The rows of "sessions", "locks", "statements", "traffic", "tls" or "memory" that its role may see."""
         from phantomdb.core.activity.views import Viewer

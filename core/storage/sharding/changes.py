@@ -95,6 +95,8 @@ class Changes:
                     return Page(commits[-1][0], commits)
                 commits.append(commit)
                 total += size
+                if commit[0] == cursor.window_ts:
+                    return Page(commit[0], commits)
         return Page(until, commits)
 
 

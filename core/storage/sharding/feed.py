@@ -117,7 +117,7 @@ class ShardedFeed:
         if (own := self._own) is not None:
             commit = own.next_batch()
             if self._routing() is None:  # asked afterwards: a rule comes before what it shards
-                self.position_ts = self._until = own.position_ts
+                self.position_ts = self._until = own.position_ts if commit is None else commit[0]
                 return commit
             own.close()
             self._own = None

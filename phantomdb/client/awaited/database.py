@@ -14,7 +14,7 @@ import os
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Generator, Iterable, Mapping
 from contextlib import asynccontextmanager
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar, Unpack, overload
 
 from phantomdb.client import api, statements
 from phantomdb.client.awaited.driver import ASYNCIO
@@ -25,7 +25,7 @@ from phantomdb.client.pool import Pool
 from phantomdb.client.servers import MEMORY
 from phantomdb.client.sources import Awaited
 from phantomdb.client.statements import Parameters
-from phantomdb.client.streams import GraphqlFeed, LiveFeed, NotificationFeed, keys_feed, rows_feed
+from phantomdb.client.streams import ConsumerFeed, GraphqlFeed, LiveFeed, NotificationFeed, keys_feed, rows_feed
 from phantomdb.client.turns import Attempts
 from phantomdb.client.upkeep import value_of
 from phantomdb.core.query.result import Row
@@ -37,11 +37,13 @@ from phantomdb.protocol.servers import Target
 
 if TYPE_CHECKING:
     from phantomdb.client.awaited.documents import AsyncCollection, AsyncDocuments
+    from phantomdb.core.consumers.batches import ConsumerBatch
     from phantomdb.core.database import Database
     from phantomdb.core.frontends.responses import GraphqlResponse
     from phantomdb.core.notifications.messages import Notification
     from phantomdb.core.options.arguments import OptionArguments
     from phantomdb.core.query.live.queries import LiveUpdate
+    from phantomdb.core.query.result import Result
     from phantomdb.core.storage.feed import Batch
     from phantomdb.core.tables.changes import RowBatch
 
@@ -218,10 +220,31 @@ class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
         """async for response in db.subscribe("subscription { ... }")"""
         return AsyncSubscription(GraphqlFeed(text, variables, operation_name).of(self._source), self._pool)
 
+    @overload
     def changes(
         self, tables: Iterable[str] | None = None, since: int | None = None, *, timeout_s: float | None = None
-    ) -> AsyncSubscription[RowBatch]:
+    ) -> AsyncSubscription[RowBatch]: ...
+    @overload
+    def changes(
+        self,
+        tables: Iterable[str] | None = None,
+        since: int | None = None,
+        *,
+        timeout_s: float | None = None,
+        consumer: str,
+    ) -> AsyncSubscription[ConsumerBatch[Awaitable[Result]]]: ...
+    def changes(
+        self,
+        tables: Iterable[str] | None = None,
+        since: int | None = None,
+        *,
+        timeout_s: float | None = None,
+        consumer: str | None = None,
+    ) -> AsyncSubscription[RowBatch] | AsyncSubscription[ConsumerBatch[Awaitable[Result]]]:
         """async with db.changes(["job"]) as feed: it has all commits from then on."""
+        if consumer is not None:
+            feed: ConsumerFeed[Awaitable[Result]] = ConsumerFeed(self, consumer, tables, since, timeout_s)
+            return AsyncSubscription(feed.of(self._source), self._pool)
         return AsyncSubscription(rows_feed(tables, since, timeout_s).of(self._source), self._pool)
 
     def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> AsyncSubscription[Batch]:

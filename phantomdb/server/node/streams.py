@@ -16,6 +16,7 @@ from phantomdb.protocol.answers import Item
 from phantomdb.protocol.types import type_to_wire
 
 if TYPE_CHECKING:
+    from phantomdb.core.consumers.batches import ConsumerBatch
     from phantomdb.core.database import Database
     from phantomdb.core.notifications.messages import Notification
     from phantomdb.core.query.live.queries import LiveUpdate
@@ -79,6 +80,12 @@ def opened(database: Database, session: Session, kind: str, arguments: tuple[Any
     if kind == "changes":
         changes = session.changes(*arguments)
         return Stream(database, changes.next, changes.close, lambda: changes.is_closed, _row_batch, int)
+    if kind == "consumer":
+        from phantomdb.core.consumers.stream import ConsumerStream
+
+        name, tables, since = arguments
+        batches = ConsumerStream(session, database, name, tables, since, None)
+        return Stream(database, batches.next, batches.close, lambda: batches.is_closed, _row_batch)
     if kind == "notifications":
         return _listened(database, session, *arguments)
     if kind == "watch":
@@ -154,7 +161,7 @@ def _live_update(update: LiveUpdate) -> list[object]:
     return [update.timestamp, update.rows, [list(step) for step in update.steps], update.size]
 
 
-def _row_batch(batch: RowBatch) -> list[object]:
+def _row_batch(batch: RowBatch | ConsumerBatch[Any]) -> list[object]:
     """A table comes with the columns that some row of the batch shows. Beside a key alone, the others are nil."""
     tables = {change.table.id: change.table for change in batch.changes}
     changes: list[list[object]] = [[change.table.id, change.key, change.old, change.new] for change in batch.changes]

@@ -101,6 +101,7 @@ def test_a_backup_under_transfers_goes_into_a_folder_and_into_a_new_cluster(
         )
         db.sql("INSERT INTO visit (name) SELECT 'n' || n FROM generate_series(1, 300) n")
         db.kv.put(b"key", b"value")
+        db.sql("SELECT pg_create_consumer('mailer')")
     with transfers(three, 1) as done:
         eventually(lambda: done)
         assert command("backup", f"phantomdb://{three.any.address}", tmp_path / "backup").exit_code == 0
@@ -126,6 +127,8 @@ def test_a_backup_under_transfers_goes_into_a_folder_and_into_a_new_cluster(
             assert db.sql("INSERT INTO visit (name) VALUES ('new') RETURNING id").fetchone()[0] > 300
             assert db.sql("SELECT count(*) FROM visit, small WHERE name LIKE 'n%'").fetchone() == (301,)
             assert db.kv.get(b"key") == b"value"
+            with pytest.raises(phantomdb.errors.ConsumerLost, match="without its past"):
+                db.changes(["account"], consumer="mailer")
             db.verify()
 
 

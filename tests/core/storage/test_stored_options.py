@@ -26,6 +26,7 @@ NAMED = {
     "level_ratio": 4,
     "level_count": 12,
     "retention_s": 86400,
+    "consumer_lag_bytes": MIB,
     "sweep_interval_s": 0,
 }
 

@@ -131,6 +131,12 @@ table(
 )(partial(_of_session, "pg_prepared_statements"))
 
 
+@table("pg_catalog.pg_consumers", "name text, owner name, position bigint, lag_s double")
+def _consumers(_context: VirtualContext) -> Iterable[Row]:
+    caller = context_caller()
+    return () if caller is None else caller[0].consumers(caller[1])
+
+
 def _of_activity(name: str, context: VirtualContext) -> Iterable[Row]:
     caller = context_caller()
     return () if caller is None else caller[0].activity(name, context.catalog)

@@ -24,6 +24,7 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.database import Database
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.options import Options
+from phantomdb.core.storage.consumers import without_history
 from phantomdb.core.storage.history import database_of, history_of, save
 from phantomdb.core.storage.limits import KV_PREFIX
 from phantomdb.core.storage.sharding import rules
@@ -125,7 +126,7 @@ def _write(note: bytes, prefix: int, part: list[Pair], transaction: KeyTransacti
 def _end(backup: Database, note: bytes, last_keys: list[Pair], transaction: KeyTransaction) -> None:
     _write(note, KV_PREFIX, last_keys, transaction)
     transaction.kv.delete_range()
-    transaction.kv.write(KeySpace(backup.store.engine, CATALOG_PREFIX).scan())
+    transaction.kv.write([without_history(*row) for row in KeySpace(backup.store.engine, CATALOG_PREFIX).scan()])
     TransactionKeySpace(transaction.core, NOTE_PREFIX).delete(NOTE)
 
 

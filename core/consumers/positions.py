@@ -1,0 +1,150 @@
+"""Creates, moves, drops and lists consumers, in the transaction of the caller.
+
+A consumer reads the past and makes the database keep it. So it takes a writer, or a role with REPLICATION, as a
+replication slot does in PostgreSQL. It belongs to the role that has created it, and to the admin.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from phantomdb.core._ext.storage.keyspace import KeySpace
+from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+from phantomdb.core.catalog.keys import ID_BYTES, consumer_range
+from phantomdb.core.catalog.objects import RoleDefinition
+from phantomdb.core.errors import FeedLost, SnapshotTooOld
+from phantomdb.core.errors.statements import (
+    AlreadyAcknowledged,
+    FeatureNotSupported,
+    InsufficientPrivilege,
+    InvalidParameterValue,
+    ProgramLimitExceeded,
+    ReadOnlyTransaction,
+    UndefinedDatabase,
+    UndefinedObject,
+)
+from phantomdb.core.roles import Role
+from phantomdb.core.storage.consumers import END_KEY, FIRST_KEY, PREFIX, Consumer, decode, encode
+from phantomdb.core.storage.timestamps import moment_of
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.sessions.state import SessionState
+    from phantomdb.core.tables.rows import RowTransaction
+
+NAME_BYTES_MAX = 200
+CONSUMERS_MAX = 1000  # each compaction reads them all
+
+
+def require_name(name: object) -> None:
+    """Raises InvalidParameterValue if that is no name for a consumer."""
+    if not isinstance(name, str) or not name.isprintable() or not 0 < len(name.encode()) <= NAME_BYTES_MAX:
+        raise InvalidParameterValue(f"the name of a consumer is a printable text of 1 to {NAME_BYTES_MAX} bytes")
+
+
+def position_of(session: SessionState, rows: RowTransaction, name: str) -> int | None:
+    """None: there is no such consumer. Raises InsufficientPrivilege unless the session may use it."""
+    _, consumer = _find(session, rows, name)
+    return None if consumer is None else consumer.position
+
+
+def create(session: SessionState, rows: RowTransaction, name: str, since: int | None = None) -> int:
+    """Returns the position of the consumer. If there is none, it is created at `since`, or at the transaction's
+    snapshot. Raises FeedLost if the feed does not reach back to `since`."""
+    key, consumer = _find(session, rows, name)
+    if consumer is not None:
+        return consumer.position
+    keys, store = _keys_to_write(session, rows), session.engine.store
+    if not session.engine.allows_newest_definitions:
+        raise FeatureNotSupported(
+            "nodes of an earlier release keep no changes for consumers; upgrade them, and run `phantomdb cluster"
+            " finalize`"
+        )
+    if sum(1 for _ in KeySpace(store.engine, PREFIX).scan(FIRST_KEY, END_KEY)) >= CONSUMERS_MAX:
+        raise ProgramLimitExceeded(f"there may be {CONSUMERS_MAX:,} consumers; drop one with pg_drop_consumer()")
+    if since is None:
+        since = rows.transaction.snapshot_timestamp
+    elif not 0 < since <= store.now():
+        raise FeedLost
+    else:
+        try:
+            KeySpace(store.engine, PREFIX).snapshot_at(since).close()
+        except SnapshotTooOld:
+            raise FeedLost from None
+    keys.put(key, encode(Consumer(since, _owner(session, rows))))
+    return since
+
+
+def acknowledge(session: SessionState, rows: RowTransaction, name: str, timestamp: int) -> None:
+    """Moves the consumer forward. Of two transactions that acknowledge one batch, only one commits."""
+    key, consumer = _existing(session, rows, name)
+    if timestamp <= consumer.position:
+        raise AlreadyAcknowledged(
+            f'consumer "{name}" has already acknowledged the commit {timestamp}; does another process use its name?'
+        )
+    if timestamp > session.engine.store.now():
+        raise InvalidParameterValue(f"no commit has the timestamp {timestamp} yet; acknowledge that of a batch")
+    _keys_to_write(session, rows).put(key, encode(Consumer(timestamp, consumer.owner)))
+
+
+def drop(session: SessionState, rows: RowTransaction, name: str) -> None:
+    key, _ = _existing(session, rows, name)
+    _keys_to_write(session, rows).delete(key)
+
+
+def listed(session: SessionState, rows: RowTransaction) -> Iterator[dict[str, object]]:
+    """The rows of pg_consumers: those of the session's database that it may use."""
+    if (database := rows.catalog.database(session.name)) is None:
+        return
+    owner, newest = _owner(session, rows), moment_of(rows.transaction.snapshot_timestamp)
+    for key, value in TransactionKeySpace(rows.transaction.core, PREFIX).scan(*consumer_range(database.id)):
+        consumer = decode(value)
+        if session.identity.role is Role.ADMIN or consumer.owner == owner:
+            role = consumer.owner if isinstance(consumer.owner, str) else rows.catalog.get(consumer.owner)
+            yield {
+                "name": key[len(FIRST_KEY) + ID_BYTES :].decode(),
+                "owner": role.name if isinstance(role, RoleDefinition) else role,
+                "position": consumer.position,
+                "lag_s": max(0.0, (newest - moment_of(consumer.position)).total_seconds()),
+            }
+
+
+def _owner(session: SessionState, rows: RowTransaction) -> int | str:
+    """The session's role as Consumer has it. An id survives a rename, and does not pass to a new role of that name."""
+    role = session.identity.role
+    definition = rows.catalog.role(role) if isinstance(role, str) else None
+    return str(role) if definition is None else definition.id
+
+
+def _find(session: SessionState, rows: RowTransaction, name: str) -> tuple[bytes, Consumer | None]:
+    """The consumer's key, and the consumer. The commit checks at every isolation level that it has not changed."""
+    identity = session.identity
+    identity.require_writing("use consumers")
+    if isinstance(identity.role, str) and not identity.rights.may_read_past:
+        raise InsufficientPrivilege(f"permission denied for consumers: it takes ALTER ROLE {identity.role} REPLICATION")
+    require_name(name)
+    if (database := rows.catalog.database(session.name)) is None:
+        raise UndefinedDatabase(f'database "{session.name}" does not exist')
+    key = consumer_range(database.id)[0] + name.encode()
+    if (value := TransactionKeySpace(rows.transaction.core, PREFIX).get_validated(key)) is None:
+        return key, None
+    consumer = decode(value)
+    if identity.role is not Role.ADMIN and consumer.owner != _owner(session, rows):
+        raise InsufficientPrivilege(f'must be owner of consumer "{name}"')
+    return key, consumer
+
+
+def _existing(session: SessionState, rows: RowTransaction, name: str) -> tuple[bytes, Consumer]:
+    key, consumer = _find(session, rows, name)
+    if consumer is None:
+        raise UndefinedObject(f'consumer "{name}" does not exist')
+    return key, consumer
+
+
+def _keys_to_write(session: SessionState, rows: RowTransaction) -> TransactionKeySpace:
+    state = session.transaction_state
+    if state.is_read_only or state.is_declared_read_only or session.call_stack.earlier_view is not None:
+        raise ReadOnlyTransaction(
+            "a consumer cannot change in a read-only transaction or a function that is not VOLATILE"
+        )
+    return TransactionKeySpace(rows.transaction.core, PREFIX)

@@ -1,0 +1,119 @@
+"""The change stream of a consumer: an ordinary one, with the rights of its session, from the stored position."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from contextlib import closing, contextmanager, suppress
+from typing import TYPE_CHECKING, Generic, TypeVar
+
+from phantomdb.core.consumers import positions
+from phantomdb.core.consumers.batches import ConsumerBatch, RunsSql
+from phantomdb.core.errors import ConsumerLost, FeedLost, SnapshotTooOld
+from phantomdb.core.errors.statements import UndefinedTable
+from phantomdb.core.storage.timestamps import LOGICAL_BITS
+from phantomdb.core.tables.changes import RowBatch
+from phantomdb.core.tables.subscription import Subscription
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.live.hub import ChangeStream
+    from phantomdb.core.query.sessions.session import Session
+
+R = TypeVar("R")
+EMPTY_BATCH_MS = 10_000  # of commits that do not concern a consumer, after which it gets a batch to acknowledge
+PORTION_BYTES = 32 << 20  # of missed commits that are read at a time; each portion costs a pass over the newer files
+
+
+class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
+    """Creates the consumer unless it exists, at `since` or now. `source` runs the statement of a plain ack()."""
+
+    def __init__(
+        self,
+        session: Session,
+        source: RunsSql[R],
+        name: str,
+        tables: Iterable[str] | None,
+        since: int | None,
+        timeout_s: float | None,
+    ) -> None:
+        self._hub = hub = session.engine.live
+        super().__init__(hub.catch_up, timeout_s)
+        self._name, self._source = name, source
+        with closing(session.another()) as own:  # outside the caller's transaction
+            self._changes, self._delivered_ts = self._open(own, None if tables is None else list(tables), since)
+        self._changes._portion_bytes, self._changes._on_ready = PORTION_BYTES, self._wake
+        hub.watch(self, (), follows_clock=True)
+
+    def _open(self, session: Session, tables: list[str] | None, since: int | None) -> tuple[ChangeStream, int]:
+        """The stream and its start. A new consumer is stored last, so that a refused call leaves none."""
+        while True:
+            stored = session.run_statement(lambda rows: positions.position_of(session, rows, self._name), writes=False)
+            if stored is not None:
+                with self._explained():
+                    if not stored:
+                        raise FeedLost("the database was restored without its past")
+                    return session.changes(_ids(session, tables, stored), stored), stored
+            start = session.engine.store.now() if since is None else since
+            changes = session.changes(tables, start)
+            try:
+                if session.run_statement(lambda rows: positions.create(session, rows, self._name, start)) == start:  # noqa: B023
+                    return changes, start
+            except BaseException:
+                changes.close()
+                raise
+            changes.close()  # another process has just created it
+
+    @contextmanager
+    def _explained(self) -> Iterator[None]:
+        try:
+            yield
+        except FeedLost as error:
+            cause = str(error).partition(";")[0]  # without the advice, which is for other streams
+            if str(error) == FeedLost.advice:
+                cause = "it has lagged beyond consumer_lag_bytes, the disk ran low, or the database was restored"
+            raise ConsumerLost(
+                f'consumer "{self._name}" cannot go on: {cause}; drop it with pg_drop_consumer(), subscribe again, and'
+                " read its tables for what it has missed"
+            ) from None
+
+    def _take(self) -> ConsumerBatch[R] | None:
+        self._check()
+        reached_ts = self._hub.notified_ts  # first: the stream then has all commits up to it
+        try:
+            with self._explained():
+                batch = self._changes._take()
+        except BaseException:
+            if self._changes.is_closed:
+                self.close()
+            raise
+        if batch is None:
+            if self._changes.is_closed or reached_ts - self._delivered_ts < EMPTY_BATCH_MS << LOGICAL_BITS:
+                return None
+            batch = RowBatch(reached_ts, ())
+        self._delivered_ts = batch.timestamp
+        return ConsumerBatch(batch.timestamp, batch.changes, self._name, self._source)
+
+    def _due(self) -> None:
+        """The hub calls this every second, since commits of other tables wake nobody."""
+        self._wake()
+
+    def _outdated(self, timestamp: int) -> None:
+        """The hub tells the inner stream, too."""
+
+    def close(self) -> None:
+        if not self._hub.tables.store.engine.in_child:
+            super().close()
+            self._changes.close()
+            self._hub.forget(self)
+
+
+def _ids(session: Session, tables: list[str] | None, position: int) -> list[int] | None:
+    """The tables that have these names now, and those that had them at the position. So the consumer also gets the
+    changes of a table that was replaced while it was away."""
+    if tables is None:
+        return None
+    engine, path = session.engine, session.search_path
+    ids = engine.table_ids(tables, session.name, path)
+    for table in tables:
+        with suppress(UndefinedTable, SnapshotTooOld):
+            ids += engine.table_ids([table], session.name, path, position)
+    return ids

@@ -1,0 +1,142 @@
+"""The handlers of on_change(): each change at least once, in order, in one place, or in the table of failures."""
+
+from __future__ import annotations
+
+import hmac
+import json
+import threading
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import phantomdb
+from phantomdb import Change, Context, errors
+from tests.support.pages import blocks
+from tests.support.paths import ROOT
+from tests.support.waiting import until
+
+pytestmark = pytest.mark.slow
+SCHEMA = "CREATE TABLE item (id int PRIMARY KEY, name text); CREATE TABLE seen (n serial PRIMARY KEY, name text)"
+
+
+def copying(**options: Any) -> tuple[phantomdb.App, list[Change]]:
+    """An App that notes each name in `seen`, and fails after that for as many calls as the name has `!`."""
+    app, calls = phantomdb.App(), []
+
+    @app.on_change("item", **{"pause_s": 0, **options})
+    def copy_name(context: Context, change: Change) -> None:
+        calls.append(change)
+        name = change.new["name"] if change.new else "gone"
+        context.sql("INSERT INTO seen (name) VALUES (?)", [name])
+        if calls.count(change) <= name.count("!"):
+            raise ValueError(f"not now\0, {name}")
+
+    return app, calls
+
+
+def seen(db: Any, count: int) -> list[str]:
+    until(lambda: db.sql("SELECT count(*) FROM seen").scalar() >= count)
+    return [name for (name,) in db.sql("SELECT name FROM seen ORDER BY n")]
+
+
+def test_a_handler_gets_each_change_in_order_also_those_from_while_it_was_away(tmp_path: Path) -> None:
+    app, calls = copying()
+    with phantomdb.open(tmp_path / "db", app=app, retention_s=0) as db:
+        db.sql(f"{SCHEMA}; INSERT INTO item VALUES (1, 'a'), (2, 'b')")
+        assert seen(db, 2) == ["a", "b"]
+    with phantomdb.open(tmp_path / "db") as db:
+        db.sql("UPDATE item SET name = 'c' WHERE id = 1")
+        db.sql("DELETE FROM item WHERE id = 1")
+        db.compact()
+    with phantomdb.open(tmp_path / "db", app=app) as db:
+        assert seen(db, 4) == ["a", "b", "c", "gone"]
+    assert calls[2] == Change(calls[2].timestamp, "item", (1,), {"id": 1, "name": "a"}, {"id": 1, "name": "c"})
+    phantomdb.open(tmp_path / "db", app=app, read_only=True).close()
+
+
+def test_a_failing_handler_is_retried_and_then_its_change_is_recorded() -> None:
+    app, calls = copying(retries=2)
+    with phantomdb.open(":memory:", app=app) as db:
+        db.sql(SCHEMA)
+        for key, name in enumerate(["a!!", "b!!!", "c"]):
+            db.sql("INSERT INTO item VALUES (?, ?)", [key, name])
+        assert seen(db, 2) == ["a!!", "c"]
+        assert [change.key for change in calls] == [(0,)] * 3 + [(1,)] * 3 + [(2,)]
+        ((consumer, attempts, error, change),) = db.sql(
+            "SELECT consumer, attempts, error, change FROM on_change.failure"
+        )
+        assert (consumer, attempts, change["new"]) == ("copy_name", 3, {"id": 1, "name": "b!!!"})
+        assert error.endswith("ValueError: not now, b!!!\n")
+        with db.session(role="writer") as writer:
+            assert not writer.sql("SELECT * FROM on_change.failure").fetchall()
+
+
+def test_an_error_of_the_database_that_passes_uses_up_no_retry() -> None:
+    app, failures = phantomdb.App(), [errors.DiskFull()]
+
+    @app.on_change("item", retries=0, pause_s=0)
+    def handle(context: Context, _change: Change) -> None:
+        if failures:
+            raise failures.pop()
+        context.sql("INSERT INTO seen (name) VALUES ('at last')")
+
+    with phantomdb.open(":memory:", app=app) as db:
+        db.sql(f"{SCHEMA}; INSERT INTO item VALUES (1, 'a')")
+        assert seen(db, 1) == ["at last"]
+
+
+def test_one_of_two_users_of_a_database_delivers_and_the_other_takes_over(tmp_path: Path) -> None:
+    app, calls = copying()
+    with phantomdb.open(tmp_path / "db", app=app) as first:
+        first.sql(f"{SCHEMA}; INSERT INTO item VALUES (0, '0')")
+        seen(first, 1)
+        second = phantomdb.open(tmp_path / "db", app=app)
+        first.sql("INSERT INTO item SELECT n, n FROM generate_series(1, 50) n")
+        seen(first, 51)
+    with second:
+        second.sql("INSERT INTO item VALUES (51, '51')")
+        assert seen(second, 52) == list(map(str, range(52))) and len(calls) == 52
+
+
+def test_registration_refuses_what_it_cannot_honour() -> None:
+    app, _ = copying()
+
+    async def awaited(context: Context, change: Change) -> None: ...
+    def plain(context: Context, change: Change) -> None: ...
+
+    for error, register in [
+        (errors.InvalidArgument, lambda: app.on_change()),
+        (errors.InvalidArgument, lambda: app.on_change(plain)),
+        (errors.InvalidArgument, lambda: app.on_change("item", retries=-1)(plain)),
+        (errors.InvalidArgument, lambda: app.on_change("item", pause_s="1")(plain)),
+        (errors.InvalidDefinition, lambda: app.on_change("item")(awaited)),
+        (errors.InvalidDefinition, lambda: app.on_change("item")(lambda change: None)),
+        (errors.InvalidDefinition, lambda: app.on_change("item", name="copy_name")(plain)),
+    ]:
+        with pytest.raises(error):
+            register()
+
+
+def test_the_webhook_of_the_manual_posts_again_after_a_refusal() -> None:
+    posts: list[tuple[bytes, str]] = []
+
+    class Receiver(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            posts.append((self.rfile.read(int(self.headers["Content-Length"])), self.headers["X-Signature"]))
+            self.send_response_only(503 if len(posts) == 1 else 204)
+            self.end_headers()
+
+    page = (ROOT / "docs/guides/consumers.md").read_text("utf-8")
+    (program,) = [text for _, text in blocks(page) if "urlopen" in text]
+    module: dict[str, Any] = {}
+    exec(program.replace("retries=8", "pause_s=0"), module)
+    with HTTPServer(("127.0.0.1", 0), Receiver) as receiver, phantomdb.open(":memory:", app=module["app"]) as db:
+        module["URL"] = f"http://127.0.0.1:{receiver.server_port}"
+        threading.Thread(target=lambda: [receiver.handle_request() for _ in range(2)], daemon=True).start()
+        db.sql("CREATE TABLE purchase (id int PRIMARY KEY, amount numeric); INSERT INTO purchase VALUES (1, 2.50)")
+        until(lambda: len(posts) == 2)
+    body, signature = posts[1]
+    assert posts[0] == posts[1] and signature == hmac.new(module["SECRET"], body, "sha256").hexdigest()
+    assert json.loads(body)["new"] == {"id": 1, "amount": "2.50"}
