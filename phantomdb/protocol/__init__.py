@@ -1,5 +1,6 @@
 """What clients and servers share: the protocol of docs/reference/protocol.md.
 
+calls.py       the calls and their arguments, against which the server checks each message
 answers.py     the answers to calls, with named fields, and the state of a session
 values.py      values as bytes (MessagePack)
 types.py       types of columns in messages

@@ -62,7 +62,7 @@ def test_each_page_has_folders_of_its_own() -> None:
     assert len(pages) > 5
 
 
-@pytest.mark.parametrize("name", ["errors", "options"])
+@pytest.mark.parametrize("name", ["errors", "options", "protocol"])
 def test_made_page_is_up_to_date(name: str) -> None:
     made = runpy.run_path(str(ROOT / "docs" / f"make_{name}.py"))["PAGE"]
     assert (ROOT / "docs" / "reference" / f"{name}.md").read_text("utf-8") == made, (

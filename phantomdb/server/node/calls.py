@@ -1,4 +1,4 @@
-"""The calls that a client can make, by name. Each runs in the session of its connection.
+"""Runs the calls that protocol/calls.py declares, each in the session of its connection.
 
     [7, "sql", "SELECT name FROM item WHERE id = ?", [5]]
         ->  [7, "rows", ["name"], [[5]], [["cup"]], "SELECT", 1, ...]
@@ -9,7 +9,6 @@
 from __future__ import annotations
 
 import contextlib
-import inspect
 import itertools
 import os
 import shutil
@@ -49,6 +48,7 @@ from phantomdb.protocol.answers import (
     Wire,
     Written,
 )
+from phantomdb.protocol.calls import CALLS, checked
 from phantomdb.protocol.errors import Overloaded, Unauthorized, described
 from phantomdb.protocol.types import type_to_wire
 from phantomdb.protocol.values import unpacked
@@ -77,11 +77,7 @@ STREAM_BYTES = 8 << 20  # of Arrow data in a page
 UPLOADED_CALL_BYTES_MAX = 2 << 30
 TEXTS_MAX = 1000  # statements that a connection may refer to by number
 TEXT_LENGTH_MAX = 1 << 14  # longer statements contain their values, and are not repeated
-_READING_KEYS = ("get", "multi_get", "scan")
-_KEY_VALUE = (*_READING_KEYS, "snapshot", "put", "delete", "write", "delete_range")
-_OF_TRANSACTION = ("get_for_update",)
-# Calls that may write, and so must take effect only once.
-_CHANGING = frozenset("sql run many commit graphql documents kv load copy script import export uploaded".split())
+_CHANGING = frozenset(call.name for call in CALLS if call.may_write)  # these must take effect only once
 _IN_BULK = ("many", "documents", "kv")  # these may be uploaded
 # All other calls are statements.
 _KINDS = dict.fromkeys(
@@ -102,7 +98,7 @@ _KINDS = dict.fromkeys(
 ) | dict.fromkeys(
     ("load", "copy", "script", "import", "export", "database", "copy_database", "uploaded"), Kind.TRANSFER
 )
-_WITHOUT_SESSION = ("cluster", "private_port")
+_WITHOUT_SESSION = frozenset(call.name for call in CALLS if not call.needs_hello)
 _STATEMENT = Kind.STATEMENT
 # The calls that the fast path (fast_calls.py) knows, and what is counted when one comes here.
 _MISSED: dict[str, Reason] = {"sql": "server_text", "run": "server_statement"}
@@ -116,14 +112,6 @@ _DATABASE = {
     "verify": Role.ADMIN,
     "checkpoint": Role.ADMIN,
 }
-_DOCUMENTS = frozenset(
-    """
-    insert_one insert_many find_one count_documents estimated_document_count distinct aggregate replace_one update_one
-    update_many find_one_and_update find_one_and_replace find_one_and_delete bulk_write delete_one delete_many
-    create_index create_indexes drop_index drop_indexes list_indexes index_information options rename drop
-    create_search_index create_search_indexes update_search_index drop_search_index list_search_indexes
-    create_collection list_collection_names list_collections drop_collection command _read_on""".split()
-)
 
 
 class Connection(Holder, FastPeer, Protocol):
@@ -194,12 +182,11 @@ class Calls(SessionCalls):
         for session in (self._session, self._inner):
             if session is not None:
                 session.within = self._interruption
-        call = self._by_name.get(name)
-        if call is None:
-            raise InvalidArgument(f"there is no call {name!r}; this server speaks version {VERSION}")
+        checked(name, arguments)
+        call = self._by_name[name]
         thread.check = self._interruption.check
         host = self._server.host
-        if name == "hello" and arguments and isinstance(arguments[0], dict):
+        if name == "hello":
             self.placement.greet(arguments[0])
         if name not in _WITHOUT_SESSION:
             self.placement.require(in_transaction=self.in_transaction)
@@ -208,12 +195,12 @@ class Calls(SessionCalls):
                 if self._is_fence_deferred:
                     self._fence_for(name, arguments)
                 is_repeated = self.receipts.has(number)
-                answer = self.receipts.run(number, lambda: self._called(name, call, arguments), self.failed)
+                answer = self.receipts.run(number, lambda: call(*arguments).wire(), self.failed)
                 if is_repeated and answer[0] == Rows.status and (settings := Rows(*answer[1:]).settings) is not None:
                     self.sql.execute("RESET ALL")  # the call made them in the session that is gone
                     self._configure(settings)
                 return answer
-            return self._called(name, call, arguments)
+            return call(*arguments).wire()
         except NotLeader as error:  # the term is over, or this node can only read
             self._drop_download()
             raise error if host is None else host.named(error) from None
@@ -225,17 +212,6 @@ class Calls(SessionCalls):
             self.count_transaction(number)
             if self.placement.is_loose and self._session is not None and self.state & State.HOLDS_STATE:
                 self.placement.bind()
-
-    @staticmethod
-    def _called(name: str, call: Callable[..., Answer], arguments: list[object]) -> Wire:
-        try:
-            return call(*arguments).wire()
-        except TypeError:
-            try:
-                inspect.signature(call).bind(*arguments)
-            except TypeError as error:  # wrong arguments, not an error inside the call
-                raise InvalidArgument(f"{name}: {error}") from None
-            raise
 
     def failed(self, error: BaseException) -> Wire:
         """The answer that reports this error."""
@@ -287,7 +263,7 @@ class Calls(SessionCalls):
 
     def call_hello(self, greeting: dict[str, Any]) -> Answer:
         """Logs in, and begins or resumes a session. docs/reference/protocol.md has the fields."""
-        if greeting.get("version", 0) < 1:
+        if greeting["version"] < 1:
             raise InvalidArgument(f"this server speaks version {VERSION} of the protocol")
         if self._session is not None:  # nothing would close the first session
             raise InvalidArgument("this connection already has a session; open another connection")
@@ -404,7 +380,7 @@ class Calls(SessionCalls):
         connection, and as the process `holder`."""
         if not self.client.origin.is_trusted:
             raise Unauthorized("only the folder's owner gets its private port, by the folder's socket")
-        if holder is not None and (type(holder) is not int or holder <= 0):
+        if holder is not None and holder <= 0:
             raise InvalidArgument("the holder must be the id of a process")
         port = self._server.private_port()
         if holder is not None:
@@ -464,6 +440,7 @@ class Calls(SessionCalls):
             call = unpacked(file.read())
         match call:
             case [_, str(name), *arguments] if name in _IN_BULK:
+                checked(name, arguments)
                 return self._by_name[name](*arguments)
         raise InvalidArgument(f"an uploaded call is one of {', '.join(_IN_BULK)}")
 
@@ -563,9 +540,11 @@ class Calls(SessionCalls):
         self, collection: str | None, method: str, arguments: list[object], named: dict[str, object]
     ) -> Answer:
         """A method of a collection, or of the database of documents, with PyMongo's arguments."""
-        if method not in _DOCUMENTS:
-            raise InvalidArgument(f"there is no method {method!r} of collections")
         target = self._frontend("document") if collection is None else self._collection(collection)
+        if not hasattr(type(target), method):
+            raise InvalidArgument(
+                f"{method} is a method of {'a collection' if collection is None else 'the database, nil'}"
+            )
         result = getattr(target, method)(*arguments, **named)
         if method in ("aggregate", "list_indexes", "list_search_indexes", "list_collections"):
             return self._pages(result)
@@ -596,10 +575,10 @@ class Calls(SessionCalls):
 
     def call_kv(self, method: str, *arguments: Any) -> Answer:
         is_inside = self.transaction is not None
-        if method not in _KEY_VALUE and not (is_inside and method in _OF_TRANSACTION):
-            raise InvalidArgument(f"there is no method {method!r} of keys and values")
+        if method == "get_for_update" and not is_inside:
+            raise InvalidArgument("get_for_update needs a transaction: send begin first")
         (self.inner or self.session).require(Role.READER, "use keys and values")
-        if method not in (*_READING_KEYS, "snapshot"):
+        if method not in ("get", "multi_get", "scan", "snapshot"):
             (self.inner or self.session).require(Role.WRITER, "change keys")
             if self.receipts is not None and not is_inside:
                 with self.database.transaction() as transaction:  # it has read nothing, and meets nobody
@@ -610,7 +589,7 @@ class Calls(SessionCalls):
             number = next(self._numbers)
             self._snapshots[number] = snapshot = self.database.kv.snapshot_at(*arguments)
             return Done([number, snapshot.timestamp])
-        if method in _OF_TRANSACTION:
+        if method == "get_for_update":
             key, timeout_s = arguments
             return Done(self._open().kv.get_for_update(key, timeout_s=timeout_s))
         return self._read(self._open().kv if is_inside else self.database.kv, method, arguments)
@@ -619,8 +598,6 @@ class Calls(SessionCalls):
         """Read keys and values from a snapshot."""
         if number not in self._snapshots:
             raise SnapshotClosed
-        if method not in _READING_KEYS:
-            raise InvalidArgument(f"there is no method {method!r} of snapshots")
         return self._read(self._snapshots[number], method, arguments)
 
     def _read(self, target: object, method: str, arguments: tuple[object, ...]) -> Answer:
@@ -637,15 +614,14 @@ class Calls(SessionCalls):
 
     def call_item(self, number: int, timeout_s: float) -> Answer:
         """The next item of a subscription, or none after the timeout; and whether the subscription has ended."""
+        if number not in self._streams:
+            raise InvalidArgument(f"this connection has no subscription {number}")
         return self._streams[number].item(timeout_s, self._version)
 
     # ---------------------------------------------------------------- the database
 
     def call_database(self, method: str, *arguments: object) -> Answer:
-        least = _DATABASE.get(method)
-        if least is None:
-            raise InvalidArgument(f"there is no method {method!r} of databases here")
-        self.session.identity.require(least, method)
+        self.session.identity.require(_DATABASE[method], method)
         return Done(getattr(self.database, method)(*arguments))
 
     def call_copy_database(self, as_of: AsOf = None) -> Answer:

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-from collections.abc import Iterator
-from typing import IO, TYPE_CHECKING, Any
+from collections.abc import Callable, Iterator
+from typing import IO, TYPE_CHECKING, Any, TypeVar
 
 from phantomdb.core.errors import InvalidArgument, LimitExceeded
 from phantomdb.core.support import system
@@ -21,6 +21,7 @@ from phantomdb.server.node.script_files import ScriptFiles
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
 
+T = TypeVar("T")
 FILES_MAX = 10  # of one connection at a time
 DOWNLOADED_BYTES_MAX = 256 << 20  # per call, like the limit of a client's message
 
@@ -104,7 +105,7 @@ class FileCalls:
 
     def call_download(self, number: int, size: int) -> Answer:
         """The next bytes; fewer than `size` means the end."""
-        if type(size) is not int or not 0 < size <= DOWNLOADED_BYTES_MAX:
+        if not 0 < size <= DOWNLOADED_BYTES_MAX:
             raise InvalidArgument(f"a download has 1 to {DOWNLOADED_BYTES_MAX} bytes at a time")
         data = self._file(number).read(size)
         if len(data) < size:
@@ -127,6 +128,8 @@ class FileCalls:
 
     def _copied(self, text: str, parameters: Any, key: int | str | None, file: IO[bytes]) -> int:
         """`key` is the file's place among the parameters; None puts it last, as STDIN or STDOUT."""
+        if isinstance(parameters, list) and key is not None and key not in range(len(parameters)):
+            raise InvalidArgument(f"copy: the parameters have no place {key!r}")
         if key is not None:
             parameters[key] = file
         elif isinstance(parameters, dict):
@@ -171,7 +174,11 @@ class FileCalls:
 
         execute = self._frontend("sql").execute if create else None
         with self._uploaded(data) if isinstance(data, int) else contextlib.nullcontext(data) as source:
-            return Done(load(self.session, table, pa.ipc.open_stream(source), columns, schema=schema, execute=execute))
+            try:
+                reader = pa.ipc.open_stream(source)
+            except (pa.ArrowInvalid, OSError) as error:
+                raise InvalidArgument(f"load: the data is no stream in Arrow's IPC format: {error}") from None
+            return Done(load(self.session, table, reader, columns, schema=schema, execute=execute))
 
     def call_import(self, number: int, job: dict[str, Any]) -> Answer:
         """Like `phantomdb import`."""
@@ -181,7 +188,8 @@ class FileCalls:
 
         with self._uploaded(number) as file:
             path = system.path_of(file)
-            task = Import(**{**job, "path": path, "form": Dialect(**job["form"]), "name": Name(*job["name"])})
+            parts = {"path": path, "form": _built(Dialect, job["form"], "form"), "name": Name(*job["name"])}
+            task = _built(Import, job | parts, "job")
             done = Importer(self._frontend("sql"), task, Quiet).run()
         return Imported(
             done.rows, done.refused, done.created, [task.name.schema, task.name.name], list(done.notes), done.shown
@@ -194,4 +202,11 @@ class FileCalls:
 
         sql = self._frontend("sql")
         with self._written() as (number, file):
-            return Copied(write_named(sql, what, file, FileFormat(**file_format)), number)
+            return Copied(write_named(sql, what, file, _built(FileFormat, file_format, "format")), number)
+
+
+def _built(kind: Callable[..., T], fields: dict[str, Any], name: str) -> T:
+    try:
+        return kind(**fields)
+    except TypeError as error:
+        raise InvalidArgument(f"{name} has an unknown field: {error}") from None

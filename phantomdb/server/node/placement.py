@@ -15,6 +15,7 @@ from phantomdb.core.errors import InvalidArgument
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.term import Term
+    from phantomdb.protocol.calls import Greeting
     from phantomdb.server.cluster.database_host import DatabaseHost
 
 
@@ -31,12 +32,12 @@ class Placement:
         self.is_loose = False  # the last call had a term, and the session outlives it
         self._changes_told = -1  # see has_new_routes()
 
-    def greet(self, greeting: dict[str, object]) -> None:
-        staleness, unreachable = greeting.get("max_staleness_s") or 0, greeting.get("unreachable")
-        if not isinstance(staleness, int | float | str) or not isinstance(unreachable, list | None):
-            raise InvalidArgument('hello: "max_staleness_s" is a number, and "unreachable" a list of addresses')
-        self._reads_anywhere, self._max_staleness_s = greeting.get("read") == "nearest", float(staleness)
-        self._unreachable = unreachable
+    def greet(self, greeting: Greeting) -> None:
+        try:
+            self._max_staleness_s = float(greeting.get("max_staleness_s") or 0)
+        except ValueError:
+            raise InvalidArgument('hello: "max_staleness_s" is a number') from None
+        self._reads_anywhere, self._unreachable = greeting.get("read") == "nearest", greeting.get("unreachable")
 
     @property
     def may_write(self) -> bool:

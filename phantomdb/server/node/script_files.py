@@ -51,7 +51,7 @@ class ScriptFiles:
         self.sizes: list[tuple[str, int]] = []  # of the parts of the output
         start = 0
         for path, size in sizes:
-            if upload is None or type(size) is not int or size < 0:
+            if upload is None or size < 0:
                 raise InvalidArgument("script: the sizes are those of the parts of an uploaded file")
             self._parts[path] = upload, start, size
             start += size

@@ -168,7 +168,7 @@ class SessionCalls(FileCalls):
 
     def call_rollback_to(self, mark: int) -> Answer:
         session = self._joined()
-        if type(mark) is not int or not 0 < mark <= len(self._savepoints):
+        if not 0 < mark <= len(self._savepoints):
             raise InvalidArgument(f"this transaction has no savepoint {mark!r}")
         session.return_to(self._savepoints[mark - 1])
         del self._savepoints[mark:]
