@@ -4,12 +4,14 @@ import { lookup } from "node:dns/promises";
 import { curveKeyPair, Dealer } from "zeromq";
 
 import { isLost, lost, PhantomError } from "./errors.js";
+import { withUpload } from "./files.js";
 import type { Server, Target } from "./target.js";
 import { decode, encode } from "./values.js";
 
-const VERSION = 2; // of the protocol
+const VERSION = 3; // of the protocol
 const CONNECT_MS = 10_000;
 const PING_MS = 250, PONG_MS = 750;
+const IN_BULK = ["many", "documents", "kv"]; // the calls that may be sent as a file
 const HOLDS_STATE = 4, NEW_ROUTES = 32; // bits of an answer's state
 
 export interface CallOptions {
@@ -25,6 +27,7 @@ export interface About {
   /** The nodes that do not answer it. */
   down?: (string | null)[];
   is_spread?: boolean;
+  has_roles?: boolean;
 }
 
 /** What SET has changed in a session. */
@@ -38,6 +41,7 @@ interface Waiting {
 /** A session on the server, whose calls run one after the other. ZeroMQ would reconnect silently, so a lost connection
  * is closed, and a new one resumes the session. Calls that it resends under their old numbers take effect once. */
 export class Connection {
+  static messageBytesMax = 256 << 20;
   readonly texts = new Map<string, { number: number; names: string[] }>(); // statements that the server knows
   isOpen = true;
   state = 0; // 1: in a transaction that SQL has begun; 2: in one that has failed
@@ -69,7 +73,7 @@ export class Connection {
   }
 
   /** `unreachable`: a follower keeps the client if its leader is among these servers, or if tables are spread. */
-  async hello({ key, database }: Target, unreachable: string[]): Promise<About> {
+  async hello({ key, database, identity }: Target, unreachable: string[]): Promise<About> {
     const timer = setTimeout(() => this.lose(lost(`${this.server.name} does not answer`)), CONNECT_MS);
     try {
       const endpoint = await Promise.race([endpointOf(this.server), this.ended]);
@@ -78,8 +82,14 @@ export class Connection {
       this.socket.ipv6 = endpoint.startsWith("tcp://[");
       this.socket.connect(endpoint);
       const { session, settings } = this;
-      const greeting = { version: VERSION, key, database, unreachable, ...(session && { session, settings }) };
+      const greeting = {
+        version: VERSION, key, database, unreachable, ...identity, ...(session && { session, settings }),
+      };
       const about = (await this.ask(0, "hello", [greeting]))[1] as About;
+      if (identity && !about.has_roles) {
+        const message = "this server is too old for sessions with a role or claims";
+        throw new PhantomError({ code: "feature_not_supported", message });
+      }
       this.address = about.address;
       this.hasNewRoutes = about.is_spread ?? false;
       return about;
@@ -112,6 +122,9 @@ export class Connection {
     signal?.throwIfAborted();
     const message = encode([number, name, ...parts]);
     if (!this.isOpen) throw lost("the connection is closed");
+    if (message.length > Connection.messageBytesMax && IN_BULK.includes(name)) {
+      return withUpload(this, message, (file) => this.call("uploaded", [file], signal && { signal }));
+    }
     const cancel = () => this.send(encode([0, "cancel", number]));
     signal?.addEventListener("abort", cancel, { once: true });
     try {

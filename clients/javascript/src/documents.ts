@@ -1,5 +1,5 @@
 /** Collections, with the names, options and results of MongoDB's driver for Node. */
-import type { Speaker } from "./speaker.js";
+import type { Source } from "./pool.js";
 import { Named } from "./values.js";
 
 export type Filter = Record<string, unknown>;
@@ -81,11 +81,11 @@ function named(options: object): Record<string, unknown> {
 /** The documents of one snapshot, fetched in pages: iterate with `for await`, or take them all. */
 export class Cursor<D> implements AsyncIterable<D> {
   /** @internal */
-  constructor(private readonly speaker: Speaker, private readonly call: [string, ...unknown[]]) {}
+  constructor(private readonly source: Source, private readonly call: [string, ...unknown[]]) {}
 
   async *[Symbol.asyncIterator](): AsyncIterator<D> {
     const [name, ...parts] = this.call;
-    const [connection, answer] = await this.speaker.use(
+    const [connection, answer] = await this.source.use(
       async (used) => [used, await used.call(name, parts)] as const, { keeps: ([, reply]) => reply[2] !== null });
     let [, page, rest] = answer as [string, D[], number | null];
     try {
@@ -97,9 +97,17 @@ export class Cursor<D> implements AsyncIterable<D> {
     } finally {
       if (rest !== null) {
         await connection.release("forget", [rest]);
-        this.speaker.giveBack(connection);
+        this.source.giveBack(connection);
       }
     }
+  }
+
+  /** The plan of a find() or an aggregate(). */
+  async explain(): Promise<Record<string, any>> {
+    const [name, collection, options, parts] = this.call;
+    if (name !== "find" && options !== "aggregate") throw new TypeError("only find() and aggregate() have a plan");
+    const asked = name === "find" ? options : { pipeline: (parts as unknown[])[0] };
+    return (await this.source.use((used) => used.call("explain", [collection, asked])))[1] as Record<string, any>;
   }
 
   async toArray(): Promise<D[]> {
@@ -111,22 +119,22 @@ export class Cursor<D> implements AsyncIterable<D> {
 
 export class Collection<D extends object = Record<string, any>> {
   /** @internal */
-  constructor(private readonly speaker: Speaker, readonly name: string) {}
+  constructor(private readonly source: Source, readonly name: string) {}
 
   private async call(method: string, parts: unknown[], options: object = {}): Promise<any> {
     const id = OF_ONE.test(method) ? (parts[0] as Filter | undefined)?._id : undefined;
     const subject = id === undefined ? undefined : { call: "collection_route" as const, name: this.name, values: [id] };
-    const [, result] = await this.speaker.use(
+    const [, result] = await this.source.use(
       (connection) => connection.call("documents", [this.name, method, parts, named(options)]), { subject });
     return result instanceof Named ? result.fields : result;
   }
 
   find(filter: Filter = {}, options: FindOptions = {}): Cursor<D> {
-    return new Cursor(this.speaker, ["find", this.name, { filter, ...named(options) }]);
+    return new Cursor(this.source, ["find", this.name, { filter, ...named(options) }]);
   }
 
   aggregate<R = Record<string, any>>(pipeline: Record<string, unknown>[]): Cursor<R> {
-    return new Cursor(this.speaker, ["documents", this.name, "aggregate", [pipeline], {}]);
+    return new Cursor(this.source, ["documents", this.name, "aggregate", [pipeline], {}]);
   }
 
   findOne(filter: Filter = {}, options: FindOptions = {}): Promise<D | null> {
@@ -135,6 +143,10 @@ export class Collection<D extends object = Record<string, any>> {
 
   countDocuments(filter: Filter = {}): Promise<number> {
     return this.call("count_documents", [filter]);
+  }
+
+  estimatedDocumentCount(): Promise<number> {
+    return this.call("estimated_document_count", []);
   }
 
   distinct(key: string, filter: Filter = {}): Promise<unknown[]> {
@@ -212,6 +224,24 @@ export class Collection<D extends object = Record<string, any>> {
       options);
   }
 
+  createIndexes(indexes: ({ key: Record<string, 1 | -1 | "text"> } & IndexOptions)[]): Promise<string[]> {
+    return this.call("create_indexes", [indexes.map((keys) => new Named("IndexModel", { keys }))]);
+  }
+
+  listIndexes(): Cursor<Record<string, any>> {
+    return new Cursor(this.source, ["documents", this.name, "list_indexes", [], {}]);
+  }
+
+  /** The key of each index, by its name. */
+  async indexInformation(): Promise<Record<string, [string, unknown][]>> {
+    const indexes: Record<string, { key: [string, unknown][] }> = await this.call("index_information", []);
+    return Object.fromEntries(Object.entries(indexes).map(([name, { key }]) => [name, key]));
+  }
+
+  dropIndexes(): Promise<void> {
+    return this.call("drop_indexes", []);
+  }
+
   dropIndex(name: string): Promise<void> {
     return this.call("drop_index", [name]);
   }
@@ -219,6 +249,11 @@ export class Collection<D extends object = Record<string, any>> {
   /** Gives the name of the index when it is ready. */
   createSearchIndex(description: SearchIndexDescription): Promise<string> {
     return this.call("create_search_index", [named(description)]);
+  }
+
+  createSearchIndexes(descriptions: SearchIndexDescription[]): Promise<string[]> {
+    const models = descriptions.map((description) => new Named("SearchIndexModel", { model: named(description) }));
+    return this.call("create_search_indexes", [models]);
   }
 
   updateSearchIndex(name: string, definition: Record<string, unknown>): Promise<void> {
@@ -230,7 +265,17 @@ export class Collection<D extends object = Record<string, any>> {
   }
 
   listSearchIndexes(name?: string): Cursor<Record<string, any>> {
-    return this.aggregate([{ $listSearchIndexes: { name } }]);
+    return new Cursor(this.source, ["documents", this.name, "list_search_indexes", [name], {}]);
+  }
+
+  /** Those of createCollection(). */
+  options(): Promise<Record<string, any>> {
+    return this.call("options", []);
+  }
+
+  async rename(name: string, { dropTarget = false }: { dropTarget?: boolean } = {}): Promise<Collection<D>> {
+    await this.source.use((used) => used.call("documents", [this.name, "rename", [name], { dropTarget }]));
+    return new Collection<D>(this.source, name);
   }
 
   drop(): Promise<void> {

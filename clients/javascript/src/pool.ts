@@ -14,6 +14,12 @@ export interface UseOptions<T> {
   subject?: Subject | undefined;
 }
 
+/** Where calls get their connection: a database, a transaction or a snapshot. */
+export interface Source {
+  use<T>(work: (connection: Connection) => Promise<T>, options?: UseOptions<T>): Promise<T>;
+  giveBack(connection: Connection): void;
+}
+
 /** The connections of one client. Each transaction, subscription and unfinished cursor holds one. */
 export class Pool {
   private readonly servers: Servers;
@@ -22,7 +28,7 @@ export class Pool {
   private readonly queue: (() => void)[] = [];
   private running = 0;
 
-  constructor(target: Target) {
+  constructor(readonly target: Target) {
     this.servers = new Servers(target);
     this.routes = new Routes(target);
   }

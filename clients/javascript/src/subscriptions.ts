@@ -1,11 +1,13 @@
 /** Subscriptions: the client asks for the next item, and the server answers when there is one. So a slow client delays
  * no one, and its next item covers all that happened meanwhile. */
 import type { Connection } from "./connection.js";
-import { isLost } from "./errors.js";
+import { isLost, PhantomError } from "./errors.js";
 import type { Pool } from "./pool.js";
-import { objectOf, type Row } from "./speaker.js";
+import { objectOf, responseOf, type GraphqlResult, type Row, type Speaker } from "./speaker.js";
 
 const WAIT_S = 30; // the longest wait of one request, which is then repeated
+const INTERRUPTED = "the subscription was interrupted: subscribe again, with its last `token` as `since`";
+const OF_COMMITS = ["changes", "notifications", "watch"]; // their last argument is the commit to begin after
 
 /** Iterate over it with `for await`; it ends with the loop. */
 export type Subscription<T> = AsyncGenerator<T, void, void>;
@@ -32,20 +34,43 @@ export interface RowBatch {
   changes: RowChange[];
 }
 
+/** A batch without changes only moves its consumer past commits that do not concern it. */
+export interface ConsumerBatch extends RowBatch {
+  /** Acknowledges it and all before it; with `txn`, if and when that commits. Throws `already_acknowledged`. */
+  ack(txn?: Speaker): Promise<void>;
+}
+
+export interface Notification {
+  channel: string;
+  payload: string;
+  /** pg_backend_pid() of the session that has sent it. */
+  sender: number;
+  timestamp: number | bigint;
+}
+
+export interface KeyBatch {
+  /** Pass it as `since` to resume after this commit. */
+  timestamp: number | bigint;
+  /** A value of null is a delete: of the key, or of all from there up to `stop`. */
+  changes: { key: Uint8Array; value: Uint8Array | null; stop: Uint8Array | null }[];
+}
+
 /** Yields each item with the server's description of the subscription. After a lost connection it subscribes again with
  * `parts`, in which `move` records each position that the server gives while there is no item. */
 async function* subscribed(
   pool: Pool, kind: string, parts: unknown[], move?: (position: unknown) => void,
 ): AsyncGenerator<[any, any], void, void> {
-  for (let isOver = false; !isOver;) {
+  for (let isOver = false, mayStartOver = true; !isOver;) {
     let connection: Connection | undefined;
     const wasClosed = pool.isClosed;
     try {
       connection = await pool.take();
       // A position is sent only to resume: under row security, any position takes the right to read the past.
-      const start = kind === "changes" ? parts[1] ?? (await connection.call("timestamp", []))[1] : undefined;
+      const start = OF_COMMITS.includes(kind) ? parts.at(-1) ?? (await connection.call("timestamp", []))[1] : undefined;
+      if (start !== undefined && kind !== "changes") move?.(start);
       const [, number, about] = await connection.call("subscribe", [kind, ...parts]);
       if (start !== undefined) move?.(start);
+      if (kind === "graphql") mayStartOver = about as boolean;
       if (kind === "documents" && about !== null) move?.(about);
       while (!isOver) {
         const [, item, isLast, position] = await connection.call("item", [number, WAIT_S]);
@@ -56,6 +81,7 @@ async function* subscribed(
     } catch (error) {
       if (isLost(error) && pool.isClosed && !wasClosed) return; // a loop that waits ends with db.close()
       if (!isLost(error) || !connection) throw error;
+      if (!mayStartOver) throw new PhantomError({ code: "feed_lost", message: INTERRUPTED });
     } finally {
       connection?.close();
     }
@@ -74,20 +100,60 @@ export async function* live<R>(pool: Pool, text: string, parameters: unknown): S
   }
 }
 
-export async function* changes(pool: Pool, tables: string[] | null, since: unknown): Subscription<RowBatch> {
-  const parts = [tables, since];
-  const move = (timestamp: unknown): void => { parts[1] = timestamp; };
-  for await (const [[timestamp, definitions, changed]] of subscribed(pool, "changes", parts, move)) {
-    move(timestamp);
-    yield {
-      timestamp,
-      changes: changed.map(([id, key, old, now]: [number, unknown[], unknown[] | null, unknown[] | null]) => {
-        const [, table, columns] = definitions.find(([number]: [number]) => number === id);
-        const names = columns.map(([name]: [string]) => name);
-        return { table, key, old: old && objectOf(names, old), new: now && objectOf(names, now) };
-      }),
-    };
+/** The items of a kind whose position is a commit. Each begins with its timestamp. */
+async function* commits(pool: Pool, kind: string, parts: unknown[]): AsyncGenerator<any, void, void> {
+  const move = (timestamp: unknown): void => { parts[parts.length - 1] = timestamp; };
+  for await (const [item] of subscribed(pool, kind, parts, move)) {
+    move(item[0]);
+    yield item;
   }
+}
+
+function rowBatchOf([timestamp, definitions, changed]: any): RowBatch {
+  return {
+    timestamp,
+    changes: changed.map(([id, key, old, now]: [number, unknown[], unknown[] | null, unknown[] | null]) => {
+      const [, table, columns] = definitions.find(([number]: [number]) => number === id);
+      const names = columns.map(([name]: [string]) => name);
+      return { table, key, old: old && objectOf(names, old), new: now && objectOf(names, now) };
+    }),
+  };
+}
+
+export async function* changes(pool: Pool, tables: string[] | null, since: unknown): Subscription<RowBatch> {
+  for await (const item of commits(pool, "changes", [tables, since])) yield rowBatchOf(item);
+}
+
+/** After a lost connection the server begins at the stored position again, so batches that were seen are skipped. */
+export async function* consumed(
+  pool: Pool, database: Speaker, name: string, tables: string[] | null, since: unknown,
+): Subscription<ConsumerBatch> {
+  let seen: number | bigint = 0;
+  for await (const item of commits(pool, "consumer", [name, tables, since])) {
+    const batch = rowBatchOf(item);
+    if (batch.timestamp <= seen) continue;
+    seen = batch.timestamp;
+    const ack = async (txn = database): Promise<void> => {
+      await txn.sql("SELECT pg_catalog.pg_acknowledge(?, ?)", [name, batch.timestamp]);
+    };
+    yield { ...batch, ack };
+  }
+}
+
+export async function* notifications(pool: Pool, channels: string[]): Subscription<Notification> {
+  for await (const [, sent] of commits(pool, "notifications", [channels, null])) {
+    for (const [channel, payload, sender, timestamp] of sent) yield { channel, payload, sender, timestamp };
+  }
+}
+
+export async function* keyBatches(pool: Pool, since: unknown): Subscription<KeyBatch> {
+  for await (const [timestamp, written] of commits(pool, "watch", [since])) {
+    yield { timestamp, changes: written.map(([key, value, stop]: unknown[]) => ({ key, value, stop })) };
+  }
+}
+
+export async function* responses<D>(pool: Pool, parts: unknown[]): Subscription<GraphqlResult<D>> {
+  for await (const [json] of subscribed(pool, "graphql", parts)) yield responseOf<D>(json);
 }
 
 /** Events as MongoDB's change streams have them. */

@@ -19,6 +19,8 @@ export interface Target {
   servers: Server[];
   key: string;
   database: string;
+  /** The role and the claims of its sessions. */
+  identity?: { role?: string; claims?: string };
 }
 
 export function targetOf(text: string): Target {
