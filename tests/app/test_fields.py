@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime
 import enum
+import math
 from collections.abc import Iterator
 from dataclasses import InitVar, dataclass, field
 from decimal import Decimal
@@ -211,9 +212,10 @@ def test_scalars_arrive_as_their_annotations_say() -> None:
         absent: UUID | None,
         price: Decimal = Decimal(2),
         word: str = "you",
+        most: float = math.inf,
     ) -> list[datetime.timedelta]:
         seen.append((span, big, extra, absent, price, word))
-        return [span]
+        return [span] if most == math.inf else []
 
     @own.mutation
     def nothing() -> None:
@@ -224,6 +226,7 @@ def test_scalars_arrive_as_their_annotations_say() -> None:
         assert data_of(db, text % "{a: 1}") == {"echo": ["PT1M30S"]}
         assert seen == [(datetime.timedelta(seconds=90), 5_000_000_000, {"a": 1}, None, Decimal(2), "you")]
         assert codes_of(db, text % "[1]") == ["BAD_USER_INPUT"]
+        assert 'word: String = "you", most: Float)' in print_schema(db.frontend("graphql").schema.graphql.whole)
         assert data_of(db, "mutation { nothing }") == {"nothing": True}
 
 

@@ -24,7 +24,7 @@ from enum import Enum
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
-from graphql import FieldNode, GraphQLError, GraphQLField
+from graphql import GRAPHQL_MAX_INT, FieldNode, GraphQLError, GraphQLField
 from msgspec import Struct
 from msgspec.structs import replace
 
@@ -206,7 +206,8 @@ def _shown_default(item: inspect.Parameter, type_: types.PythonType, is_strict: 
     default, [plain] = item.default, type_.inner() if type_.is_nullable else [type_]
     if isinstance(plain, types.Enumerated) and isinstance(default, Enum):
         return default.name
-    is_shown = isinstance(plain, types.Scalar) and (not is_strict or isinstance(default, bool | int | float | str))
+    is_plain = isinstance(default, str) or (isinstance(default, int | float) and abs(default) <= GRAPHQL_MAX_INT)
+    is_shown = isinstance(plain, types.Scalar) and (is_plain or not is_strict)
     return default if is_shown and default is not item.empty else None
 
 
