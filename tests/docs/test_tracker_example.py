@@ -44,14 +44,19 @@ def start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[
         yield started
 
 
-def close(url: str, number: int, cookie: str = "session=ada-secret") -> Any:
-    """What closeIssue gives, or the code of the error."""
-    request = {"query": CLOSE, "variables": {"id": number}}
+def ask(url: str, query: str, cookie: str = "session=ada-secret", **variables: object) -> Any:
+    """The response's data, or the code of its error."""
+    request = {"query": query, "variables": variables}
     answer = httpx.post(f"{url}/graphql", json=request, headers={"cookie": cookie}, timeout=PATIENCE_S, verify=False)
     body = answer.json()
     if "error" in body:
         return body["error"]["code"]
-    return body["errors"][0]["extensions"]["code"] if "errors" in body else body["data"]["closeIssue"]
+    return body["errors"][0]["extensions"]["code"] if "errors" in body else body["data"]
+
+
+def close(url: str, number: int, cookie: str = "session=ada-secret") -> Any:
+    answer = ask(url, CLOSE, cookie, id=number)
+    return answer if isinstance(answer, str) else answer["closeIssue"]
 
 
 def use_the_tracker(db: Any, url: str, halfway: Callable[[], object] | None = None) -> None:
@@ -80,6 +85,10 @@ def use_the_tracker(db: Any, url: str, halfway: Callable[[], object] | None = No
     closed = [(number,) for number in (1, *numbers)]
     assert db.sql("SELECT id FROM issue WHERE state = 'closed' ORDER BY 1").fetchall() == closed
     assert db.sql("SELECT issue_id FROM comment ORDER BY 1").fetchall() == closed
+    notices = "{ notice { comment { issueId } } }"
+    until(lambda: db.sql("SELECT count(*) FROM notice").scalar() == len(closed))
+    assert sorted((row["comment"]["issueId"],) for row in ask(url, notices)["notice"]) == closed
+    assert not db.sql("SELECT * FROM on_change.failure").fetchall()
 
 
 def test_the_tracker_runs_in_a_program(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

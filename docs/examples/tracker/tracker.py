@@ -11,7 +11,7 @@ from graphql import GraphQLError
 from starlette.requests import HTTPConnection
 
 import phantomdb
-from phantomdb import Context, Identity, Row
+from phantomdb import Change, Context, Identity, Row
 
 app = phantomdb.App()
 log = logging.getLogger("tracker")
@@ -52,3 +52,14 @@ def close_issue(context: Context, closing: Closing) -> Closed:
     context.after_commit(log.info, "issue %s is closed", issue["id"])
     left = context.sql("SELECT count(*) FROM issue WHERE assignee = ? AND state = 'open'", [issue["assignee"]])
     return Closed(issue, left.scalar())
+
+
+@app.on_change("comment")
+def tell_assignee(context: Context, change: Change) -> None:
+    """Gives the issue's assignee a notice of a new comment. A change may come twice, which must do no harm."""
+    if change.old is None and change.new is not None:
+        context.sql(
+            """INSERT INTO notice SELECT assignee, comment.id FROM comment JOIN issue ON issue.id = issue_id
+            WHERE comment.id = ? AND assignee IS NOT NULL ON CONFLICT DO NOTHING""",
+            [change.new["id"]],
+        )
