@@ -36,8 +36,7 @@ OPENING = {
     "core.catalog": "keys upkeep",
     "core.storage": """
         background consumers file_names limits locks manifest picker reserve store store_files stored_options term
-        timestamps
-        transactions tree""",
+        timestamps transactions tree""",
     "core.storage.locks": "holder modes table",
     "core.support": """clock declarations hints machine resource shortcuts standard_files stopping structs system
         thread_locals""",
@@ -76,7 +75,7 @@ STATEMENT = {
         call_stack definitions earlier_view identity routines runner services session settings state
         transaction_state""",
     "core.storage.locks": "advisory",
-    "core.support": """bounded budgets cancellation encodings interruptible long_calls nesting old_members pattern
+    "core.support": """bounded budgets cancellation encodings long_calls nesting old_members pattern
         watchdog""",
     "core.tables": "collections layout_cache rows subscription temporary",
     "core.types": "index polymorphic registry",
@@ -176,6 +175,11 @@ def test_an_insert_of_values_loads_nothing_that_plans_queries(tmp_path: Path) ->
         "frontends.sql": "binding.from_functions binding.updatable_views routines.inlining",
     }
     assert not run(tmp_path, "db.sql('INSERT INTO item VALUES (1, ?)', ['cup'])") & {"random", *named(unused)}
+
+
+def test_a_plain_table_is_defined_without_the_binders_of_indexes(folder: Path) -> None:
+    loaded = run(folder, "db.sql('CREATE TABLE IF NOT EXISTS item (id integer)')")
+    assert not loaded & named({"frontends.sql.definitions": "column_types indexes"})
 
 
 def test_documents_load_no_other_language(tmp_path: Path) -> None:

@@ -9,32 +9,25 @@ in turns; the better of two rounds counts. A ratio above 1 is faster than SQLite
 
 from __future__ import annotations
 
-import os
 import resource
 import sqlite3
-import subprocess
-import sys
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import Any
 
 import phantomdb
+from asv_bench.embedded.start import CREATE, INSERT, least_s
 from asv_bench.support.options import Parser
 
 WORDS = "alpha beta gamma delta epsilon zeta eta theta iota kappa".split()
 ROWS_IN_TEXT = 500
 Run = Callable[..., Any]  # (text, parameters) -> rows, or None
 Line = tuple[str, Callable[[], float]]  # what is measured, and how often a second it can be done
-START = {  # of a program, up to its function `run`
-    "SQLite": "import sqlite3; db = sqlite3.connect({!r}, isolation_level=None); run = db.execute",
-    "PhantomDB": "import phantomdb; db = phantomdb.open({!r}); run = db.sql",
-}
-ONE_ROW = "; run('CREATE TABLE IF NOT EXISTS note (n integer)'); run('INSERT INTO note VALUES (1)'); db.close()"
 
 
-def processor_time(who: int = resource.RUSAGE_SELF) -> float:
-    usage = resource.getrusage(who)
+def processor_time() -> float:
+    usage = resource.getrusage(resource.RUSAGE_SELF)
     return usage.ru_utime + usage.ru_stime
 
 
@@ -148,15 +141,6 @@ def lines(run: Run, rows: int, seconds: float) -> Iterator[Line]:
     yield "DELETE of a tenth, rows", lambda: once(lambda: run("DELETE FROM t WHERE id % 10 = 3"), rows / 10)
 
 
-def start(engine: str, folder: str) -> float:
-    """Processes a second that start, open a database, insert a row and end."""
-    began = processor_time(resource.RUSAGE_CHILDREN)
-    as_installed = {**os.environ, "PYTHONDONTWRITEBYTECODE": ""}  # SQLite's module has its bytecode, too
-    program = START[engine].format(f"{folder}/{engine}") + ONE_ROW
-    subprocess.run([sys.executable, "-c", program], check=True, env=as_installed)
-    return 1 / (processor_time(resource.RUSAGE_CHILDREN) - began)
-
-
 def main() -> None:
     parser = Parser(__doc__, tiny="--rows 2000 --seconds 0.005")
     parser.add_argument("--seconds", type=float, default=0.4, help="for which a rate is measured")
@@ -174,7 +158,8 @@ def main() -> None:
                         known = rates.setdefault(name, {})
                         known[engine] = max(known.get(engine, 0.0), measure())
                 close()
-        rates["start, open, INSERT, end"] = {engine: max(start(engine, folder) for _ in range(4)) for engine in START}
+        starts = least_s(("SQLite", "PhantomDB"), (CREATE, INSERT), folder, runs=4)
+        rates["start, open, INSERT, end"] = {engine: 1 / seconds for engine, seconds in starts.items()}
     print(f"| per second of processor time, {options.rows:,} rows | SQLite | PhantomDB | ratio |\n|---|---|---|---|")
     for name, known in rates.items():
         print(

@@ -93,9 +93,8 @@ class Background:
         self._resting_segment = 0  # of the log: the short one that the last rest began
         self._flush_mutex = threading.Lock()
         self._seen: deque[tuple[float, int]] = deque()  # (time, newest commit at that time); store.mutex
-        self._positions = [
-            store.tree.gc_floor_ts or 1
-        ]  # of consumers, as last read; until then any version may be needed
+        # Those of consumers, as last read. Until then, any version may be needed.
+        self._positions = [store.tree.gc_floor_ts or 1]
         self._busy: set[int] = set()  # numbers of tables being compacted; store.mutex
         self._pointers: list[dict[int, bytes]] = [{} for _ in store.tree.partitions]
         self._idle = threading.Condition(store.mutex)  # notified when a compaction ends

@@ -17,7 +17,6 @@ from typing import TypeVar
 
 from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core.errors.statements import StatementTooComplex
-from phantomdb.core.support import interruptible
 from phantomdb.core.support.budgets import charged_to, current_budget
 from phantomdb.core.support.stopping import thread
 from phantomdb.core.support.thread_locals import inherited_locals
@@ -40,6 +39,8 @@ def with_free_stack(function: Callable[[], T], stop: Callable[[], None]) -> T:
 
 def _in_helper(function: Callable[[], T], stop: Callable[[], None]) -> T:
     """The helper takes over what belongs to the caller's thread: context variables, budget, cancellation, sessions."""
+    from phantomdb.core.support import interruptible
+
     require_thread()
     variables, budget = contextvars.copy_context(), current_budget()
     inherited = [(local, dict(vars(local))) for local in (thread, *inherited_locals())]

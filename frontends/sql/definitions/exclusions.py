@@ -18,7 +18,6 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import bind_constraint, timing_of
-from phantomdb.frontends.sql.definitions.indexes import bind_part
 from phantomdb.frontends.sql.definitions.nodes import Written, only, options
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 from phantomdb.frontends.sql.definitions.storage_parameters import bind_storage
@@ -43,6 +42,8 @@ def bind_constraint_of(ddl: DdlContext, catalog: Catalog, table: int, node: pg.C
 
 
 def _bind_exclusion(ddl: DdlContext, table: Table, node: pg.Constraint) -> IndexDefinition:
+    from phantomdb.frontends.sql.definitions.indexes import bind_part  # CREATE TABLE loads no index methods
+
     only(ddl, node, "contype", "conname", *_CLAUSES)
     if not ddl.statement.is_enforced(node.get("location", 0)):
         raise FeatureNotSupported("only a foreign key may be NOT ENFORCED", position=node.get("location"))

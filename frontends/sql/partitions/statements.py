@@ -45,7 +45,6 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.query.notices import warning
 from phantomdb.core.values import with_documents
 from phantomdb.frontends.sql.binding.names import Names
-from phantomdb.frontends.sql.definitions.column_types import change_type
 from phantomdb.frontends.sql.definitions.expressions import plan_column
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, column_of
 from phantomdb.frontends.sql.definitions.sharding import sharding_action
@@ -211,6 +210,8 @@ def _follow_json(ddl: DdlContext, parent: int, number: int) -> None:
     for column in table.columns if isinstance(table, Table) else ():
         wanted = root.column(column.name)
         if wanted and wanted.type != column.type and with_documents(wanted.type) == with_documents(column.type):
+            from phantomdb.frontends.sql.definitions.column_types import change_type
+
             spelled = Written.parsed(f"NULL::{wanted.type}").node["TypeCast"]["typeName"]
             ddl.add(partial(change_type, ddl, table=number, name=column.name, node={"typeName": spelled}))
 
