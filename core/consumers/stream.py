@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from phantomdb.core.consumers import positions
 from phantomdb.core.consumers.batches import ConsumerBatch, RunsSql
-from phantomdb.core.errors import ConsumerLost, FeedLost, SnapshotTooOld
-from phantomdb.core.errors.statements import UndefinedTable
+from phantomdb.core.consumers.tables import NamedTables
+from phantomdb.core.errors import ConsumerLost, FeedLost
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.core.tables.changes import RowBatch
 from phantomdb.core.tables.subscription import Subscription
@@ -38,29 +38,44 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
         self._hub = hub = session.engine.live
         super().__init__(hub.catch_up, timeout_s)
         self._name, self._source = name, source
-        with closing(session.another()) as own:  # outside the caller's transaction
-            self._changes, self._delivered_ts = self._open(own, None if tables is None else list(tables), since)
-        self._changes._portion_bytes, self._changes._on_ready = PORTION_BYTES, self._wake
+        self._session = session.another()  # outside the caller's transaction
+        try:
+            self._open(None if tables is None else list(tables), since)
+        except BaseException:
+            self._session.close()
+            raise
         hub.watch(self, (), follows_clock=True)
 
-    def _open(self, session: Session, tables: list[str] | None, since: int | None) -> tuple[ChangeStream, int]:
-        """The stream and its start. A new consumer is stored last, so that a refused call leaves none."""
+    def _open(self, tables: list[str] | None, since: int | None) -> None:
+        """A new consumer is stored last, so that a refused call leaves none."""
+        session = self._session
         while True:
             stored = session.run_statement(lambda rows: positions.position_of(session, rows, self._name), writes=False)
             if stored is not None:
                 with self._explained():
                     if not stored:
                         raise FeedLost("the database was restored without its past")
-                    return session.changes(_ids(session, tables, stored), stored), stored
+                    self._begin(tables, stored)
+                return
             start = session.engine.store.now() if since is None else since
-            changes = session.changes(tables, start)
+            self._begin(tables, start)
             try:
                 if session.run_statement(lambda rows: positions.create(session, rows, self._name, start)) == start:  # noqa: B023
-                    return changes, start
+                    return
             except BaseException:
-                changes.close()
+                self._changes.close()
                 raise
-            changes.close()  # another process has just created it
+            self._changes.close()  # another process has just created it
+
+    def _begin(self, tables: list[str] | None, position: int) -> None:
+        self._tables = None if tables is None else NamedTables(self._session, tables, position)
+        self._delivered_ts = position
+        self._subscribe()
+
+    def _subscribe(self) -> None:
+        changes = self._session.changes(None if self._tables is None else self._tables.ids, self._delivered_ts)
+        changes._portion_bytes, changes._on_ready = PORTION_BYTES, self._wake
+        self._changes: ChangeStream = changes
 
     @contextmanager
     def _explained(self) -> Iterator[None]:
@@ -80,7 +95,7 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
         reached_ts = self._hub.notified_ts  # first: the stream then has all commits up to it
         try:
             with self._explained():
-                batch = self._changes._take()
+                batch = self._next_commit(reached_ts)
         except BaseException:
             if self._changes.is_closed:
                 self.close()
@@ -91,6 +106,21 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
             batch = RowBatch(reached_ts, ())
         self._delivered_ts = batch.timestamp
         return ConsumerBatch(batch.timestamp, batch.changes, self._name, self._source)
+
+    def _next_commit(self, reached_ts: int) -> RowBatch | None:
+        """If another table has got one of the names meanwhile, the stream begins again after the last batch."""
+        while True:
+            batch = self._changes._take()
+            if self._tables is None or self._changes.is_closed:
+                return batch
+            with ExitStack() as ends:  # the batch is taken, so after an error the stream cannot go on
+                ends.callback(self._changes.close)
+                if not self._tables.follow(reached_ts if batch is None else batch.timestamp):
+                    ends.pop_all()
+                    return batch
+                self._subscribe()
+            if self.is_closed:  # meanwhile, by another thread
+                self._changes.close()
 
     def _due(self) -> None:
         """The hub calls this every second, since commits of other tables wake nobody."""
@@ -104,16 +134,4 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
             super().close()
             self._changes.close()
             self._hub.forget(self)
-
-
-def _ids(session: Session, tables: list[str] | None, position: int) -> list[int] | None:
-    """The tables that have these names now, and those that had them at the position. So the consumer also gets the
-    changes of a table that was replaced while it was away."""
-    if tables is None:
-        return None
-    engine, path = session.engine, session.search_path
-    ids = engine.table_ids(tables, session.name, path)
-    for table in tables:
-        with suppress(UndefinedTable, SnapshotTooOld):
-            ids += engine.table_ids([table], session.name, path, position)
-    return ids
+            self._session.close()

@@ -142,19 +142,20 @@ class App:
         return function
 
     def on_change(
-        self, *tables: str, retries: int = 8, pause_s: float = 1.0, name: str | None = None
+        self, *tables: str, retries: int = 8, pause_s: float = 1.0, name: str | None = None, database: str | None = None
     ) -> Callable[[F], F]:
         """Decorator: calls `function(context, change)` for each changed row of the tables, after its commit: at least
         once, in order, and in one process (docs/guides/consumers.md). If it raises, it is called `retries` times again,
         after pauses that begin at `pause_s` and double; then the change goes to the table on_change.failure. `name` is
-        that of its consumer, by default the function's."""
+        that of its consumer, by default the function's. `database` is one of CREATE DATABASE; by default that of
+        open(), and in a server main."""
         if not tables or not all(type(table) is str and table for table in tables):
             raise InvalidArgument('on_change() takes the names of tables: @app.on_change("issue")')
 
         def register(function: F) -> F:
-            handler = Handler(function, name or getattr(function, "__name__", ""), tables, retries, pause_s)
+            handler = Handler(function, name or getattr(function, "__name__", ""), tables, retries, pause_s, database)
             self._require_new(handler.name in self._consumers, handler.name)
-            self._add_service(handler.running, function, handler.name, tables, retries, pause_s)
+            self._add_service(handler.running, function, handler.name, tables, retries, pause_s, database)
             self._consumers.add(handler.name)
             return function
 

@@ -12,7 +12,7 @@ import logging
 import threading
 import traceback
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from hashlib import blake2b
 from typing import TYPE_CHECKING
@@ -21,7 +21,7 @@ import msgspec
 
 from phantomdb.core.consumers import positions
 from phantomdb.core.errors import DatabaseClosed, FeedLost, InvalidArgument, PhantomError
-from phantomdb.core.errors.statements import InvalidDefinition, QueryError, UndefinedTable
+from phantomdb.core.errors.statements import InvalidDefinition, QueryError, UndefinedDatabase, UndefinedTable
 from phantomdb.core.python_functions.context import Context, Row, call_with_context, run_until_committed
 
 if TYPE_CHECKING:
@@ -68,6 +68,7 @@ class Handler:
     tables: tuple[str, ...]
     retries: int
     pause_s: float
+    database: str | None
 
     def __post_init__(self) -> None:
         function = self.function
@@ -76,6 +77,8 @@ class Handler:
             raise InvalidArgument(f"retries must be a count, not {self.retries!r}")
         if type(self.pause_s) not in (int, float) or not 0 <= self.pause_s <= PAUSE_S_MAX:
             raise InvalidArgument(f"pause_s must be 0 to {PAUSE_S_MAX:g} seconds, not {self.pause_s!r}")
+        if self.database is not None and (type(self.database) is not str or not self.database):
+            raise InvalidArgument(f"database must be a name, not {self.database!r}")
         lazy = inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction
         if any(is_such(function) for is_such in lazy):
             raise InvalidDefinition(f"{self.name} must be a plain function; it may call asyncio.run()")
@@ -93,8 +96,8 @@ class Handler:
         delivery = _Delivery(self, database)
         with suppress(PhantomError):  # the thread tries again, and logs it
             if delivery.is_at_leader:
-                with closing(database.session()) as session:
-                    delivery.prepare(session, None)
+                with delivery.session() as session:
+                    delivery.prepare(session, 0)
         thread = threading.Thread(target=delivery.loop, name=f"phantomdb-on-change-{self.name}", daemon=True)
         thread.start()
         try:
@@ -114,6 +117,7 @@ class _Delivery:
         self._handler, self._database, self._store = handler, database, database.store
         self._lock = int.from_bytes(blake2b(handler.name.encode(), digest_size=8).digest(), "big", signed=True)
         self._term, self._was_prepared = self._store.term, False
+        self._absent_ts = 0  # the handler's database did not exist yet at this timestamp
         self.is_stopped = threading.Event()
 
     @property
@@ -125,15 +129,27 @@ class _Delivery:
         """The lock ends with the term."""
         return self.is_stopped.is_set() or self._term.is_over or self._store.term is not self._term
 
-    def prepare(self, session: ProgramSession, since: int | None) -> None:
-        """Creates the table of failures, and the consumer. Its own tables need not exist yet."""
+    @contextmanager
+    def session(self) -> Iterator[ProgramSession]:
+        """Raises UndefinedDatabase; the consumer will then begin before its database."""
+        with self._database.session(self._handler.database) as session:
+            now = self._store.now()
+            if session.catalog.database(session.name) is None:
+                self._absent_ts = now
+                raise UndefinedDatabase(f'database "{session.name}" does not exist')
+            yield session
+
+    def prepare(self, session: ProgramSession, since: int) -> None:
+        """Creates the table of failures, and the consumer: at `since`, or with 0 now. Its tables need not exist yet."""
+        if since := max(since, self._absent_ts):
+            since = max(since, self._store.feed_start()[1])  # after a quiet time, the last commit soon is too old
         if session.sql("SELECT to_regclass('on_change.failure')").scalar() is None:
             session.sql(FAILURES)
         try:
-            session.run_statement(lambda rows: positions.create(session, rows, self._handler.name, since))
+            session.run_statement(lambda rows: positions.create(session, rows, self._handler.name, since or None))
         except FeedLost:
             session.run_statement(lambda rows: positions.create(session, rows, self._handler.name))
-        self._was_prepared = True
+        self._was_prepared, self._absent_ts = True, 0
 
     def loop(self) -> None:
         logged = ""
@@ -141,13 +157,13 @@ class _Delivery:
             try:
                 if self.is_at_leader:
                     self._term = self._store.term
-                    with closing(self._database.session()) as session:
+                    with self.session() as session:
                         self._deliver_all(session)
             except DatabaseClosed:
                 return
             except Exception as error:  # noqa: BLE001 - the position stays, so nothing is lost while it tries again
                 if str(error) != logged and not self._is_over:
-                    level = logging.INFO if isinstance(error, UndefinedTable) else logging.ERROR
+                    level = logging.INFO if isinstance(error, UndefinedTable | UndefinedDatabase) else logging.ERROR
                     log.log(level, "the handler %s waits: %s", self._handler.name, logged := str(error))
             self.is_stopped.wait(POLL_S)
 
@@ -156,7 +172,7 @@ class _Delivery:
             if self.is_stopped.wait(POLL_S) or self._is_over:
                 return
         # A node that has just begun to lead may have taken writes before this thread has noticed.
-        self.prepare(session, None if self._was_prepared else self._term.first_ts or None)
+        self.prepare(session, 0 if self._was_prepared else self._term.first_ts)
         with session.changes(self._handler.tables, consumer=self._handler.name) as batches:
             while not self._is_over and not batches.is_closed:
                 if (batch := batches.next(POLL_S)) is None:

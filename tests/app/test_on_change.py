@@ -56,6 +56,19 @@ def test_a_handler_gets_each_change_in_order_also_those_from_while_it_was_away(t
     phantomdb.open(tmp_path / "db", app=app, read_only=True).close()
 
 
+def test_a_handler_waits_for_its_database_and_follows_a_table_that_is_replaced() -> None:
+    app, _ = copying(database="shop")
+    with phantomdb.open(":memory:", app=app) as db:
+        db.sql("CREATE DATABASE shop")
+        db.compact()
+        with db.session("shop") as shop:
+            shop.sql(f"{SCHEMA}; INSERT INTO item VALUES (1, 'a')")
+            assert seen(shop, 1) == ["a"]
+            shop.sql("DROP TABLE item; CREATE TABLE item (id int PRIMARY KEY, name text)")
+            shop.sql("INSERT INTO item VALUES (1, 'b')")
+            assert seen(shop, 3) == ["a", "gone", "b"]
+
+
 def test_a_failing_handler_is_retried_and_then_its_change_is_recorded() -> None:
     app, calls = copying(retries=2)
     with phantomdb.open(":memory:", app=app) as db:
@@ -111,6 +124,7 @@ def test_registration_refuses_what_it_cannot_honour() -> None:
         (errors.InvalidArgument, lambda: app.on_change(plain)),
         (errors.InvalidArgument, lambda: app.on_change("item", retries=-1)(plain)),
         (errors.InvalidArgument, lambda: app.on_change("item", pause_s="1")(plain)),
+        (errors.InvalidArgument, lambda: app.on_change("item", database="")(plain)),
         (errors.InvalidDefinition, lambda: app.on_change("item")(awaited)),
         (errors.InvalidDefinition, lambda: app.on_change("item")(lambda change: None)),
         (errors.InvalidDefinition, lambda: app.on_change("item", name="copy_name")(plain)),

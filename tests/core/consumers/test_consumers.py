@@ -213,6 +213,23 @@ def test_a_table_that_was_replaced_meanwhile_loses_no_change(db: phantomdb.Datab
     assert pending(db) == [(None, (1, "a")), (None, None), (None, (2,))]
 
 
+@pytest.mark.parametrize("is_away", [False, True], ids=["subscribed", "away"])
+@pytest.mark.parametrize("role", ["admin", "writer"])
+@pytest.mark.parametrize("removal", ["DROP TABLE item", "ALTER TABLE item RENAME TO old_{}"])
+def test_a_name_stands_for_each_table_that_has_had_it(
+    db: phantomdb.Database, removal: str, role: str, is_away: bool
+) -> None:
+    with db.session(role=role) as session, session.changes(["item"], consumer="mailer", timeout_s=0) as batches:
+        for key in range(4):
+            db.sql("INSERT INTO item VALUES (?)", [key])
+            db.sql(removal.format(key))
+            if key < 3:
+                db.sql("CREATE TABLE item (id int PRIMARY KEY)")
+        db.compact()
+        changes = pending(session) if is_away else [change[2:] for batch in batches for change in batch.changes]
+    assert [new[0] for _, new in changes if new] == [0, 1, 2, 3]
+
+
 def test_a_consumer_begins_at_since_or_at_the_snapshot_that_creates_it(opened: Opener) -> None:
     db = opened()
     empty = db.changes(consumer="all", timeout_s=0)
