@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from phantomdb.core.consumers import positions
@@ -60,7 +61,7 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
             start = session.engine.store.now() if since is None else since
             self._begin(tables, start)
             try:
-                if session.run_statement(lambda rows: positions.create(session, rows, self._name, start)) == start:  # noqa: B023
+                if session.run_statement(partial(positions.create, session, name=self._name, since=start)) == start:
                     return
             except BaseException:
                 self._changes.close()
