@@ -95,7 +95,7 @@ In the tables, the arguments after a semicolon are optional, and a word like `pu
 variables and the arguments of PyMongo's methods are checked as by `open()`.
 
 Further pages specify [values and errors](protocol-values.md), and [failover and routing](protocol-failover.md).
-`tests/protocol/protocol.json` has whole sessions as bytes, and `clients/javascript/` a client for Node.
+`tests/protocol/protocol.json` has whole sessions as bytes.
 
 {table("Sessions")}
 
@@ -104,8 +104,7 @@ Further pages specify [values and errors](protocol-values.md), and [failover and
 - The calls of one connection run one after the other and are answered in order, so a client may send up to 10,000
   before it reads.
 - Transactions, cursors, files and subscriptions end with their connection.
-- A ZeroMQ library reconnects by itself, into a new session. So a client must watch for the end of the connection
-  (`ZMQ_EVENT_DISCONNECTED`) and send `hello` again.
+- ZeroMQ reconnects by itself, into a new session: after `ZMQ_EVENT_DISCONNECTED`, send `hello` again.
 
 {fields(calls.Greeting, "the greeting")}
 

@@ -22,16 +22,20 @@ class ConsumerBatch(Generic[R]):
     """The `changes` of the commit at `timestamp`. A batch without changes only moves the consumer past commits that do
     not concern it."""
 
-    __slots__ = ("_source", "changes", "consumer", "timestamp")
+    __slots__ = ("_source", "changes", "consumer", "database", "timestamp")
 
-    def __init__(self, timestamp: int, changes: tuple[RowChange, ...], consumer: str, source: RunsSql[R]) -> None:
-        self.timestamp, self.changes, self.consumer, self._source = timestamp, changes, consumer, source
+    def __init__(
+        self, timestamp: int, changes: tuple[RowChange, ...], consumer: str, database: str, source: RunsSql[R]
+    ) -> None:
+        self.timestamp, self.changes, self.consumer, self.database = timestamp, changes, consumer, database
+        self._source = source
 
     def ack(self, transaction: RunsSql[R] | None = None) -> R:
         """Acknowledges this batch and all earlier ones, so that the consumer never gets them again. With `transaction`
-        that takes effect if and when it commits. In asyncio, await it. Raises AlreadyAcknowledged."""
+        that takes effect if and when it commits. In asyncio, await it. Raises AlreadyAcknowledged, and
+        InvalidParameterValue for a transaction of another database."""
         target = self._source if transaction is None else transaction
-        return target.sql("SELECT pg_catalog.pg_acknowledge(?, ?)", (self.consumer, self.timestamp))
+        return target.sql("SELECT pg_catalog.pg_acknowledge(?, ?, ?)", (self.consumer, self.timestamp, self.database))
 
     def __repr__(self) -> str:
         return f"ConsumerBatch(consumer={self.consumer!r}, timestamp={self.timestamp}, changes={self.changes!r})"

@@ -75,8 +75,11 @@ def create(session: SessionState, rows: RowTransaction, name: str, since: int | 
     return since
 
 
-def acknowledge(session: SessionState, rows: RowTransaction, name: str, timestamp: int) -> None:
-    """Moves the consumer forward. Of two transactions that acknowledge one batch, only one commits."""
+def acknowledge(session: SessionState, rows: RowTransaction, name: str, timestamp: int, database: str = "") -> None:
+    """Moves the consumer forward. Of two transactions that acknowledge one batch, only one commits. `database` is
+    that of the batch, since another one may have a consumer of the same name."""
+    if database and database != session.name:
+        raise InvalidParameterValue(f'a batch of the database "{database}" cannot be acknowledged in "{session.name}"')
     key, consumer = _existing(session, rows, name)
     if timestamp <= consumer.position:
         raise AlreadyAcknowledged(

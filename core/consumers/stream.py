@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import closing, contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from phantomdb.core.consumers import positions
 from phantomdb.core.consumers.batches import ConsumerBatch, RunsSql
 from phantomdb.core.consumers.tables import NamedTables
-from phantomdb.core.errors import ConsumerLost, FeedLost
+from phantomdb.core.errors import ConsumerLost, FeedLost, SnapshotTooOld
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
-from phantomdb.core.tables.changes import RowBatch
+from phantomdb.core.tables.changes import RowBatch, RowChange, for_programs
 from phantomdb.core.tables.subscription import Subscription
 
 if TYPE_CHECKING:
@@ -69,12 +69,15 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
             self._changes.close()  # another process has just created it
 
     def _begin(self, tables: list[str] | None, position: int) -> None:
-        self._tables = None if tables is None else NamedTables(self._session, tables, position)
+        try:
+            self._tables = None if tables is None else NamedTables(self._session, tables, position)
+        except SnapshotTooOld:
+            raise FeedLost from None
         self._delivered_ts = position
-        self._subscribe()
+        self._subscribe(position)
 
-    def _subscribe(self) -> None:
-        changes = self._session.changes(None if self._tables is None else self._tables.ids, self._delivered_ts)
+    def _subscribe(self, since: int) -> None:
+        changes = self._session.changes(None if self._tables is None else self._tables.ids.values(), since)
         changes._portion_bytes, changes._on_ready = PORTION_BYTES, self._wake
         self._changes: ChangeStream = changes
 
@@ -106,22 +109,43 @@ class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
                 return None
             batch = RowBatch(reached_ts, ())
         self._delivered_ts = batch.timestamp
-        return ConsumerBatch(batch.timestamp, batch.changes, self._name, self._source)
+        return ConsumerBatch(batch.timestamp, batch.changes, self._name, self._session.name, self._source)
 
     def _next_commit(self, reached_ts: int) -> RowBatch | None:
-        """If another table has got one of the names meanwhile, the stream begins again after the last batch."""
         while True:
-            batch = self._changes._take()
-            if self._tables is None or self._changes.is_closed:
+            batch, tables = self._changes._take(), self._tables
+            if tables is None or self._changes.is_closed:
                 return batch
-            with ExitStack() as ends:  # the batch is taken, so after an error the stream cannot go on
-                ends.callback(self._changes.close)
-                if not self._tables.follow(reached_ts if batch is None else batch.timestamp):
-                    ends.pop_all()
+            try:
+                before, timestamp = tables.ids, tables.advance(reached_ts if batch is None else batch.timestamp)
+                if timestamp is None:
                     return batch
-                self._subscribe()
+                own = batch.changes if batch is not None and batch.timestamp == timestamp else ()
+                batch = self._change_tables(tables, before, RowBatch(timestamp, own))
+            except BaseException as error:  # the batch is taken, so the stream cannot go on
+                self._changes.close()
+                if isinstance(error, SnapshotTooOld):
+                    raise FeedLost from None
+                raise
+            self._wake()  # there may be more
             if self.is_closed:  # meanwhile, by another thread
                 self._changes.close()
+            elif batch.changes:
+                return batch
+
+    def _change_tables(self, tables: NamedTables, before: dict[str, int], commit: RowBatch) -> RowBatch:
+        """Subscribes anew after a commit that has moved names. Its batch tells that as a table's rewriting would: the
+        table that has lost a name is emptied, and the one that has got it is filled."""
+        timestamp = commit.timestamp
+        left = {number for name, number in before.items() if tables.ids.get(name) != number}
+        come = {number for name, number in tables.ids.items() if before.get(name) != number}
+        emptied = tuple([RowChange(tables.table(number, timestamp - 1), None, None, None) for number in sorted(left)])
+        with closing(self._changes) as old:
+            emptied = old._shown(RowBatch(timestamp, emptied))
+            self._subscribe(timestamp)
+        filled = self._changes._shown(RowBatch(timestamp, tuple(tables.rows(sorted(come), timestamp))))
+        others = [change for change in commit.changes if change.table.id not in left]
+        return RowBatch(timestamp, (*emptied, *others, *for_programs(RowBatch(timestamp, filled)).changes))
 
     def _due(self) -> None:
         """The hub calls this every second, since commits of other tables wake nobody."""

@@ -7,53 +7,58 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.catalog.keys import CATALOG_PREFIX, VERSION_KEY
-from phantomdb.core.errors import SnapshotTooOld
+from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY
+from phantomdb.core.errors import FeedLost
 from phantomdb.core.errors.statements import UndefinedTable
+from phantomdb.core.storage.feed import MOST_BATCH_BYTES
+from phantomdb.core.tables.changes import CHANGE_BYTES, RowChange
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.objects import Table
     from phantomdb.core.query.sessions.session import Session
 
 
 class NamedTables:
-    """`ids` are those of all tables that have had one of the names from `since` on. Raises UndefinedTable for a name
-    that no table has had."""
+    """`ids` has the table of each name, at a timestamp that begins as `since`. Raises UndefinedTable for a name that no
+    table has then or now. All methods may raise SnapshotTooOld."""
 
     def __init__(self, session: Session, names: Iterable[str], since: int) -> None:
         self._engine, self._database, self._path = session.engine, session.name, session.search_path
-        self._keys = KeySpace(session.engine.store.engine, CATALOG_PREFIX)
-        self._by_name: dict[str, set[int]] = {name: set() for name in names}
-        now = session.engine.store.now()
-        self._known_ts = min(max(since, 1), now)
-        self._version: bytes | None = None  # the catalog's, at _known_ts
-        with suppress(SnapshotTooOld):
-            self._add(self._known_ts)
-        self.follow(now)
-        for name, ids in self._by_name.items():
-            if not ids:
-                raise UndefinedTable(f'relation "{name}" does not exist')
+        self._keys, self._names = KeySpace(session.engine.store.engine, CATALOG_PREFIX), list(names)
+        self._known_ts = min(max(since, 1), session.engine.store.now())
+        self._version, self.ids = self._version_at(self._known_ts), self._ids_at(self._known_ts)
+        self._engine.table_ids([name for name in self._names if name not in self.ids], self._database, self._path)
 
-    @property
-    def ids(self) -> set[int]:
-        return {number for ids in self._by_name.values() for number in ids}
-
-    def follow(self, until_ts: int) -> bool:
-        """Takes in the definitions up to this timestamp. Returns whether there are more tables now. What is too old to
-        be read is passed over here, since the change stream raises FeedLost for it."""
+    def advance(self, until_ts: int) -> int | None:
+        """Moves on to the next commit that has given or taken one of the names, and returns its timestamp. If there is
+        none up to `until_ts`, it moves there."""
         if until_ts <= self._known_ts:
-            return False
-        before = self.ids
-        try:
-            version = self._version_at(until_ts)
-            for timestamp in list(self._commits(self._known_ts, self._version, until_ts, version)):
-                self._add(timestamp)
-        except SnapshotTooOld:
-            self._add(until_ts := self._engine.store.now())
-        self._known_ts = until_ts
-        return self.ids != before
+            return None
+        last = self._version_at(until_ts)
+        for timestamp in self._commits(self._known_ts, self._version, until_ts, last):
+            if (ids := self._ids_at(timestamp)) != self.ids:
+                self._known_ts, self._version, self.ids = timestamp, self._version_at(timestamp), ids
+                return timestamp
+        self._known_ts, self._version = until_ts, last
+        return None
+
+    def table(self, number: int, timestamp: int) -> Table:
+        return self._engine.tables.catalogs.as_of(timestamp).table(number)
+
+    def rows(self, numbers: Iterable[int], timestamp: int) -> Iterator[RowChange]:
+        """All rows of these tables, as inserts. Raises FeedLost if they are more than a commit may have."""
+        size = 0
+        with KeySpace(self._engine.store.engine, ROWS_PREFIX).snapshot_at(timestamp) as snapshot:
+            for number in numbers:
+                layout = self._engine.tables.layouts.of(table := self.table(number, timestamp))
+                for key, record in snapshot.scan(*layout.range()):
+                    if (size := size + CHANGE_BYTES + len(record)) > MOST_BATCH_BYTES:
+                        raise FeedLost(f'the table that has got the name "{table.name}" is too large for a batch')
+                    row = layout.decode(key, record)
+                    yield RowChange(table, layout.key_values(key, row), None, row)
 
     def _commits(self, after_ts: int, first: bytes | None, until_ts: int, last: bytes | None) -> Iterator[int]:
-        """The commits that have changed the catalog's version from `first` to `last`, by bisection."""
+        """The commits that have changed the catalog's version from `first` to `last`, in order, by bisection."""
         if first == last:
             return
         if until_ts == after_ts + 1:
@@ -68,8 +73,9 @@ class NamedTables:
         with self._keys.snapshot_at(timestamp) as snapshot:
             return snapshot.get(VERSION_KEY)
 
-    def _add(self, timestamp: int) -> None:
-        self._version = self._version_at(timestamp)
-        for name, ids in self._by_name.items():
+    def _ids_at(self, timestamp: int) -> dict[str, int]:
+        ids = {}
+        for name in self._names:
             with suppress(UndefinedTable):
-                ids.update(self._engine.table_ids([name], self._database, self._path, timestamp))
+                (ids[name],) = self._engine.table_ids([name], self._database, self._path, timestamp)
+        return ids

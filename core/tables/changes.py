@@ -177,6 +177,13 @@ class RowDecoder:
         changes: dict[bytes, RowChange] = {}  # by key; for a truncated table, by its id
         moved: dict[int, Table | None] = {}  # tables whose rows may have changed their keys: see _by_primary_key()
         old_rows = self._old_rows if self._tables.store.engine.has_rules else None
+        # What the commit has written before it emptied a table may have another definition than its last.
+        emptied_at = {
+            table.id: at
+            for at, (key, _, stop) in enumerate(() if older is self._catalog else batch.changes)
+            if stop is not None
+            for table in self._tables_between(key, stop, older)
+        }
         for at, (key, value, stop) in enumerate(batch.changes):
             if stop is not None:
                 for emptied in self._tables_between(key, stop, older):
@@ -186,6 +193,8 @@ class RowDecoder:
                         moved[emptied.id] = cast("Table", earlier)
                 continue
             if (table := self._wanted_table(int.from_bytes(key[:ID_BYTES], "big"), older)) is None:
+                continue
+            if emptied_at and at < emptied_at.get(table.id, 0):
                 continue
             if table.shard_prefix is not None:
                 moved.setdefault(table.id)

@@ -9,20 +9,26 @@ from __future__ import annotations
 
 import inspect
 import logging
+import math
 import threading
 import traceback
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from decimal import Decimal
 from hashlib import blake2b
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 import msgspec
 
+from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
 from phantomdb.core.consumers import positions
 from phantomdb.core.errors import DatabaseClosed, FeedLost, InvalidArgument, PhantomError
 from phantomdb.core.errors.statements import InvalidDefinition, QueryError, UndefinedDatabase, UndefinedTable
 from phantomdb.core.python_functions.context import Context, Row, call_with_context, run_until_committed
+from phantomdb.core.values import DOUBLE, INTERVAL, JSON_NULL, Interval
+from phantomdb.core.values.casts import to_text
+from phantomdb.protocol.errors import ConnectionLost, Overloaded, TransactionLost
 
 if TYPE_CHECKING:
     from phantomdb.core.consumers.batches import ConsumerBatch
@@ -39,6 +45,7 @@ FAILURES = """CREATE SCHEMA IF NOT EXISTS on_change;
     CREATE TABLE IF NOT EXISTS on_change.failure (consumer text NOT NULL, failed_at timestamptz NOT NULL DEFAULT now(),
         attempts integer NOT NULL, error text NOT NULL, change json NOT NULL);
     ALTER TABLE on_change.failure ENABLE ROW LEVEL SECURITY"""
+_encode = msgspec.json.Encoder(enc_hook=str, decimal_format="number").encode
 log = logging.getLogger("phantomdb.app")
 
 
@@ -56,7 +63,22 @@ class Change:
     @property
     def json(self) -> bytes:
         """All fields as JSON. The timestamp is a text, since JavaScript's numbers are too short for it."""
-        return msgspec.json.encode(vars(self) | {"timestamp": str(self.timestamp)}, enc_hook=str)
+        return _encode(_for_json(vars(self) | {"timestamp": str(self.timestamp)}))
+
+
+def _for_json(value: object) -> object:
+    """Replaces the values that the encoder would misrepresent by PostgreSQL's forms."""
+    if isinstance(value, Interval):
+        return to_text(value, INTERVAL)
+    if isinstance(value, float) and not math.isfinite(value):
+        return to_text(value, DOUBLE)
+    if isinstance(value, Decimal) and not value.is_finite():
+        return str(value)
+    if isinstance(value, dict):
+        return {name: _for_json(item) for name, item in value.items()}
+    if type(value) in (list, tuple):
+        return list(map(_for_json, cast("Sequence[object]", value)))
+    return None if value is JSON_NULL else value
 
 
 @dataclass(frozen=True)
@@ -178,7 +200,8 @@ class _Delivery:
                 if (batch := batches.next(POLL_S)) is None:
                     continue
                 for count, change in enumerate(batch.changes, 1):
-                    self._deliver(session, _described(batch, change), batch if count == len(batch.changes) else None)
+                    described = _described(session, batch, change)
+                    self._deliver(session, described, batch if count == len(batch.changes) else None)
                 if not batch.changes:
                     batch.ack()
 
@@ -193,6 +216,7 @@ class _Delivery:
                 raise
             except (Exception, SystemExit) as error:  # whatever the program's code raises
                 is_passing = isinstance(error, PhantomError) and error.retry  # such as a full disk or a lost group
+                is_passing &= not isinstance(error, ConnectionLost | Overloaded | TransactionLost)  # of other servers
                 attempts += not is_passing
                 log.warning(
                     "the handler %s has failed for %s %s", handler.name, change.table, change.key, exc_info=True
@@ -223,5 +247,10 @@ class _Delivery:
         run_until_committed(session, work, self._handler.function)
 
 
-def _described(batch: ConsumerBatch[Result], change: RowChange) -> Change:
-    return Change(batch.timestamp, change.table.name, change.key, change.values(change.old), change.values(change.new))
+def _described(session: ProgramSession, batch: ConsumerBatch[Result], change: RowChange) -> Change:
+    catalog = session.engine.tables.catalogs.as_of(batch.timestamp - (change.key is None))
+    if catalog.get(change.table.schema) is None:  # this commit has created it
+        catalog = session.engine.tables.catalogs.as_of(batch.timestamp)
+    schema = catalog.schema_by_id(change.table.schema).name
+    table = change.table.name if schema == DEFAULT_SCHEMA else f"{schema}.{change.table.name}"
+    return Change(batch.timestamp, table, change.key, change.values(change.old), change.values(change.new))

@@ -221,7 +221,7 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         """Commits that changed rows of tables, decoded, like Database.changes()."""
         if consumer is not None:
             return RemoteSubscription(
-                self._pool, ConsumerFeed(self, consumer, tables, since, timeout_s).of(self._source)
+                self._pool, ConsumerFeed(self, self.name, consumer, tables, since, timeout_s).of(self._source)
             )
         return RemoteSubscription(self._pool, rows_feed(tables, since, timeout_s).of(self._source))
 

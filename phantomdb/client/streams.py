@@ -190,17 +190,22 @@ class ConsumerFeed(Feed[ConsumerBatch[R]]):
     the program has got are passed over."""
 
     def __init__(
-        self, source: RunsSql[R], name: str, tables: Iterable[str] | None, since: int | None, timeout_s: float | None
+        self,
+        source: RunsSql[R],
+        database: str,
+        name: str,
+        tables: Iterable[str] | None,
+        since: int | None,
+        timeout_s: float | None,
     ) -> None:
         super().__init__(timeout_s)
         self._source, self._name, self._tables = source, name, None if tables is None else list(tables)
-        self._since = since
+        self._database, self._since = database, since
 
     async def subscribe(self, connection: Connection) -> int:
         since = self.position or self._since
-        return Subscribed.of(
-            await connection.call("subscribe", "consumer", self._name, self._tables, since)
-        ).subscription
+        answer = await connection.call("subscribe", "consumer", self._name, self._tables, since)
+        return Subscribed.of(answer).subscription
 
     async def next(self, connection: Connection, timeout_s: float | None) -> ConsumerBatch[R] | None:
         while (batch := await super().next(connection, timeout_s)) is not None:
@@ -210,7 +215,7 @@ class ConsumerFeed(Feed[ConsumerBatch[R]]):
         return batch
 
     def read(self, item: Any) -> ConsumerBatch[R]:
-        return ConsumerBatch(*row_batch_of(item), self._name, self._source)
+        return ConsumerBatch(*row_batch_of(item), self._name, self._database, self._source)
 
 
 def keys_feed(since: int | None, timeout_s: float | None) -> CommitFeed[Batch]:

@@ -100,6 +100,21 @@ def test_an_error_of_the_database_that_passes_uses_up_no_retry() -> None:
         assert seen(db, 1) == ["at last"]
 
 
+def test_a_lost_connection_to_another_server_is_a_failure_and_its_change_is_recorded_whole() -> None:
+    app = phantomdb.App()
+
+    @app.on_change("shop.item", retries=0)
+    def handle(_context: Context, _change: Change) -> None:
+        raise errors.ConnectionLost
+
+    with phantomdb.open(":memory:", app=app) as db:
+        db.sql("""CREATE SCHEMA shop; CREATE TABLE shop.item (a jsonb, b float8, c interval, d uuid, e int4range);
+            INSERT INTO shop.item VALUES ('null', 'NaN', '1 day', NULL, '[1,3)')""")
+        change = until(lambda: db.sql("SELECT change FROM on_change.failure").scalar())
+    assert change["table"] == "shop.item"
+    assert change["new"] == {"a": None, "b": "NaN", "c": "1 day", "d": None, "e": "[1,3)"}
+
+
 def test_one_of_two_users_of_a_database_delivers_and_the_other_takes_over(tmp_path: Path) -> None:
     app, calls = copying()
     with phantomdb.open(tmp_path / "db", app=app) as first:
@@ -153,4 +168,4 @@ def test_the_webhook_of_the_manual_posts_again_after_a_refusal() -> None:
         until(lambda: len(posts) == 2)
     body, signature = posts[1]
     assert posts[0] == posts[1] and signature == hmac.new(module["SECRET"], body, "sha256").hexdigest()
-    assert json.loads(body)["new"] == {"id": 1, "amount": "2.50"}
+    assert json.loads(body, parse_float=str)["new"] == {"id": 1, "amount": "2.50"}

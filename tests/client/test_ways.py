@@ -345,6 +345,19 @@ def table_of_change(db):
         return table.name, [column.name for column in table.columns], hasattr(table, "indexes")
 
 
+def feed_in_transaction(db):
+    with db.session() as session, session.transaction() as txn:
+        txn.sql(AS_ANN)
+        with session.live(SEEN) as live:
+            return next(live).rows
+
+
+def closed_session(db):
+    with db.session() as session:
+        seen(session)
+    return seen(session)
+
+
 # By the first words of the row: what shows it, with its outcome in this process and over a connection.
 DIFFERENCES = {
     "the engine's objects": (engine_members, [True] * 5, [False] * 5),
@@ -352,6 +365,8 @@ DIFFERENCES = {
     "`session.transaction()`": (failed_statement, errors.TransactionAborted, None),
     "an unknown role": (unknown_role, errors.InsufficientPrivilege, errors.InvalidParameterValue),
     "the `table`": (table_of_change, ("memo", ["id", "who"], True), ("memo", ["id", "who"], False)),
+    "a feed that begins": (feed_in_transaction, [("ann",)], [("ann ben",)]),
+    "a closed session": (closed_session, "ann ben", errors.DatabaseClosed),
 }
 
 
@@ -398,3 +413,18 @@ def test_a_consumer_goes_on_after_what_it_has_acknowledged(either):
     with either.changes(["memo"], consumer="mailer") as feed:
         assert (keys, again, next_keys(feed)[1], next_keys(feed)[1]) == ([(4,)], [(4,)], [(5,)], [(6,)])
     assert either.sql("SELECT name, pg_drop_consumer(name) FROM pg_consumers").scalar() == "mailer"
+
+
+def test_a_consumer_follows_the_name_of_a_table_that_is_replaced(db):
+    create = "CREATE TABLE {} (id int PRIMARY KEY) PARTITION BY HASH (id)"
+    db.sql(create.format("slip"))
+    with db.changes(["slip"], consumer="mirror") as feed:
+        db.sql(create.format("fresh"))
+        db.sql("INSERT INTO fresh VALUES (1), (2), (3)")
+        db.sql("DROP TABLE slip; ALTER TABLE fresh RENAME TO slip")
+        db.sql("INSERT INTO slip VALUES (4)")
+        keys = []
+        while (4,) not in keys:
+            keys += [change.key for change in feed.next(PATIENCE_S).changes]
+    db.sql("DROP TABLE slip; SELECT pg_drop_consumer('mirror')")
+    assert (keys[0], sorted(keys[1:])) == (None, [(1,), (2,), (3,), (4,)])

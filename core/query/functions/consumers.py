@@ -38,4 +38,12 @@ _writing(
     None,
     "moves a consumer past the commit with this timestamp, when the transaction commits",
 )
+_writing(
+    "pg_acknowledge",
+    (TEXT, BIGINT, TEXT),
+    VOID,
+    partial(_call, positions.acknowledge),
+    None,
+    "the same, and refuses to run in another database than the named one",
+)
 _writing("pg_drop_consumer", (TEXT,), VOID, partial(_call, positions.drop), None, "drops a consumer of changes")

@@ -540,6 +540,10 @@ class ChangeStream(Subscription[RowBatch]):
                 return batch
         return None
 
+    def _shown(self, batch: RowBatch) -> tuple[RowChange, ...]:
+        """What the subscriber may see of a batch."""
+        return batch.changes
+
     def _read_missed(self) -> None:
         """Reads a portion of the commits between the token and the queue."""
         until_ts, count = self._queued_after_ts, 0

@@ -59,7 +59,7 @@ def run_after_commit(calls: Iterable[Callable[[], object]]) -> None:
     for call in calls:
         try:
             call()
-        except Exception:
+        except (Exception, SystemExit):
             import logging
 
             logging.getLogger("phantomdb.app").exception("a function of after_commit() has failed")

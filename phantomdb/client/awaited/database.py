@@ -243,7 +243,7 @@ class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
     ) -> AsyncSubscription[RowBatch] | AsyncSubscription[ConsumerBatch[Awaitable[Result]]]:
         """async with db.changes(["job"]) as feed: it has all commits from then on."""
         if consumer is not None:
-            feed: ConsumerFeed[Awaitable[Result]] = ConsumerFeed(self, consumer, tables, since, timeout_s)
+            feed: ConsumerFeed[Awaitable[Result]] = ConsumerFeed(self, self.name, consumer, tables, since, timeout_s)
             return AsyncSubscription(feed.of(self._source), self._pool)
         return AsyncSubscription(rows_feed(tables, since, timeout_s).of(self._source), self._pool)
 

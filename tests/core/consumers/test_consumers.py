@@ -227,7 +227,28 @@ def test_a_name_stands_for_each_table_that_has_had_it(
                 db.sql("CREATE TABLE item (id int PRIMARY KEY)")
         db.compact()
         changes = pending(session) if is_away else [change[2:] for batch in batches for change in batch.changes]
-    assert [new[0] for _, new in changes if new] == [0, 1, 2, 3]
+    assert [new and new[0] for _, new in changes] == [0, None, 1, None, 2, None, 3, None]
+
+
+@pytest.mark.parametrize("between", ["", "COMMIT; BEGIN;"], ids=["one commit", "two"])
+def test_a_table_that_takes_a_name_comes_with_its_rows_and_without_its_past(
+    guarded: phantomdb.Database, between: str
+) -> None:
+    with guarded.session(role="ada") as ada, guarded.session() as admin:
+        pending(ada)
+        admin.sql(f"""BEGIN; CREATE TABLE next (id int PRIMARY KEY, name text); GRANT SELECT ON next TO ada;
+            ALTER TABLE next ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON next USING (name = current_user);
+            INSERT INTO next VALUES (1, 'ada'), (2, 'bob'), (3, 'ada'); {between} DELETE FROM next WHERE id = 3;
+            ALTER TABLE item RENAME TO old; ALTER TABLE next RENAME TO item; COMMIT""")
+        admin.sql("INSERT INTO old VALUES (4, 'ada'); INSERT INTO item VALUES (5, 'ada')")
+        assert pending(ada) == [(None, None), (None, (1, "ada")), (None, (5, "ada"))]
+
+
+def test_a_commit_may_rewrite_a_table_twice(db: phantomdb.Database) -> None:
+    db.sql("INSERT INTO item VALUES (1, 'a')")
+    pending(db)
+    db.sql("ALTER TABLE item DROP CONSTRAINT item_pkey, ADD PRIMARY KEY (name, id)")
+    assert pending(db) == [(None, None), (None, (1, "a"))]
 
 
 def test_a_consumer_begins_at_since_or_at_the_snapshot_that_creates_it(opened: Opener) -> None:
@@ -277,6 +298,9 @@ def test_consumers_belong_to_their_database_and_go_with_it(db: phantomdb.Databas
     with db.session("shop") as shop:
         assert names(shop) == []
         shop.sql("SELECT pg_create_consumer('mailer')")
+        db.sql("INSERT INTO item VALUES (1, 'a')")
+        with db.changes(["item"], consumer="mailer") as batches, pytest.raises(errors.InvalidParameterValue):
+            next(batches).ack(shop)
     assert db.stats()["consumers"] == 2
     db.sql("DROP DATABASE shop")
     assert (db.stats()["consumers"], names(db)) == (1, ["mailer"])
