@@ -70,8 +70,10 @@ nav:
       - guides/copies.md
       - guides/web-apps.md
       - guides/subscriptions.md
+      - guides/consumers.md
       - guides/analytics.md
       - guides/import-export.md
+      - guides/app.md
       - guides/python-in-sql.md
       - guides/sqlalchemy.md
       - guides/postgresql.md
@@ -84,6 +86,7 @@ nav:
       - guides/access.md
       - guides/owners.md
       - examples/notes/README.md
+      - examples/tracker/README.md
       - guides/shell.md
       - guides/console.md
   - Operations:

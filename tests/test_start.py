@@ -15,7 +15,7 @@ import pytest
 # By package. What opens a database, and what else a statement without tables takes; frontends.sql looks after itself.
 OPENING = {
     "": "_cython core",
-    "core": "_ext catalog database errors instance options roles storage support transactions",
+    "core": "_ext catalog database errors instance methods options roles storage support transactions",
     "core._ext": "rows storage values",
     "core._ext.rows": "work_limit",
     "core._ext.values": "giving_up",
@@ -35,8 +35,8 @@ OPENING = {
     "core._ext.storage.value_log": "values",
     "core.catalog": "keys upkeep",
     "core.storage": """
-        background file_names limits locks manifest picker reserve store store_files stored_options term timestamps
-        transactions tree""",
+        background consumers file_names limits locks manifest picker reserve store store_files stored_options term
+        timestamps transactions tree""",
     "core.storage.locks": "holder modes table",
     "core.support": """clock declarations hints machine resource shortcuts standard_files stopping structs system
         thread_locals""",
@@ -76,7 +76,7 @@ STATEMENT = {
         call_stack definitions earlier_view identity routines runner services session settings state
         transaction_state""",
     "core.storage.locks": "advisory",
-    "core.support": """bounded budgets cancellation encodings interruptible long_calls nesting old_members pattern
+    "core.support": """bounded budgets cancellation encodings long_calls nesting old_members pattern
         watchdog""",
     "core.tables": "collections layout_cache rows subscription temporary",
     "core.types": "index polymorphic registry",
@@ -165,6 +165,22 @@ def test_statements_on_few_rows_load_nothing_heavy(folder: Path, text: str) -> N
     loaded = run(folder, f"db.sql({text!r})")
     assert not loaded & HEAVY
     assert "phantomdb.core.query.vector.lowering.plans" not in loaded  # texts for DuckDB
+
+
+def test_an_insert_of_values_loads_nothing_that_plans_queries(tmp_path: Path) -> None:
+    run(tmp_path, "db.sql('CREATE TABLE item (id integer PRIMARY KEY, name text)')")
+    unused = {
+        "core.indexes": "registry",
+        "core.query": "changes.merges planning.optimizer rows.executor",
+        "core.tables": "constraints",
+        "frontends.sql": "binding.from_functions binding.updatable_views routines.inlining",
+    }
+    assert not run(tmp_path, "db.sql('INSERT INTO item VALUES (1, ?)', ['cup'])") & {"random", *named(unused)}
+
+
+def test_a_plain_table_is_defined_without_the_binders_of_indexes(folder: Path) -> None:
+    loaded = run(folder, "db.sql('CREATE TABLE IF NOT EXISTS item (id integer)')")
+    assert not loaded & named({"frontends.sql.definitions": "column_types indexes"})
 
 
 def test_documents_load_no_other_language(tmp_path: Path) -> None:

@@ -34,6 +34,8 @@ from phantomdb.core.values import Value, documents_reader
 if TYPE_CHECKING:
     from phantomdb.core.storage.sharding.feed import ShardedFeed
 
+CHANGE_BYTES = 400  # of a decoded change in memory, beside its values
+
 
 class RowChange(NamedTuple):
     """One row of a commit. `key`: the values of its primary key, or its row id if the table has none. `new`: None if
@@ -86,20 +88,23 @@ def watch_rows(
     *,
     with_old: bool = False,
     timeout_s: float | None = None,
+    bytes_max: int | None = None,
 ) -> Iterator[RowBatch]:
     """Commits after `since` (None: after now) that changed rows of the tables with ids `wanted` (None: any table),
     followed by live ones. Nothing committed after this call is missed. Ends after `timeout_s` without a commit; None
-    waits for ever. Raises FeedLost if `since`, or the reader, is too far back."""
+    waits for ever. It also ends once its commits have had `bytes_max`. Raises FeedLost if `since`, or the reader, is
+    too far back."""
     cursor = open_feed(tables.store, ROWS_PREFIX, since, wanted=lambda _until: wanted)
     try:
         decoder = RowDecoder(tables, cursor, wanted, with_old, cursor.position_ts if since is None else since)
     except SnapshotTooOld:
         cursor.close()
         raise FeedLost from None
-    return _decoded(decoder, batches_of(cursor, timeout_s))
+    return _decoded(decoder, batches_of(cursor, timeout_s), bytes_max)
 
 
-def _decoded(decoder: RowDecoder, batches: Iterator[Batch]) -> Iterator[RowBatch]:
+def _decoded(decoder: RowDecoder, batches: Iterator[Batch], bytes_max: int | None) -> Iterator[RowBatch]:
+    size = 0
     try:
         for batch in batches:
             try:
@@ -108,6 +113,9 @@ def _decoded(decoder: RowDecoder, batches: Iterator[Batch]) -> Iterator[RowBatch
                 raise FeedLost from None
             if changes:
                 yield RowBatch(batch.timestamp, changes)
+                size += sum([CHANGE_BYTES + len(value or b"") for _, value, _ in batch.changes])
+                if bytes_max is not None and size >= bytes_max:
+                    return
     finally:
         decoder.close()
 
@@ -169,6 +177,13 @@ class RowDecoder:
         changes: dict[bytes, RowChange] = {}  # by key; for a truncated table, by its id
         moved: dict[int, Table | None] = {}  # tables whose rows may have changed their keys: see _by_primary_key()
         old_rows = self._old_rows if self._tables.store.engine.has_rules else None
+        # What the commit has written before it emptied a table may have another definition than its last.
+        emptied_at = {
+            table.id: at
+            for at, (key, _, stop) in enumerate(() if older is self._catalog else batch.changes)
+            if stop is not None
+            for table in self._tables_between(key, stop, older)
+        }
         for at, (key, value, stop) in enumerate(batch.changes):
             if stop is not None:
                 for emptied in self._tables_between(key, stop, older):
@@ -178,6 +193,8 @@ class RowDecoder:
                         moved[emptied.id] = cast("Table", earlier)
                 continue
             if (table := self._wanted_table(int.from_bytes(key[:ID_BYTES], "big"), older)) is None:
+                continue
+            if emptied_at and at < emptied_at.get(table.id, 0):
                 continue
             if table.shard_prefix is not None:
                 moved.setdefault(table.id)

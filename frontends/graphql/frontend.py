@@ -25,6 +25,8 @@ from phantomdb.core.activity.texts import normalized
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import MemoryBudgetExceeded
+from phantomdb.core.frontends.responses import error_of
+from phantomdb.core.python_functions.context import run_until_committed
 from phantomdb.core.query.fast.brevity import AT_ONCE_ERRORS
 from phantomdb.core.query.live.queries import BoundQuery, LiveQuery
 from phantomdb.core.query.sessions.session import StalePlan
@@ -39,9 +41,9 @@ from phantomdb.frontends.graphql.brief import (
 from phantomdb.frontends.graphql.cache import CACHED_CHARACTERS, CachedSchema, GraphqlCache
 from phantomdb.frontends.graphql.errors import MUTATION_REFUSED, NOT_SUBSCRIBED, RequestError, field_error, formatted
 from phantomdb.frontends.graphql.explain import explain_queries
-from phantomdb.frontends.graphql.fields.resolvers import CompiledResolver, require_own_name, resolver, role_names
+from phantomdb.frontends.graphql.fields.resolvers import RUN, CompiledResolver, require_own_name, resolver, role_names
 from phantomdb.frontends.graphql.lifting import with_locations
-from phantomdb.frontends.graphql.limits import Limits, stricter
+from phantomdb.frontends.graphql.limits import LIMITS, Limits, narrowed, stricter
 from phantomdb.frontends.graphql.operations import CompiledOperation, Operation, Request, select_operation
 from phantomdb.frontends.graphql.planning.compiler import Run
 from phantomdb.frontends.graphql.schema.builder import Schema
@@ -75,6 +77,11 @@ class GraphqlResult(msgspec.Struct, eq=False):
             self._data = msgspec.json.decode(self.json).get("data")
         return self._data
 
+    def raise_for_errors(self) -> Self:
+        if self.errors:
+            raise error_of(self)
+        return self
+
     def __repr__(self) -> str:
         return f"<phantomdb GraphQL response {self.json[:SHOWN_BYTES].decode(errors='ignore')}" + (
             "...>" if len(self.json) > SHOWN_BYTES else ">"
@@ -96,6 +103,11 @@ class GraphqlSubscription(Subscription[GraphqlResult]):
         source._on_ready = self._wake
         self._session: Session | None = None  # that is listed for it
         self.on_close: Callable[[], None] | None = None  # called once, in the thread that closes it
+
+    @property
+    def is_live_query(self) -> bool:
+        """Whether it begins with the whole result, so that a subscriber who starts over misses nothing."""
+        return self._write is None
 
     def list_as(self, session: Session, parent: Session, text: str) -> Self:
         """Shows the subscription in pg_stat_activity until it ends, where pg_terminate_backend() can end it."""
@@ -148,7 +160,8 @@ class GraphqlSession:
     def limits(self) -> Limits:
         """The limits of each request. Those that are set on Database.frontend() hold in all threads, sessions and
         transactions. Those that are set on the frontend of one session or transaction replace them there."""
-        return self._limits or self._cache.limits or _DEFAULT_LIMITS
+        limits = self._limits or self._cache.limits or _DEFAULT_LIMITS
+        return narrowed(limits, setting) if (setting := self.session.settings.values.get(LIMITS)) else limits
 
     @limits.setter
     def limits(self, limits: Limits) -> None:
@@ -191,7 +204,7 @@ class GraphqlSession:
             new = resolver(type_name, function, names)
             if names is not None and not new.is_root:
                 require_own_name(new, self.schema.entities.values())
-            self._cache.add_resolver(new)
+            self._cache.add_resolvers([new])
             return function
 
         return register
@@ -226,7 +239,17 @@ class GraphqlSession:
         if isinstance(result, GraphqlResult):
             return result
         result.close()
-        return _refused("A subscription has more than one result; begin() gives them.", NOT_SUBSCRIBED)
+        return _refused("A subscription has more than one result; subscribe() gives them.", NOT_SUBSCRIBED)
+
+    def subscribe(
+        self, text: str, variables: Mapping[str, object] | None = None, operation_name: str | None = None
+    ) -> GraphqlSubscription:
+        """Begins a subscription. Raises GraphqlFailed, and InvalidArgument for a query."""
+        begun = self.begin(text, variables, operation_name, may_change=False)
+        if isinstance(begun, GraphqlResult):
+            begun.raise_for_errors()
+            raise InvalidArgument("subscribe() takes `subscription { ... }`; graphql() runs queries and mutations")
+        return begun
 
     def begin(
         self,
@@ -326,7 +349,10 @@ class GraphqlSession:
                 variables = cast("Mapping[str, Any]", own_values(variables)) if variables else variables
                 cached = self._cache.of(self.session, self.limits, is_new=is_new)
                 cached.make_room()
-                document = self._cache.text_of(text, extensions, self.limits, self.stored)
+                if text is not None and RUN.get(None) is not None:  # from a field's code, so it need not be stored
+                    document = text
+                else:
+                    document = self._cache.text_of(text, extensions, self.limits, self.stored)
                 lifted = _lift(cached, document, variables or {}, operation_name) if self._lifts else None
                 if lifted is not None and (may_change or not lifted[0].is_mutation):
                     return _with_locations(self._run(cached, *lifted), document)
@@ -392,14 +418,14 @@ class GraphqlSession:
                 return self._values(cached, operation, request, partial(_committed_response, request.compiled))
             except _MutationFailed as failed:
                 return failed.response
-        extensions = None
         if operation.is_explained:
-            values, extensions = self._explain(cached, operation, request)
-        else:
-            values = self._values(cached, operation, request, _unchanged)
-            if request.compiled.is_simple and self.session.transaction_state.rows is None:
-                self._note_collections(cached.schema, request.compiled)
-        return _response_of(request.compiled, values, extensions)
+            return self._explain(cached, operation, request)
+        if request.compiled.routine is not None:  # computed fields run their statements while the response is written
+            return self._values(cached, operation, request, partial(_response_of, request.compiled))
+        values = self._values(cached, operation, request, _unchanged)
+        if request.compiled.is_simple and self.session.transaction_state.rows is None:
+            self._note_collections(cached.schema, request.compiled)
+        return _response_of(request.compiled, values)
 
     def _note_collections(self, schema: Schema, compiled: CompiledOperation) -> None:
         """Their fields decide about the schema and change without the catalog. A server's loop cannot sample them, so
@@ -412,17 +438,16 @@ class GraphqlSession:
                 if isinstance(table, Table) and table.is_flexible
             ]
 
-    def _explain(
-        self, cached: CachedSchema, operation: Operation, request: Request
-    ) -> tuple[list[Any], dict[str, Any]]:
-        """Runs the fields with profiling. Returns their values, and the extension with the plans."""
+    def _explain(self, cached: CachedSchema, operation: Operation, request: Request) -> GraphqlResult:
+        """Runs the fields with profiling. The response has an extension with the plans."""
         executor = self.session.executor
         cached.schema.rights.require_statistics("@explain")
         executor.profiles = []
         try:
-            values = self._values(cached, operation, request, _unchanged)
+            result = self._values(cached, operation, request, partial(_response_of, request.compiled))
             queries = {field.name: field.query for field in request.compiled.fields if field.query is not None}
-            return values, explain_queries(self.session, queries, request.parameters, executor.profiles)
+            plans = explain_queries(self.session, queries, request.parameters, executor.profiles)
+            return _response(_data_of(result), result.errors or [], plans)
         finally:
             executor.profiles = None
 
@@ -442,13 +467,22 @@ class GraphqlSession:
             self._statement = session.backend.begin(session, "graphql", self._text)
             session.backend.require_alive()
 
+        routine, writes = request.compiled.routine, operation.is_mutation
+
         def work(rows: RowTransaction) -> T:
             if session.permanent_catalog(rows).version != cached.schema.catalog.version:
                 raise StalePlan
-            run, values = Run(session, rows, request.parameters, request.variables), []
+            run = Run(session, rows, request.parameters, request.variables)
+            return run_fields(run) if routine is None else _as_routine(run, run_fields, writes=writes)
+
+        def run_fields(run: Run) -> T:
+            values = []
             for field in fields:
                 try:
-                    values.append(field.run(run))
+                    if routine is None or isinstance(field, CompiledResolver):
+                        values.append(field.run(run))
+                    else:
+                        values.append(_as_statement(run, field.run, writes=writes))
                 except (RetryableConflict, StalePlan, FieldMismatch, MemoryError, MemoryBudgetExceeded):
                     raise
                 except Exception as error:  # noqa: BLE001 - a field may be a user's function
@@ -460,9 +494,24 @@ class GraphqlSession:
 
         if not fields:
             return use([])
-        if session.transaction_state.rows is None and any(isinstance(field, CompiledResolver) for field in fields):
-            return self._in_time(lambda: self._in_transaction(lambda: session.run(work, writes=operation.is_mutation)))
-        return self._in_time(lambda: session.run(work, writes=operation.is_mutation))
+        whole = partial(session.run_statement, work, writes=writes, uses_rows=routine is None or not writes)
+        if routine is not None and session.transaction_state.rows is None:
+            return self._in_time(partial(self._until_committed, whole, routine))
+        return self._in_time(whole)
+
+    def _until_committed(self, work: Callable[[], T], routine: Callable[..., object]) -> T:
+        """The response is stored with the commit, so that a client which has lost its server gets it all the same."""
+        session = self.session
+
+        def attempt() -> T:
+            result = work()
+            session.known_answer = result.json if isinstance(result, GraphqlResult) else None
+            return result
+
+        try:
+            return run_until_committed(session, attempt, routine)
+        finally:
+            session.known_answer = None
 
     def _counter_of(self, operation: Operation) -> RunCounter | None:
         """The texts that share an operation differ in their constants, which no other session may see."""
@@ -483,17 +532,6 @@ class GraphqlSession:
             return None
         return read_directly(session, compiled.fields, request.parameters, cached.schema.catalog, cached.version_row)
 
-    def _in_transaction(self, call: Callable[[], T]) -> T:
-        """Calls a function that runs statements of its own."""
-        self.session.begin()
-        try:
-            result = call()
-        except BaseException:
-            self.session.rollback()
-            raise
-        self.session.commit()
-        return result
-
     def _in_time(self, call: Callable[[], T]) -> T:
         session, most = self.session, self.limits.timeout_s
         before = session.settings.statement_timeout_s
@@ -503,6 +541,25 @@ class GraphqlSession:
             return call()
         finally:
             session.settings.statement_timeout_s = before
+
+
+def _as_routine(run: Run, run_fields: Callable[[Run], T], *, writes: bool) -> T:
+    """Runs an operation with fields in Python as SQL runs a DO block: it is one statement with others inside. Those of
+    a query share its snapshot. If it fails or starts again, its side effects are dropped with its writes."""
+    calls = run.session.transaction_state.after_commit
+    count, token = len(calls), RUN.set(run)
+    try:
+        return run.session.nested(run.rows, partial(run_fields, run), is_enclosed=not writes)
+    except BaseException:
+        del calls[count:]
+        raise
+    finally:
+        RUN.reset(token)
+
+
+def _as_statement(run: Run, run_field: Callable[[Run], T], *, writes: bool) -> T:
+    """Runs a generated field beside those in Python."""
+    return run.session.run_statement(lambda _rows: run_field(run), writes=writes)
 
 
 def _lift(
@@ -576,10 +633,12 @@ def _with_locations(result: GraphqlResult, text: str) -> GraphqlResult:
     """The result of a lifted document, with the locations of its errors in the original text."""
     if not result.errors:
         return result
+    return _response(_data_of(result), with_locations(result.errors, text), result.extensions)
+
+
+def _data_of(result: GraphqlResult) -> bytes | None:
     data = msgspec.json.decode(result.json, type=_Data).data
-    return _response(
-        None if data is msgspec.UNSET else bytes(data), with_locations(result.errors, text), result.extensions
-    )
+    return None if data is msgspec.UNSET else bytes(data)
 
 
 class _MutationFailed(Exception):
@@ -593,7 +652,7 @@ class _MutationFailed(Exception):
 def _committed_response(compiled: CompiledOperation, values: list[object]) -> GraphqlResult:
     """The response of a mutation, written before the commit. Raises _MutationFailed if an error in the selected fields
     has made a root field null, which would say that it did not happen."""
-    response = _response_of(compiled, values, None)
+    response = _response_of(compiled, values)
     data = response.data if response.errors else {}
     if data is None or any(data[error["path"][0]] is None for error in response.errors or ()):
         raise _MutationFailed(response.errors or [])
@@ -625,23 +684,21 @@ def _failing(compiled: CompiledOperation, values: list[object]) -> ObjectShape:
     )
 
 
-def _response_of(compiled: CompiledOperation, values: list[Any], extensions: dict[str, Any] | None) -> GraphqlResult:
+def _response_of(compiled: CompiledOperation, values: list[Any]) -> GraphqlResult:
     """The response for the value, or error, of each field."""
     shape = compiled.shape
     if any(isinstance(value, Exception) for value in values):
         shape = _failing(compiled, values)
     data, errors = json_writer.write(shape, tuple(values))
-    if not errors and extensions is None:
+    if not errors:
         return GraphqlResult(b'{"data":' + data + b"}")
     nodes = {field.name: field.nodes for field in compiled.fields}
-    return _response(
-        data, [field_error(error, nodes.get(str(path[0]), ()), path) for path, error in errors], extensions
-    )
+    return _response(data, [field_error(error, nodes.get(str(path[0]), ()), path) for path, error in errors])
 
 
 def _pushed_response(compiled: CompiledOperation, value: object) -> GraphqlResult:
     """A result of a subscription."""
-    return _response_of(compiled, [value], None)
+    return _response_of(compiled, [value])
 
 
 def _refused(message: str, code: str) -> GraphqlResult:

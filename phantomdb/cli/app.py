@@ -269,12 +269,21 @@ def shell(
         str, typer.Option("--format", help="How results are written: table, csv, jsonl, markdown.")
     ] = "table",
     read_only: Annotated[bool, typer.Option("--read-only", help="Refuse statements that change something.")] = False,
+    database: Annotated[
+        str | None, typer.Option("--database", "-d", help="One of CREATE DATABASE; default: the URL's, or main.")
+    ] = None,
 ) -> None:
     """Run SQL: from the keyboard, from a pipe, or from --command. \\? lists its commands."""
     from phantomdb.cli.shell import checked_format, run_shell
 
     raise typer.Exit(
-        run_shell(target, commands=command or (), format_name=checked_format(format_name), read_only=read_only)
+        run_shell(
+            target,
+            commands=command or (),
+            format_name=checked_format(format_name),
+            read_only=read_only,
+            database=database,
+        )
     )
 
 
@@ -445,7 +454,7 @@ def serve(
         int | None,
         typer.Option(
             metavar="PORT",
-            help="Serve phantomdb.connect(), too; usually on 8643.",
+            help="Serve connect(), too; usually 8643.",
             min=0,
             max=65535,
             show_default=False,
@@ -469,6 +478,10 @@ def serve(
     workers: Annotated[
         int, typer.Option(metavar="N", help="Serve from N processes, on N cores.", min=0, max=256, show_default=False)
     ] = 0,
+    app_name: Annotated[
+        str | None,
+        typer.Option("--app", metavar="MODULE:NAME", help="Run this phantomdb.App.", show_default=False),
+    ] = None,
     peer_port: Annotated[
         int | None,
         typer.Option(
@@ -523,6 +536,7 @@ def serve(
             join=join,
             flight_port=flight_port,
             workers=workers,
+            app_name=app_name,
             started=lambda url: typer.echo(f"{directory} is served at {url}"),
         )
     except SystemExit as end:  # by SIGTERM

@@ -12,7 +12,11 @@ from typing import Any, Generic, Self, TypeVar
 from phantomdb.client.connection import LOSSES_MAX, Connection
 from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Only, Source
+from phantomdb.client.statements import response_of
 from phantomdb.client.upkeep import value_of
+from phantomdb.core.consumers.batches import ConsumerBatch, RunsSql
+from phantomdb.core.errors import FeedLost
+from phantomdb.core.frontends.responses import GraphqlResponse
 from phantomdb.core.notifications.messages import Notification
 from phantomdb.core.query.live.queries import LiveUpdate, RowStep
 from phantomdb.core.storage.feed import Batch, Change
@@ -25,6 +29,7 @@ from phantomdb.protocol.errors import ConnectionLost
 from phantomdb.protocol.types import type_of_wire
 
 T = TypeVar("T")
+R = TypeVar("R")
 WAIT_S = 30.0  # the longest wait of one request, which is then repeated
 AWAIT_S = 1.0  # try_next() without max_await_time_ms
 
@@ -128,6 +133,26 @@ class LiveFeed(Feed[LiveUpdate]):
         return live_update_of(item)
 
 
+class GraphqlFeed(Feed[GraphqlResponse]):
+    """The responses of a GraphQL subscription. A query starts over after a lost connection, as LiveFeed does."""
+
+    def __init__(self, text: str, variables: Mapping[str, object] | None, operation_name: str | None) -> None:
+        super().__init__()
+        self._arguments, self._may_start_over = (text, variables, operation_name), True
+
+    async def subscribe(self, connection: Connection) -> int:
+        if not self._may_start_over:
+            self.close()
+            raise FeedLost("the subscription was interrupted: subscribe again, with its last `token` as `since`")
+        answer = Subscribed.of(await connection.call("subscribe", "graphql", *self._arguments))
+        self._may_start_over = answer.about
+        return answer.subscription
+
+    def read(self, item: object) -> GraphqlResponse:
+        assert isinstance(item, bytes)
+        return response_of(item)
+
+
 class CommitFeed(Feed[T]):
     """Its position is the timestamp of a commit, and the last of its arguments."""
 
@@ -158,6 +183,39 @@ class RowFeed(CommitFeed[RowBatch]):
         number = Subscribed.of(await connection.call("subscribe", *self._call, None)).subscription
         self.position = position
         return number
+
+
+class ConsumerFeed(Feed[ConsumerBatch[R]]):
+    """The batches of a consumer. After a lost connection the server begins at the stored position again, so those that
+    the program has got are passed over."""
+
+    def __init__(
+        self,
+        source: RunsSql[R],
+        database: str,
+        name: str,
+        tables: Iterable[str] | None,
+        since: int | None,
+        timeout_s: float | None,
+    ) -> None:
+        super().__init__(timeout_s)
+        self._source, self._name, self._tables = source, name, None if tables is None else list(tables)
+        self._database, self._since = database, since
+
+    async def subscribe(self, connection: Connection) -> int:
+        since = self.position or self._since
+        answer = await connection.call("subscribe", "consumer", self._name, self._tables, since)
+        return Subscribed.of(answer).subscription
+
+    async def next(self, connection: Connection, timeout_s: float | None) -> ConsumerBatch[R] | None:
+        while (batch := await super().next(connection, timeout_s)) is not None:
+            if batch.timestamp > (self.position or 0):
+                self.position = batch.timestamp
+                break
+        return batch
+
+    def read(self, item: Any) -> ConsumerBatch[R]:
+        return ConsumerBatch(*row_batch_of(item), self._name, self._database, self._source)
 
 
 def keys_feed(since: int | None, timeout_s: float | None) -> CommitFeed[Batch]:

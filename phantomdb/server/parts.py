@@ -24,7 +24,7 @@ from starlette.responses import Response
 from starlette.routing import BaseRoute
 from starlette.types import ASGIApp
 
-from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors import InvalidArgument, PhantomError
 from phantomdb.core.frontends import frontend, installed
 from phantomdb.server import console, failures
 from phantomdb.server.admission.admission import Admission
@@ -104,12 +104,24 @@ def application(
     argument: object = database
     if isinstance(argument, str | os.PathLike):
         raise TypeError(f"application() takes an open database: phantomdb.open({os.fspath(argument)!r})")
+    if database.name != "main":
+        raise InvalidArgument(
+            f"application() serves all databases, this one below /databases/{database.name}: leave out database="
+        )
     service = Service(database, admission or Admission.of_folder(database.path, options or ServerOptions()), host)
-    warn_of_exposure(database, service.options)
-    if admission is None:
-        _warn_of_unused(service.options, is_node=host is not None)
-    elif options not in (None, admission.options):
+    if admission is not None and options not in (None, admission.options):
         log.warning("application() ignores `options`, since it takes those of `admission`")
+    return application_of(service, listeners or {}, tls, is_embedded=admission is None)
+
+
+def application_of(
+    service: Service, listeners: Mapping[str, socket.socket], tls: ssl.SSLContext | None, *, is_embedded: bool
+) -> Starlette:
+    """application() for a service that the caller has made. `is_embedded`: as for Lifetime."""
+    host = service.host
+    warn_of_exposure(service.database, service.options)
+    if is_embedded:
+        _warn_of_unused(service.options, is_node=host is not None)
 
     @asynccontextmanager
     async def lifespan(_app: Starlette) -> AsyncIterator[None]:
@@ -126,7 +138,7 @@ def application(
         ],
         middleware=[
             *_behind_proxies(service.options),
-            *_cross_origin(service.options),
+            *_cross_origin(service.options, has_cookies=service.login is not None),
             Middleware(DatabasePaths),
             Middleware(Guard, service=service),
             *([] if host is None else [Middleware(Relay, host=host)]),
@@ -139,7 +151,7 @@ def application(
             Exception: _broken,
         },
     )
-    lifetime = Lifetime(service, listeners or {}, tls, is_embedded=admission is None)  # last: nothing fails after it
+    lifetime = Lifetime(service, listeners, tls, is_embedded=is_embedded)  # last: nothing fails after it
     app.state.service, app.state.backups, app.state.lifetime = service, lifetime.backups, lifetime
     return app
 
@@ -179,8 +191,8 @@ def _routes_of_frontends(service: Service) -> list[BaseRoute]:
     return found
 
 
-def _cross_origin(options: ServerOptions) -> list[Middleware]:
-    """The middleware that answers CORS preflights, if other origins are allowed."""
+def _cross_origin(options: ServerOptions, *, has_cookies: bool) -> list[Middleware]:
+    """The middleware that answers CORS preflights, if other origins are allowed. Only named ones may send cookies."""
     if not options.allow_origin:
         return []
     from starlette.middleware.cors import CORSMiddleware
@@ -189,6 +201,7 @@ def _cross_origin(options: ServerOptions) -> list[Middleware]:
         Middleware(
             CORSMiddleware,
             allow_origins=options.allow_origin,
+            allow_credentials=has_cookies and "*" not in options.allow_origin,
             allow_methods=["*"],
             allow_headers=["*"],
             max_age=PREFLIGHT_S,

@@ -17,7 +17,7 @@ from functools import cache, partial
 from importlib import import_module
 from threading import get_ident
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Any, NoReturn, Self, TypeVar
 from weakref import ref
 
 from phantomdb.core import context as statement_context
@@ -42,7 +42,7 @@ from phantomdb.core.query.sessions.routines import SessionRoutines, SettingsOnDe
 from phantomdb.core.query.sessions.runner import RETRY_TIMEOUT_S, StalePlan, StatementRunner
 from phantomdb.core.query.sessions.services import SessionLocks, SessionSequences
 from phantomdb.core.query.sessions.state import OpenDatabase, SessionState
-from phantomdb.core.query.sessions.transaction_state import EndedTransaction, Savepoint
+from phantomdb.core.query.sessions.transaction_state import EndedTransaction, Savepoint, run_after_commit
 from phantomdb.core.roles import CLAIMS, OWNER, AnyRole, Role
 from phantomdb.core.storage.locks.holder import LockAwaited
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
@@ -121,7 +121,7 @@ class Session(SessionState):
             stored.pop(CLAIMS, None)
         self._configuration().start_with(stored)
 
-    def another(self) -> Session:
+    def another(self) -> Self:
         """A new session with the same role, settings and search path."""
         self.transaction_state.require_open()
         session = type(self)(self._database, self.name)
@@ -258,7 +258,7 @@ class Session(SessionState):
                     raise
                 raise RetryableConflict(str(error)) from None  # it cannot start again in a transaction that has ended
 
-        return self.run(work, writes=False, uses_rows=False)
+        return self.run_statement(work, writes=False, uses_rows=False)
 
     def rows_of(self, transaction: KeyTransaction) -> RowTransaction:
         return self.guard(self.all_rows_of(transaction))
@@ -294,6 +294,7 @@ class Session(SessionState):
             self.rollback()
             return
         later, state.pending_builds, is_committed = state.pending_builds, [], False
+        calls = state.after_commit
         try:
             is_special = self.backend.is_terminated or self.temporary.are_used or transaction._draft_key
             if is_special or transaction.holder.for_commit or not rows.skips_last_statement():
@@ -311,6 +312,8 @@ class Session(SessionState):
             self._end(is_committed)
         if self.private_objects:
             definitions.forget_private(self, rows.catalog)
+        if calls:
+            run_after_commit(calls)
         if later:
             self.build(later)
 
@@ -364,6 +367,8 @@ class Session(SessionState):
         state.is_failed = state.is_read_only = False
         state.savepoints.clear()
         state.pending_builds.clear()
+        if state.after_commit:
+            state.after_commit = []  # a new list, since the one who commits has the old one
 
     def set_isolation(self, isolation: Isolation) -> None:
         """Sets the level of the open transaction, which must not have read or written yet. May raise
@@ -422,7 +427,7 @@ class Session(SessionState):
         if self.temporary.at_commit and transaction.core.write_count:
             definitions.apply_on_commit(self, rows)
         if transaction._draft_key or transaction.holder.for_commit:
-            self.run(self._end_definitions, writes=False, uses_rows=False, is_query=False)
+            self.run_statement(self._end_definitions, writes=False, uses_rows=False, is_query=False)
 
     def _end_definitions(self, rows: RowTransaction) -> None:
         rows.transaction.holder.lock_for_commit(waits=True)
@@ -450,6 +455,7 @@ class Session(SessionState):
             dict(self.cursors),
             rows.constraint_modes,
             state.is_read_only,
+            len(state.after_commit),
         )
 
     def release(self, name: str) -> None:
@@ -469,7 +475,7 @@ class Session(SessionState):
         earlier mark in the writes, from before this session joined."""
         state = self.transaction_state
         transaction, rows = state.current()
-        del state.savepoints[savepoint.depth :]
+        del state.savepoints[savepoint.depth :], state.after_commit[savepoint.after_commit :]
         rows.undo(savepoint.mark if written is None else written)
         transaction.release_since(savepoint.locks)
         rows.constraint_modes, state.is_read_only = savepoint.constraint_modes, savepoint.is_read_only
@@ -484,7 +490,7 @@ class Session(SessionState):
 
     # ---------------------------------------------------------------- statements
 
-    def run(
+    def run_statement(
         self,
         function: Callable[[RowTransaction], T],
         *,
@@ -507,6 +513,9 @@ class Session(SessionState):
         if identity.role is not _ADMIN:
             function = partial(self._run_guarded, function)
         return self._runner.run(function, writes, uses_rows, is_query)
+
+    if not TYPE_CHECKING:  # its released name, which a ProgramSession has given to transactions
+        run = run_statement
 
     def define(self, rows: RowTransaction, apply: Callable[[Catalog], Change], *, least: Role = Role.ADMIN) -> Change:
         """Changes the catalog in the transaction of `rows`, and does the resulting work on rows. The reads of that work
@@ -588,7 +597,7 @@ class Session(SessionState):
         if not self.temporary.are_used and rows.skips_last_statement():
             return
         if rows.has_deferred_triggers:  # as a statement, which can be cancelled
-            self.run(lambda _rows: rows.pending.fire_triggers(), writes=False)
+            self.run_statement(lambda _rows: rows.pending.fire_triggers(), writes=False)
         if rows.transaction.is_pessimistic:
             self.transaction_state.renew(rows)
             self._runner.run_pessimistic(self._run_deferred, rows)
@@ -630,7 +639,7 @@ class Session(SessionState):
             statement = self._as_one_plan(statement)
         traits = facts(statement.plan).traits if isinstance(statement, plan.Query) else MODIFIES
         writes = bool(traits & MODIFIES)
-        result = self.run(
+        result = self.run_statement(
             partial(self._execute, statement, parameters, tag, used, version, writes),
             writes=writes,
             uses_rows=not traits & WRITES or self._uses_rows(statement),
@@ -644,7 +653,7 @@ class Session(SessionState):
         """Fails a serializable transaction of BEGIN with the conflict that its commit is sure to meet."""
         state = self.transaction_state
         if state.has_begun and self.isolation == "serializable" and state.current()[0].holder.is_outdated():
-            self.run(_raise_conflict, writes=False, uses_rows=False)
+            self.run_statement(_raise_conflict, writes=False, uses_rows=False)
 
     @property
     def may_run_inline(self) -> bool:
@@ -727,7 +736,7 @@ class Session(SessionState):
             rows.use_tables(used)
             return self.executor.stream(query, rows, parameters, use)
 
-        return self.run(work, writes=False, uses_rows=self._uses_rows(query))
+        return self.run_statement(work, writes=False, uses_rows=self._uses_rows(query))
 
     def paused(
         self, query: plan.Query, parameters: Sequence[object], used: Iterable[int], version: int
@@ -747,7 +756,7 @@ class Session(SessionState):
             rows.fence_all(used, writes=False)
             return begun
 
-        return self.run(work, writes=False)
+        return self.run_statement(work, writes=False)
 
     def stream_part(
         self,
@@ -766,7 +775,7 @@ class Session(SessionState):
             with closing(self.executor.stream_part(query, rows, parameters, part)) as pieces:
                 return [use(piece) for piece in pieces][-1]
 
-        return self.run(work, writes=False)
+        return self.run_statement(work, writes=False)
 
     def execute_many(
         self, statement: plan.Statement | plan.Steps, parameters: Sequence[Sequence[object]], version: int | None = None
@@ -781,7 +790,7 @@ class Session(SessionState):
                 return sum(max(0, self.executor.execute(one, rows, row, "").row_count) for row in parameters)
             return self.executor.execute_many(one, rows, parameters)
 
-        return self.run(work, target=one)
+        return self.run_statement(work, target=one)
 
     def insert_rows(
         self, statement: plan.Insert, parameters: Sequence[Sequence[object]], used: Iterable[int], version: int
@@ -793,7 +802,13 @@ class Session(SessionState):
             rows.fence_all(used, writes=True)
             return self.executor.insert_rows(statement, rows, parameters)
 
-        return self.run(work, target=statement)
+        return self.run_statement(work, target=statement)
+
+    def consumers(self, rows: RowTransaction) -> Iterable[Mapping[str, object]]:
+        """The rows of pg_consumers."""
+        from phantomdb.core.consumers.positions import listed
+
+        return listed(self, rows)
 
     def activity(self, name: str, catalog: Catalog) -> Iterable[Mapping[str, object]]:
         """The rows of "sessions", "locks", "statements", "traffic", "tls" or "memory" that its role may see."""
@@ -817,7 +832,7 @@ class Session(SessionState):
     def discard_temporary(self) -> None:
         """Drops all temporary tables, views, sequences and functions."""
         if self.temporary.are_used:
-            self.run(
+            self.run_statement(
                 partial(definitions.drop_temporary, self), writes=False
             )  # a transaction that only reads may do it, too
 

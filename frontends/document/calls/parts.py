@@ -119,7 +119,7 @@ def aggregate(
 
     def merge(part: list[Document]) -> None:
         stages = [{"$documents": [{"$literal": document} for document in part]}, pipeline[-1]]
-        session.run(lambda rows: list(Aggregation(session, runner.name, stages, let, None, locale).run(rows)))
+        session.run_statement(lambda rows: list(Aggregation(session, runner.name, stages, let, None, locale).run(rows)))
 
     for part in of_documents(session, documents):
         run_part(part, merge)

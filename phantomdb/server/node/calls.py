@@ -1,4 +1,4 @@
-"""The calls that a client can make, by name. Each runs in the session of its connection.
+"""Runs the calls that protocol/calls.py declares, each in the session of its connection.
 
     [7, "sql", "SELECT name FROM item WHERE id = ?", [5]]
         ->  [7, "rows", ["name"], [[5]], [["cup"]], "SELECT", 1, ...]
@@ -9,10 +9,12 @@
 from __future__ import annotations
 
 import contextlib
-import inspect
 import itertools
 import os
+import shutil
+import tempfile
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
 
 from phantomdb.core.errors import (
@@ -44,7 +46,9 @@ from phantomdb.protocol.answers import (
     State,
     Subscribed,
     Wire,
+    Written,
 )
+from phantomdb.protocol.calls import CALLS, checked
 from phantomdb.protocol.errors import Overloaded, Unauthorized, described
 from phantomdb.protocol.types import type_to_wire
 from phantomdb.protocol.values import unpacked
@@ -63,6 +67,7 @@ from phantomdb.server.options import NO_CLUSTER_WITH_WORKERS
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import Snapshot
     from phantomdb.core.query.sessions.settings import SettingsSnapshot
+    from phantomdb.core.storage.timestamps import AsOf
     from phantomdb.core.support.shortcuts import Reason
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState
@@ -72,11 +77,7 @@ STREAM_BYTES = 8 << 20  # of Arrow data in a page
 UPLOADED_CALL_BYTES_MAX = 2 << 30
 TEXTS_MAX = 1000  # statements that a connection may refer to by number
 TEXT_LENGTH_MAX = 1 << 14  # longer statements contain their values, and are not repeated
-_READING_KEYS = ("get", "multi_get", "scan")
-_KEY_VALUE = (*_READING_KEYS, "snapshot", "put", "delete", "write", "delete_range")
-_OF_TRANSACTION = ("get_for_update",)
-# Calls that may write, and so must take effect only once.
-_CHANGING = frozenset("sql run many commit graphql documents kv load copy script import export uploaded".split())
+_CHANGING = frozenset(call.name for call in CALLS if call.may_write)  # these must take effect only once
 _IN_BULK = ("many", "documents", "kv")  # these may be uploaded
 # All other calls are statements.
 _KINDS = dict.fromkeys(
@@ -94,8 +95,10 @@ _KINDS = dict.fromkeys(
         "keep",
     ),
     Kind.CONTROL,
-) | dict.fromkeys(("load", "copy", "script", "import", "export", "database", "uploaded"), Kind.TRANSFER)
-_WITHOUT_SESSION = ("cluster", "private_port")
+) | dict.fromkeys(
+    ("load", "copy", "script", "import", "export", "database", "copy_database", "uploaded"), Kind.TRANSFER
+)
+_WITHOUT_SESSION = frozenset(call.name for call in CALLS if not call.needs_hello)
 _STATEMENT = Kind.STATEMENT
 # The calls that the fast path (fast_calls.py) knows, and what is counted when one comes here.
 _MISSED: dict[str, Reason] = {"sql": "server_text", "run": "server_statement"}
@@ -109,14 +112,6 @@ _DATABASE = {
     "verify": Role.ADMIN,
     "checkpoint": Role.ADMIN,
 }
-_DOCUMENTS = frozenset(
-    """
-    insert_one insert_many find_one count_documents estimated_document_count distinct aggregate replace_one update_one
-    update_many find_one_and_update find_one_and_replace find_one_and_delete bulk_write delete_one delete_many
-    create_index create_indexes drop_index drop_indexes list_indexes index_information options rename drop
-    create_search_index create_search_indexes update_search_index drop_search_index list_search_indexes
-    create_collection list_collection_names list_collections drop_collection command _read_on""".split()
-)
 
 
 class Connection(Holder, FastPeer, Protocol):
@@ -187,12 +182,11 @@ class Calls(SessionCalls):
         for session in (self._session, self._inner):
             if session is not None:
                 session.within = self._interruption
-        call = self._by_name.get(name)
-        if call is None:
-            raise InvalidArgument(f"there is no call {name!r}; this server speaks version {VERSION}")
+        checked(name, arguments)
+        call = self._by_name[name]
         thread.check = self._interruption.check
         host = self._server.host
-        if name == "hello" and arguments and isinstance(arguments[0], dict):
+        if name == "hello":
             self.placement.greet(arguments[0])
         if name not in _WITHOUT_SESSION:
             self.placement.require(in_transaction=self.in_transaction)
@@ -201,12 +195,12 @@ class Calls(SessionCalls):
                 if self._is_fence_deferred:
                     self._fence_for(name, arguments)
                 is_repeated = self.receipts.has(number)
-                answer = self.receipts.run(number, lambda: self._called(name, call, arguments), self.failed)
+                answer = self.receipts.run(number, lambda: call(*arguments).wire(), self.failed)
                 if is_repeated and answer[0] == Rows.status and (settings := Rows(*answer[1:]).settings) is not None:
                     self.sql.execute("RESET ALL")  # the call made them in the session that is gone
                     self._configure(settings)
                 return answer
-            return self._called(name, call, arguments)
+            return call(*arguments).wire()
         except NotLeader as error:  # the term is over, or this node can only read
             self._drop_download()
             raise error if host is None else host.named(error) from None
@@ -218,17 +212,6 @@ class Calls(SessionCalls):
             self.count_transaction(number)
             if self.placement.is_loose and self._session is not None and self.state & State.HOLDS_STATE:
                 self.placement.bind()
-
-    @staticmethod
-    def _called(name: str, call: Callable[..., Answer], arguments: list[object]) -> Wire:
-        try:
-            return call(*arguments).wire()
-        except TypeError:
-            try:
-                inspect.signature(call).bind(*arguments)
-            except TypeError as error:  # wrong arguments, not an error inside the call
-                raise InvalidArgument(f"{name}: {error}") from None
-            raise
 
     def failed(self, error: BaseException) -> Wire:
         """The answer that reports this error."""
@@ -280,7 +263,7 @@ class Calls(SessionCalls):
 
     def call_hello(self, greeting: dict[str, Any]) -> Answer:
         """Logs in, and begins or resumes a session. docs/reference/protocol.md has the fields."""
-        if greeting.get("version", 0) < 1:
+        if greeting["version"] < 1:
             raise InvalidArgument(f"this server speaks version {VERSION} of the protocol")
         if self._session is not None:  # nothing would close the first session
             raise InvalidArgument("this connection already has a session; open another connection")
@@ -366,7 +349,7 @@ class Calls(SessionCalls):
         for name, value in settings.items():
             if self.session.settings.values.get(name) != value:  # the role may lack the right to repeat a stored one
                 self.sql.execute("SELECT set_config(?, ?, false)", (name, value))
-        self._settings = dict(self.session.settings.values)
+        self._settings, self.session.has_run_set = dict(self.session.settings.values), False
 
     def call_outcome(self, session: bytes, number: int) -> Answer:
         """The commit timestamp of a call, also of a session whose connection was lost; nil if it was not committed."""
@@ -397,7 +380,7 @@ class Calls(SessionCalls):
         connection, and as the process `holder`."""
         if not self.client.origin.is_trusted:
             raise Unauthorized("only the folder's owner gets its private port, by the folder's socket")
-        if holder is not None and (type(holder) is not int or holder <= 0):
+        if holder is not None and holder <= 0:
             raise InvalidArgument("the holder must be the id of a process")
         port = self._server.private_port()
         if holder is not None:
@@ -457,6 +440,7 @@ class Calls(SessionCalls):
             call = unpacked(file.read())
         match call:
             case [_, str(name), *arguments] if name in _IN_BULK:
+                checked(name, arguments)
                 return self._by_name[name](*arguments)
         raise InvalidArgument(f"an uploaded call is one of {', '.join(_IN_BULK)}")
 
@@ -466,8 +450,10 @@ class Calls(SessionCalls):
         answer = Rows(None, None, None, result.tag, result.row_count, None, notices, self.state, number)
         if self._version > 1 and self.placement.has_new_routes():
             answer.state |= int(State.NEW_ROUTES)
-        if session.settings.values != self._settings and not session.in_transaction:
+        is_set = session.settings.values != self._settings or (session.outlives_joined and session.has_run_set)
+        if is_set and not session.in_transaction:
             answer.settings = self._settings = dict(session.settings.values)
+            session.has_run_set = False
         answer.taken_values = self.take_values()
         if not result.has_rows:
             return answer
@@ -554,9 +540,11 @@ class Calls(SessionCalls):
         self, collection: str | None, method: str, arguments: list[object], named: dict[str, object]
     ) -> Answer:
         """A method of a collection, or of the database of documents, with PyMongo's arguments."""
-        if method not in _DOCUMENTS:
-            raise InvalidArgument(f"there is no method {method!r} of collections")
         target = self._frontend("document") if collection is None else self._collection(collection)
+        if not hasattr(type(target), method):
+            raise InvalidArgument(
+                f"{method} is a method of {'a collection' if collection is None else 'the database, nil'}"
+            )
         result = getattr(target, method)(*arguments, **named)
         if method in ("aggregate", "list_indexes", "list_search_indexes", "list_collections"):
             return self._pages(result)
@@ -587,10 +575,10 @@ class Calls(SessionCalls):
 
     def call_kv(self, method: str, *arguments: Any) -> Answer:
         is_inside = self.transaction is not None
-        if method not in _KEY_VALUE and not (is_inside and method in _OF_TRANSACTION):
-            raise InvalidArgument(f"there is no method {method!r} of keys and values")
+        if method == "get_for_update" and not is_inside:
+            raise InvalidArgument("get_for_update needs a transaction: send begin first")
         (self.inner or self.session).require(Role.READER, "use keys and values")
-        if method not in (*_READING_KEYS, "snapshot"):
+        if method not in ("get", "multi_get", "scan", "snapshot"):
             (self.inner or self.session).require(Role.WRITER, "change keys")
             if self.receipts is not None and not is_inside:
                 with self.database.transaction() as transaction:  # it has read nothing, and meets nobody
@@ -601,7 +589,7 @@ class Calls(SessionCalls):
             number = next(self._numbers)
             self._snapshots[number] = snapshot = self.database.kv.snapshot_at(*arguments)
             return Done([number, snapshot.timestamp])
-        if method in _OF_TRANSACTION:
+        if method == "get_for_update":
             key, timeout_s = arguments
             return Done(self._open().kv.get_for_update(key, timeout_s=timeout_s))
         return self._read(self._open().kv if is_inside else self.database.kv, method, arguments)
@@ -610,8 +598,6 @@ class Calls(SessionCalls):
         """Read keys and values from a snapshot."""
         if number not in self._snapshots:
             raise SnapshotClosed
-        if method not in _READING_KEYS:
-            raise InvalidArgument(f"there is no method {method!r} of snapshots")
         return self._read(self._snapshots[number], method, arguments)
 
     def _read(self, target: object, method: str, arguments: tuple[object, ...]) -> Answer:
@@ -628,16 +614,33 @@ class Calls(SessionCalls):
 
     def call_item(self, number: int, timeout_s: float) -> Answer:
         """The next item of a subscription, or none after the timeout; and whether the subscription has ended."""
+        if number not in self._streams:
+            raise InvalidArgument(f"this connection has no subscription {number}")
         return self._streams[number].item(timeout_s, self._version)
 
     # ---------------------------------------------------------------- the database
 
     def call_database(self, method: str, *arguments: object) -> Answer:
-        least = _DATABASE.get(method)
-        if least is None:
-            raise InvalidArgument(f"there is no method {method!r} of databases here")
-        self.session.identity.require(least, method)
+        self.session.identity.require(_DATABASE[method], method)
         return Done(getattr(self.database, method)(*arguments))
+
+    def call_copy_database(self, as_of: AsOf = None) -> Answer:
+        """The files of a copy of the database, as it is now or was at `as_of`, one after the other in a download."""
+        self.session.identity.require(Role.ADMIN, "copy the database")
+        sizes = []
+        with (
+            tempfile.TemporaryDirectory(dir=self.database.options.temporary_folder) as private,
+            self._written() as (number, download),
+        ):
+            folder = Path(private, "copy")  # a checkpoint's folder gets the permissions of the database's
+            self.database.checkpoint(folder, as_of=as_of)
+            for path in sorted(folder.iterdir()):
+                self._interruption.check()
+                with path.open("rb") as file:
+                    shutil.copyfileobj(file, download)
+                    sizes.append((path.name, file.tell()))
+                path.unlink()  # so that the disk never has all of it twice
+        return Written(number, sizes)
 
     def call_access(self, role: str | None, schemas: list[str], routes: list[str]) -> Answer:
         """Reports the rights of roles, for `phantomdb access`."""

@@ -1,0 +1,162 @@
+"""The change stream of a consumer: an ordinary one, with the rights of its session, from the stored position."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from contextlib import closing, contextmanager
+from functools import partial
+from typing import TYPE_CHECKING, Generic, TypeVar
+
+from phantomdb.core.consumers import positions
+from phantomdb.core.consumers.batches import ConsumerBatch, RunsSql
+from phantomdb.core.consumers.tables import NamedTables
+from phantomdb.core.errors import ConsumerLost, FeedLost, SnapshotTooOld
+from phantomdb.core.storage.timestamps import LOGICAL_BITS
+from phantomdb.core.tables.changes import RowBatch, RowChange, for_programs
+from phantomdb.core.tables.subscription import Subscription
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.live.hub import ChangeStream
+    from phantomdb.core.query.sessions.session import Session
+
+R = TypeVar("R")
+EMPTY_BATCH_MS = 10_000  # of commits that do not concern a consumer, after which it gets a batch to acknowledge
+PORTION_BYTES = 32 << 20  # of missed commits that are read at a time; each portion costs a pass over the newer files
+
+
+class ConsumerStream(Subscription[ConsumerBatch[R]], Generic[R]):
+    """Creates the consumer unless it exists, at `since` or now. `source` runs the statement of a plain ack()."""
+
+    def __init__(
+        self,
+        session: Session,
+        source: RunsSql[R],
+        name: str,
+        tables: Iterable[str] | None,
+        since: int | None,
+        timeout_s: float | None,
+    ) -> None:
+        self._hub = hub = session.engine.live
+        super().__init__(hub.catch_up, timeout_s)
+        self._name, self._source = name, source
+        self._session = session.another()  # outside the caller's transaction
+        try:
+            self._open(None if tables is None else list(tables), since)
+        except BaseException:
+            self._session.close()
+            raise
+        hub.watch(self, (), follows_clock=True)
+
+    def _open(self, tables: list[str] | None, since: int | None) -> None:
+        """A new consumer is stored last, so that a refused call leaves none."""
+        session = self._session
+        while True:
+            stored = session.run_statement(lambda rows: positions.position_of(session, rows, self._name), writes=False)
+            if stored is not None:
+                with self._explained():
+                    if not stored:
+                        raise FeedLost("the database was restored without its past")
+                    self._begin(tables, stored)
+                return
+            start = session.engine.store.now() if since is None else since
+            self._begin(tables, start)
+            try:
+                if session.run_statement(partial(positions.create, session, name=self._name, since=start)) == start:
+                    return
+            except BaseException:
+                self._changes.close()
+                raise
+            self._changes.close()  # another process has just created it
+
+    def _begin(self, tables: list[str] | None, position: int) -> None:
+        try:
+            self._tables = None if tables is None else NamedTables(self._session, tables, position)
+        except SnapshotTooOld:
+            raise FeedLost from None
+        self._delivered_ts = position
+        self._subscribe(position)
+
+    def _subscribe(self, since: int) -> None:
+        changes = self._session.changes(None if self._tables is None else self._tables.ids.values(), since)
+        changes._portion_bytes, changes._on_ready = PORTION_BYTES, self._wake
+        self._changes: ChangeStream = changes
+
+    @contextmanager
+    def _explained(self) -> Iterator[None]:
+        try:
+            yield
+        except FeedLost as error:
+            cause = str(error).partition(";")[0]  # without the advice, which is for other streams
+            if str(error) == FeedLost.advice:
+                cause = "it has lagged beyond consumer_lag_bytes, the disk ran low, or the database was restored"
+            raise ConsumerLost(
+                f'consumer "{self._name}" cannot go on: {cause}; drop it with pg_drop_consumer(), subscribe again, and'
+                " read its tables for what it has missed"
+            ) from None
+
+    def _take(self) -> ConsumerBatch[R] | None:
+        self._check()
+        reached_ts = self._hub.notified_ts  # first: the stream then has all commits up to it
+        try:
+            with self._explained():
+                batch = self._next_commit(reached_ts)
+        except BaseException:
+            if self._changes.is_closed:
+                self.close()
+            raise
+        if batch is None:
+            if self._changes.is_closed or reached_ts - self._delivered_ts < EMPTY_BATCH_MS << LOGICAL_BITS:
+                return None
+            batch = RowBatch(reached_ts, ())
+        self._delivered_ts = batch.timestamp
+        return ConsumerBatch(batch.timestamp, batch.changes, self._name, self._session.name, self._source)
+
+    def _next_commit(self, reached_ts: int) -> RowBatch | None:
+        while True:
+            batch, tables = self._changes._take(), self._tables
+            if tables is None or self._changes.is_closed:
+                return batch
+            try:
+                before, timestamp = tables.ids, tables.advance(reached_ts if batch is None else batch.timestamp)
+                if timestamp is None:
+                    return batch
+                own = batch.changes if batch is not None and batch.timestamp == timestamp else ()
+                batch = self._change_tables(tables, before, RowBatch(timestamp, own))
+            except BaseException as error:  # the batch is taken, so the stream cannot go on
+                self._changes.close()
+                if isinstance(error, SnapshotTooOld):
+                    raise FeedLost from None
+                raise
+            self._wake()  # there may be more
+            if self.is_closed:  # meanwhile, by another thread
+                self._changes.close()
+            elif batch.changes:
+                return batch
+
+    def _change_tables(self, tables: NamedTables, before: dict[str, int], commit: RowBatch) -> RowBatch:
+        """Subscribes anew after a commit that has moved names. Its batch tells that as a table's rewriting would: the
+        table that has lost a name is emptied, and the one that has got it is filled."""
+        timestamp = commit.timestamp
+        left = {number for name, number in before.items() if tables.ids.get(name) != number}
+        come = {number for name, number in tables.ids.items() if before.get(name) != number}
+        emptied = tuple([RowChange(tables.table(number, timestamp - 1), None, None, None) for number in sorted(left)])
+        with closing(self._changes) as old:
+            emptied = old._shown(RowBatch(timestamp, emptied))
+            self._subscribe(timestamp)
+        filled = self._changes._shown(RowBatch(timestamp, tuple(tables.rows(sorted(come), timestamp))))
+        others = [change for change in commit.changes if change.table.id not in left]
+        return RowBatch(timestamp, (*emptied, *others, *for_programs(RowBatch(timestamp, filled)).changes))
+
+    def _due(self) -> None:
+        """The hub calls this every second, since commits of other tables wake nobody."""
+        self._wake()
+
+    def _outdated(self, timestamp: int) -> None:
+        """The hub tells the inner stream, too."""
+
+    def close(self) -> None:
+        if not self._hub.tables.store.engine.in_child:
+            super().close()
+            self._changes.close()
+            self._hub.forget(self)
+            self._session.close()
