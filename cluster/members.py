@@ -19,10 +19,11 @@ from msgspec import Struct
 N = TypeVar("N", int, float)
 
 MEMBERS_MAX = 64  # voters, outgoing and learners together
-FORMAT = 4  # the newest format of data between nodes that this version reads
+FORMAT = 5  # the newest format of data between nodes that this version reads
 FORMAT_OF_GROUPS = 2  # the first format with sharded tables, and with the frames of frames.py
 FORMAT_OF_TYPES = 3  # the first in which the folders of the nodes have format 5
 FORMAT_OF_DEFINITIONS = 4  # ... format 6
+FORMAT_OF_LARGE_VALUES = 5  # ... format 7
 SERIAL_STEP = 1_000_000
 
 

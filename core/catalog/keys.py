@@ -36,6 +36,7 @@ MEANINGS: Final = b"m"
 DRAFTS: Final = b"d"
 
 ID_BYTES: Final = 4
+LARGE_VALUES: Final = 1 << 31  # no object has such an id: added to a table's, it gives that of its large values
 
 
 def object_key(number: int) -> bytes:

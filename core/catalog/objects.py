@@ -21,6 +21,7 @@ from enum import StrEnum
 from msgspec import field
 from msgspec.structs import replace
 
+from phantomdb.core.catalog.keys import LARGE_VALUES
 from phantomdb.core.catalog.resolved import Resolved
 from phantomdb.core.plans.plan import Expression, Query
 from phantomdb.core.support.structs import IgnoresLastField, PublicStruct
@@ -536,10 +537,16 @@ class Table(PublicStruct, frozen=True):
         return self.indexes if (primary := self.primary_index) is None else (primary, *self.indexes)
 
     @property
+    def large_values_id(self) -> int | None:
+        """The id under which its large values are stored (core/_ext/rows/large_values/). A collection has none: a
+        document is one value, so each change would write it anew."""
+        return None if self.is_flexible else self.id + LARGE_VALUES
+
+    @property
     def stored_ids(self) -> tuple[int, ...]:
         """The ids under which the rows are stored, and all that is derived from them."""
-        marks = filter(None, (self.shard_prefix.marks, self.shard_prefix.shared)) if self.shard_prefix else ()
-        return (self.id, *[index.id for index in self.stored_indexes], *marks)
+        marks = (self.shard_prefix.marks, self.shard_prefix.shared) if self.shard_prefix else ()
+        return (self.id, *[index.id for index in self.stored_indexes], *filter(None, (*marks, self.large_values_id)))
 
     @property
     def needs_upkeep(self) -> bool:

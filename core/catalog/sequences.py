@@ -32,7 +32,7 @@ from msgspec.structs import replace
 from phantomdb.core._ext.rows.counters import Counter
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.catalog import FIRST_ID
-from phantomdb.core.catalog.keys import CATALOG_PREFIX, counter_key, restart_key
+from phantomdb.core.catalog.keys import CATALOG_PREFIX, LARGE_VALUES, counter_key, restart_key
 from phantomdb.core.catalog.objects import Sequence
 from phantomdb.core.errors import CorruptionError, InvalidArgument, NotLeader, PhantomError
 from phantomdb.core.errors.statements import (
@@ -57,7 +57,7 @@ RESERVE_TIMEOUT_S = 30.0
 GIVE_BACK_WAIT_S = 1.0  # for a counter that another thread is using
 
 # Object ids are counted like the values of a sequence whose id no object has. Keys hold them in 32 bits.
-_OBJECT_IDS = Sequence(0, 0, "object ids", start=FIRST_ID, minimum=FIRST_ID, maximum=(1 << 32) - 1)
+_OBJECT_IDS = Sequence(0, 0, "object ids", start=FIRST_ID, minimum=FIRST_ID, maximum=LARGE_VALUES - 2)
 
 T = TypeVar("T")
 Step = Literal["next", "take back", "current", "merge"]  # what a follower may have the leader do
@@ -213,7 +213,7 @@ class SequenceStore:
 
     def new_id(self) -> int:
         """An id for an object of the catalog or an index. It was never given out before, not even to a transaction that
-        was rolled back. Raises SequenceLimit if all 4 billion are used up."""
+        was rolled back. Raises SequenceLimit if all 2 billion are used up."""
         return self._take(_OBJECT_IDS, 1, BLOCK)
 
     def current(self, sequence: Sequence) -> tuple[int, bool]:

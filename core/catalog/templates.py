@@ -14,6 +14,7 @@ from msgspec.structs import asdict, replace
 
 from phantomdb.core.catalog import names, objects, resolved
 from phantomdb.core.catalog.catalog import Catalog, scope_of
+from phantomdb.core.catalog.keys import LARGE_VALUES
 from phantomdb.core.catalog.kinds import KINDS
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, CatalogObject, IndexState, Sequence, Table
 from phantomdb.core.catalog.system.oids import oid
@@ -87,7 +88,7 @@ def copy_database(catalog: Catalog, name: str, template: str) -> Change:
     logs = [item.cap.log for item in items if isinstance(item, Table) and item.cap is not None]
     stored = [number for item in items if isinstance(item, Table) for number in item.stored_ids]
     old_ids = sorted({*(item.id for item in items), *stored, *logs})  # lists keep their order
-    renumbering = _Renumbering({number: catalog.new_id() for number in old_ids})
+    renumbering = _Renumbering({number: catalog.new_id() for number in old_ids if number < LARGE_VALUES})
     work: list[RowWork] = []
     for item in items:
         try:

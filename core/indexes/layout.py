@@ -45,7 +45,7 @@ class IndexLayout:
     """
 
     reads_own_entries = False  # new_entries() must see what it has given for earlier rows of the transaction
-    decode_row: Callable[[bytes, bytes], Row]  # a row of the table from its whole key and record; the table sets it
+    decode_row: Callable[[bytes, bytes, TransactionKeySpace], Row]  # TableLayout.decode(); the table sets it
 
     def __init__(
         self,

@@ -3,9 +3,10 @@
     for each row of a table         its entries exist and lead to the row
     for each index                  it has as many entries as all rows together should have
 
-Together the two checks prove equality, and neither holds more than a batch in memory. An index that is still being
-built is skipped, since it has the entries of some rows only. So is one over a Python function that this process lacks
-or has in another version, or of a method that it lacks, since its entries cannot be computed.
+Together the two checks prove equality, and neither holds more than a batch in memory. Large values are checked in the
+same way. An index that is still being built is skipped, since it has the entries of some rows only. So is one over a
+Python function that this process lacks or has in another version, or of a method that it lacks, since its entries
+cannot be computed.
 """
 
 from __future__ import annotations
@@ -13,6 +14,8 @@ from __future__ import annotations
 from collections import Counter
 from itertools import islice
 
+from phantomdb.core._ext.rows.large_values.reading import tag_count
+from phantomdb.core.catalog.keys import id_range
 from phantomdb.core.catalog.objects import IndexState, Table
 from phantomdb.core.errors import CorruptionError
 from phantomdb.core.errors.statements import DatatypeMismatch, NotInThatState, UndefinedFunction
@@ -41,11 +44,12 @@ def check_table(rows: RowTransaction, table: Table) -> dict[str, int]:
     """The counts for one table, with expired rows and their entries. May raise CorruptionError."""
     layout, core = rows.layout(table.id), rows.transaction.core
     expected = {index: 0 for index in layout.indexes if index.index.state is IndexState.PUBLIC}
-    count = unchecked = 0
+    count = unchecked = tags = 0
     stored = rows.space.scan(*layout.range())
     while batch := list(islice(stored, BATCH_ROWS)):
         count += len(batch)
-        decoded = [(key[ID_BYTES:], layout.decode(key, record)) for key, record in batch]
+        decoded = [(key[ID_BYTES:], layout.decode(key, record, core)) for key, record in batch]
+        tags += sum(tag_count(record) for _, record in batch)
         for index in list(expected):
             try:
                 entries = [entry for key, row in decoded for entry in index.stored_entries(core, row, key).items()]
@@ -60,6 +64,10 @@ def check_table(rows: RowTransaction, table: Table) -> dict[str, int]:
         there = sum(1 for _ in rows.space.scan(index.start_of_entries, index.keys.stop))
         if there != number:
             raise _disagreement(table, index, f"has {there} entries, the rows of the table have {number}")
+    if table.large_values_id and (there := sum(1 for _ in rows.space.scan(*id_range(table.large_values_id)))) != tags:
+        raise CorruptionError(
+            f'table "{table.name}" has {there} large values, its rows have {tags}; copy the rows to a new table'
+        )
     if table.cap is not None:
         CappedLog(rows, table).check()
     counts = {"row_tables": 1, "rows": count, "index_entries": sum(expected.values())}

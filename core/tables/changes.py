@@ -19,6 +19,7 @@ from itertools import groupby
 from operator import attrgetter
 from typing import TYPE_CHECKING, NamedTuple, cast
 
+from phantomdb.core._ext.rows.large_values.reading import tag_count
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY, id_prefix
@@ -158,6 +159,15 @@ class RowDecoder:
             numbers = [number for number in object_ids if first <= number and (not stop or id_prefix(number) < stop)]
         return [table for number in numbers if (table := self._wanted_table(number, older)) is not None]
 
+    def _last_range_deletes(self, batch: Batch, older: Catalog) -> dict[int, int]:
+        """Where in the batch each table is emptied for the last time, by its id."""
+        return {
+            table.id: at
+            for at, (start, _, stop) in enumerate(batch.changes)
+            if stop is not None
+            for table in self._tables_between(start, stop, older)
+        }
+
     def decode(self, batch: Batch) -> tuple[RowChange, ...]:
         """Decodes the batch and advances to its timestamp."""
         older = self._catalog
@@ -169,6 +179,8 @@ class RowDecoder:
         changes: dict[bytes, RowChange] = {}  # by key; for a truncated table, by its id
         moved: dict[int, Table | None] = {}  # tables whose rows may have changed their keys: see _by_primary_key()
         old_rows = self._old_rows if self._tables.store.engine.has_rules else None
+        last: dict[bytes, bytes | None] = {}  # the last write of each key, once a row has large values
+        emptied_at = {} if self._catalog is older else self._last_range_deletes(batch, older)
         for at, (key, value, stop) in enumerate(batch.changes):
             if stop is not None:
                 for emptied in self._tables_between(key, stop, older):
@@ -181,8 +193,16 @@ class RowDecoder:
                 continue
             if table.shard_prefix is not None:
                 moved.setdefault(table.id)
+            if emptied_at and at < emptied_at.get(table.id, 0):  # it is gone, and may be of an earlier definition
+                continue
+            if value is None and key not in changes and key[:ID_BYTES] in changes:  # the same, in a sorted commit
+                continue
             layout = self._tables.layouts.of(table)
-            new = None if value is None else layout.decode(key, value)
+            if value is not None and tag_count(value):  # only the values of its last write are there
+                last = last or {other: record for other, record, end in batch.changes if end is None}
+                new = self._with_large_values(layout, key, last[key], batch.timestamp)
+            else:
+                new = None if value is None else layout.decode(key, value)
             if (change := changes.get(key)) is not None:  # written twice
                 changes[key] = change._replace(new=new)
                 continue
@@ -192,7 +212,7 @@ class RowDecoder:
                 if before is None or key[:ID_BYTES] in changes
                 else (before.get(key) if old_rows is None else old_rows.get(before, batch.changes, at))
             )
-            old = None if record is None else layout.decode(key, record)
+            old = None if record is None else layout.decode(key, record, before)
             changes[key] = RowChange(table, layout.key_values(key, new or old), old, new)
         if moved:
             changes = self._by_primary_key(changes, moved, batch.timestamp)
@@ -202,6 +222,11 @@ class RowDecoder:
             self._old_rows.note(batch.changes)
         before.close()  # inserted and deleted by one commit: never visible
         return tuple([change for change in changes.values() if change.key is None or change[2:] != (None, None)])
+
+    def _with_large_values(self, layout: TableLayout, key: bytes, record: bytes | None, timestamp: int) -> Row | None:
+        """A commit lacks the large values that it has not changed, so they are read as of its timestamp."""
+        with self._row_keys.snapshot_at(timestamp) as snapshot:
+            return None if record is None else layout.decode(key, record, snapshot)
 
     def _by_primary_key(
         self, changes: dict[bytes, RowChange], tables: dict[int, Table | None], timestamp: int
@@ -220,7 +245,7 @@ class RowDecoder:
             layout, table = TableLayout(earlier), self._catalog.table(earlier.id)
             with self._row_keys.snapshot_at(timestamp - 1) as before:
                 for stored_key, record in before.scan(*layout.range()):
-                    key, old = layout.without_shard_prefix(stored_key), layout.decode(stored_key, record)
+                    key, old = layout.without_shard_prefix(stored_key), layout.decode(stored_key, record, before)
                     change = joined.get(key) or RowChange(table, layout.key_values(stored_key, old), None, None)
                     if repr(change.new) == repr(old):
                         del joined[key]

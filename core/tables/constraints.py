@@ -188,7 +188,7 @@ class Reference(ReferenceRule):
             row = rows.get(self.child, row_key)
         else:
             record = TransactionKeySpace(core, ROWS_PREFIX).get(key := self.child.key_of(row_key))
-            row = None if record is None else self.child.decode(key, record)
+            row = None if record is None else self.child.decode(key, record, core)
         if row is not None:
             self.require_parent(core, rows, row)
 
@@ -237,7 +237,7 @@ class Reference(ReferenceRule):
                 (departure, row_key)
                 for departure, row_key in self._for_all_rows.children(core, rows, gone)
                 if (record := space.get(key := self.child.key_of(row_key))) is not None
-                and self._condition(self.child.decode(key, record))
+                and self._condition(self.child.decode(key, record, core))
             ]
         children: list[tuple[Departure, bytes]] = []
         if self._in_child_order is None:

@@ -141,7 +141,7 @@ class Exclusion:
 
     def _stored(self, space: TransactionKeySpace, row_key: bytes) -> Row | None:
         record = space.get(key := self._layout.key_of(row_key))
-        return None if record is None else self._layout.decode(key, record)
+        return None if record is None else self._layout.decode(key, record, space)
 
     def _candidates(
         self, space: TransactionKeySpace, probe: Probe, own_key: bytes | None

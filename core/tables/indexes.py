@@ -54,6 +54,6 @@ def fetch(rows: RowTransaction, layout: TableLayout, row_keys: Iterable[bytes]) 
         for row_key, key, record in zip(batch, keys, rows.space.multi_get(keys), strict=True):
             if record is None:
                 raise CorruptionError(f'an index of table "{layout.table.name}" leads to a row that is not there')
-            row = decode(key, record)
+            row = decode(key, record, rows.space)
             if is_alive is None or is_alive(row):
                 yield row_key, row

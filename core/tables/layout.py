@@ -10,11 +10,12 @@ depend on the row.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 from typing import TYPE_CHECKING, Any, cast
 
 from msgspec.structs import replace
 
+from phantomdb.core._ext.rows.large_values.reading import LargeValues, tag_count
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext, RowExpression
 from phantomdb.core._ext.rows.row_format import RowFormat
 from phantomdb.core._ext.rows.row_reader import (
@@ -52,6 +53,9 @@ from phantomdb.core.values.field_values import field_reader
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.documents.rows import DocumentRows
+    from phantomdb.core._ext.rows.large_values.reading import _Source as RowSource
+    from phantomdb.core._ext.storage.keyspace import Snapshot
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
     from phantomdb.core.tables.collections import CollectionRules
 
 _NO_CONTEXT = EvaluationContext()  # expressions in a definition have no parameters or subqueries
@@ -280,11 +284,27 @@ class TableLayout:
         """(whole key, record); `row_id` is for tables with a hidden key."""
         return self.keys.prefix + self.row_key(row, row_id), self.record(row)
 
-    def decode(self, key: bytes, record: bytes) -> Row:
-        """The row with this whole key and record; columns added after it was written have their `missing` value."""
+    def decode(self, key: bytes, record: bytes, source: RowSource | None = None) -> Row:
+        """The row with this whole key and record; columns added after it was written have their `missing` value.
+        `source` has given the record, and gives its large values; without it they are a CorruptionError."""
+        if source is not None and tag_count(record):
+            record = LargeValues(source).record(key, record, self._fields_of(self.positions))
         if self._dropped:
             return self._pick_row(self.keys.decode(key) + self._kept_fields(record))
         return self._pick_row(self.keys.decode(key) + self.record_codec.decode(record, self.missing))
+
+    def records(
+        self, source: TransactionKeySpace | Snapshot, keys: Sequence[bytes], columns: Container[int]
+    ) -> list[bytes | None]:
+        """The records at these whole keys, without tags. A large value is NULL unless its id is among `columns`."""
+        values, fields = LargeValues(source), self._fields_of(columns)
+        return [
+            values.record(key, record, fields) if record and tag_count(record) else record
+            for key, record in zip(keys, source.multi_get(keys), strict=True)
+        ]
+
+    def _fields_of(self, columns: Container[int]) -> list[int]:
+        return [at for at, number in enumerate(self.table.record_columns) if number in columns]
 
     def _kept_fields(self, record: bytes) -> Row:
         """The record's values without those of dropped columns, whose types are no longer known."""

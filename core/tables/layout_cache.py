@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
@@ -11,9 +11,11 @@ if TYPE_CHECKING:
 
 
 class LayoutCache:
-    """Layouts by table, each for the latest definition: a changed table is a new object and gets a new layout."""
+    """Layouts by table, each for the latest definition: a changed table is a new object and gets a new layout.
+    `use_large_values` gives the database the format for them, and returns whether it could."""
 
-    def __init__(self) -> None:
+    def __init__(self, use_large_values: Callable[[], bool] = lambda: False) -> None:
+        self.use_large_values = use_large_values
         self._layouts: dict[int, TableLayout] = {}
         self.rules: dict[tuple[int, bool], Any] = {}  # of rules.rules_of
         self.references: dict[tuple[int, str], Any] = {}  # of constraints.reference_of

@@ -10,6 +10,7 @@ from __future__ import annotations
 import datetime
 import time
 from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -28,6 +29,7 @@ from phantomdb.core.catalog.keys import ROWS_PREFIX, VERSION_KEY, id_range
 from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.catalog.storage import CatalogCache, fence_key
 from phantomdb.core.errors.statements import FeatureNotSupported, ObjectInUse, StatementTooComplex
+from phantomdb.core.storage.limits import FORMAT_OF_LARGE_VALUES
 from phantomdb.core.storage.locks import Mode, RowMode
 from phantomdb.core.storage.locks.holder import LockAwaited, RowLock
 from phantomdb.core.storage.transactions import FIRST_PAUSE_S
@@ -130,6 +132,15 @@ class _Catalogs(CatalogCache):
             follow_catalog(self._layouts, transaction.core, before, catalog, self._store.allowed_format())
 
 
+def _use_large_values(store: LocalStore) -> bool:
+    if store.allowed_format() < FORMAT_OF_LARGE_VALUES:
+        return False
+    if store.format < FORMAT_OF_LARGE_VALUES:
+        require_thread()
+        store.raise_format(FORMAT_OF_LARGE_VALUES)
+    return store.format >= FORMAT_OF_LARGE_VALUES  # the owner of an attached store may refuse
+
+
 class TableStore:
     """The state that all transactions of a database share about its tables. All threads may use it."""
 
@@ -137,7 +148,7 @@ class TableStore:
         self.store = store
         self.clock = clock  # time with a zone, for the expiry of rows
         self.sequences = SequenceStore(store)
-        self.layouts = LayoutCache()
+        self.layouts = LayoutCache(partial(_use_large_values, store))
         self.catalogs: CatalogCache = _Catalogs(store, self.sequences.new_id, self.layouts)
 
     def rows(self, transaction: KeyTransaction) -> RowTransaction:
@@ -160,7 +171,7 @@ def row_locks(space: TransactionKeySpace, layout: TableLayout, key: bytes, mode:
     these columns is a delete."""
     locks, indexes = [(_ROWS + key, mode)], layout.referable_indexes
     if locks_entries(layout, mode) and (record := space.get(key)) is not None:
-        row, row_key = layout.decode(key, record), key[len(layout.keys.prefix) :]
+        row, row_key = layout.decode(key, record, space), key[len(layout.keys.prefix) :]
         locks += [(_ROWS + entry, mode) for index in indexes for entry in index.entries(row, row_key)]
     return locks
 
@@ -365,7 +376,7 @@ class RowTransaction(RowsFields):
         record = self.space.get(key)
         if record is None:
             return None
-        row = layout.decode(key, record)
+        row = layout.decode(key, record, self.space)
         return row if layout.expiry is None or layout.expiry.is_alive(row, self.now) else None
 
     def scan(
@@ -375,8 +386,8 @@ class RowTransaction(RowsFields):
         first, last = layout.range()
         decode, skipped = layout.decode, len(layout.keys.prefix)
         is_alive = self.life_test(layout)
-        for key, record in self.space.scan(start or first, stop or last, reverse):
-            row = decode(key, record)
+        for key, record in (scan := self.space.scan(start or first, stop or last, reverse)):
+            row = decode(key, record, scan)
             if is_alive is None or is_alive(row):
                 yield key[skipped:], row
 

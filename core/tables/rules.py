@@ -312,6 +312,27 @@ class TableRules(RowRules):
             )
         }
 
+    # ---------------------------------------------------------------- large values
+
+    @cached_property
+    def compared_positions(self) -> frozenset[int]:
+        """The columns of whose bytes the writer makes keys, so that it must read them even if they are large."""
+        return frozenset(self.layout.row_key_positions).union(
+            *[index.inputs for index in self.layout.indexes if index.columns is not None],
+            *[key.child_positions for key in self.parents],
+            *[key.parent_positions for key in self.children],
+        )
+
+    def separates_large_values(self, core: TransactionCore) -> bool:
+        """Whether large values may get keys of their own; if so, the database has the format for them from now on.
+        They stay in the record while a node could not read them, or if they would not lie in their row's group."""
+        if core.engine.has_rules:
+            from phantomdb.core.tables.sharding_rules import has_rule_for_large_values
+
+            if not has_rule_for_large_values(core, self.table):
+                return False
+        return self.layouts.use_large_values()
+
     # ---------------------------------------------------------------- sequences
 
     def next_serial(self, core: TransactionCore, numbers: SequenceStore | SerialsAhead, row: Sequence[Value]) -> int:

@@ -17,7 +17,7 @@ from collections.abc import Sequence
 from phantomdb.core._ext.sharding.placement import rule_bytes, with_rule_for_nulls
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.keys import id_prefix
+from phantomdb.core.catalog.keys import LARGE_VALUES, id_prefix
 from phantomdb.core.catalog.objects import Index, Place, Table
 from phantomdb.core.catalog.sharding import is_sharded_by_row_number, shard_places
 from phantomdb.core.indexes.layout import IndexLayout
@@ -49,7 +49,19 @@ def rules_of(layout: TableLayout, allowed_format: int) -> dict[int, bytes]:
     found |= {index.index.id: _index_rule(table, index, row_key, allowed_format) for index in layout.indexes}
     if (prefix := table.shard_prefix) is not None and prefix.marks:  # a row's mark lies with its primary key's entry
         found[prefix.marks] = found[prefix.index]
+    if table.large_values_id is not None:  # their keys begin with the row key
+        found[table.large_values_id] = found[table.id]
     return found
+
+
+def has_rule_for_large_values(core: TransactionCore, table: Table) -> bool:
+    """Whether they would lie with their rows. In a table that an earlier release has sharded, that is so only from the
+    next change of its definition on. The table's fence keeps the answer true until the commit."""
+    keys, tracks_reads = TransactionKeySpace(core, rules.PREFIX), core.track_reads(False)
+    try:
+        return len({keys.get(id_prefix(number)) or b"" for number in (table.id, table.id + LARGE_VALUES)}) == 1
+    finally:
+        core.track_reads(tracks_reads)
 
 
 def hashed_positions(table: Table, index: Index | None, *, with_row: bool = False) -> tuple[int, ...]:

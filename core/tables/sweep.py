@@ -86,7 +86,7 @@ def _remove(rows: RowTransaction, layout: TableLayout, row_keys: list[bytes]) ->
     keys = [layout.key_of(row_key) for row_key in row_keys]
     for row_key, key, record in zip(row_keys, keys, rows.space.multi_get(keys), strict=True):
         if record is not None:
-            row = layout.decode(key, record)
+            row = layout.decode(key, record, rows.space)
             if not layout.expiry.is_alive(row, rows.now):
                 gone.append(row_key)
     rows.pending.set_mode(None, False)  # nobody could fix what a deferred check finds

@@ -27,6 +27,8 @@ from ..storage.transactions.write_set cimport write_set_get, write_set_mark
 from ..values.record cimport FIELD_VALUE, Record, record_get, record_open, value_append
 from ..values.scalars cimport VALUE_BYTES, VALUE_TEXT, VALUE_UUID, Buffer, buffer_append, buffer_free, buffer_init
 from .ahead.keys cimport with_keys_ahead
+from .large_values.reading cimport has_tag
+from .large_values.writing cimport LARGE_BYTES
 from .row_expressions cimport RowExpression
 from .row_format cimport RowFormat, RowValues, position_array
 from .sorted_entries cimport delete_sorted
@@ -340,7 +342,8 @@ cdef class RowUpdate(RowChange):
 
     cdef bint overwrite(self, RowWriter writer, tuple row, Work *work) except -1:
         """Writes the old record with the new values in the places of the old ones, which spares taking it apart. False:
-        nothing was written, as a value has another size than the old one, or the old record is not known."""
+        nothing was written, as a value has another size than the old one, or the old record is not known or may have
+        large values."""
         cdef Operation operation = self.operation
         cdef bytes old = row[operation.width + 1]
         cdef Record record
@@ -348,6 +351,8 @@ cdef class RowUpdate(RowChange):
         cdef size_t size
         cdef uint32_t i
         if old is None or writer.is_disturbed(work) or work.is_disturbed or not writer.are_final(operation, row, False):
+            return False
+        if PyBytes_GET_SIZE(old) > LARGE_BYTES or has_tag(PyBytes_AS_STRING(old), PyBytes_GET_SIZE(old)):
             return False
         work.record.size = 0
         checked(buffer_append(&work.record, PyBytes_AS_STRING(old), PyBytes_GET_SIZE(old)))

@@ -2,6 +2,7 @@
 from libc.stdint cimport int64_t, uint8_t, uint32_t
 from libc.stddef cimport size_t
 
+from ..storage.cursors.scan cimport Row, Scan
 from ..values.key_tuple cimport KeyCodec
 from ..values.record cimport RecordCodec, ValueBytes
 from ..values.scalars cimport Buffer
@@ -36,10 +37,12 @@ cdef class RowFormat:
     cdef int64_t *record_positions   # [records.count] in the row; -1: of a dropped column
     cdef RowValues missing           # of fields that a record was written without, in the order of the record
     cdef tuple restores              # [count]: a function from the key's form of a value to the value, or None
-    # Reads the values of a stored row; those in its key only if `with_key`. Returns a status.
+    # Reads the values of a row without tags; those in its key only if `with_key`. Returns a status.
     cdef int read(self, const char *row_key, size_t row_key_size, const char *record, size_t record_size, bint with_key,
                   RowValues *out) noexcept nogil
-    # Append the whole key and the record. `row_id` is for a hidden key. A status.
+    # read() for any row of a scan. Of its large values it reads those at `positions`; `out` points into the result.
+    cdef bytes read_scanned(self, Scan scan, const Row *row, object positions, bint with_key, RowValues *out)
+    # Append the whole key, and the record after the tags of unread values. `row_id` is for a hidden key. A status.
     cdef int put_key(self, const RowValues *values, int64_t row_id, Buffer *out) noexcept nogil
     cdef int put_record(self, const RowValues *values, Buffer *out) noexcept nogil
     # A row with Python's values at `positions` (None: at all), and None elsewhere.

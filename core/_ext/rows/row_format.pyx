@@ -14,13 +14,14 @@ from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcmp
 
 from ..storage.keys cimport PREFIX_BYTES
-from ..storage.cursors.scan cimport Row
+from ..storage.cursors.scan cimport Row, Scan
 from ..storage.status cimport CORRUPTION, NO_MEMORY, NO_OFFSET, checked, fail
 from ..storage.transactions.transaction cimport TransactionCore
 from ..values.key_tuple cimport KeyCodec, key_append, key_append_null, key_read
 from ..values.record cimport (FIELD_MISSING, FIELD_NULL, Record, RecordCodec, ValueBytes, record_get, record_open,
                               record_put, row_values, value_to_python)
 from ..values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init, int_put
+from .large_values.reading cimport TAG_BYTES, LargeValues, UnreadValue, has_tag, is_unread, read_unread
 from .row_reader cimport ROWS_PREFIX, _Rows
 from .sorted_entries cimport ENTRIES_BYTES, Entry, last_entry, put_sorted
 
@@ -151,6 +152,19 @@ cdef class RowFormat:
                 p += value.size
         return state if state < 0 else 0
 
+    cdef bytes read_scanned(self, Scan scan, const Row *row, object positions, bint with_key, RowValues *out):
+        cdef const char *key = scan.buffer + row.key_offset
+        cdef const char *record = scan.buffer + row.value_offset
+        cdef size_t size = row.value_size, skipped = self.start_size - PREFIX_BYTES
+        cdef bytes loaded = None
+        cdef uint32_t i
+        if has_tag(record, size):
+            loaded = LargeValues(scan).record(key[:row.key_size], record[:size], [
+                i for i in range(self.records.count) if self.record_positions[i] in positions])
+            record, size = PyBytes_AS_STRING(loaded), PyBytes_GET_SIZE(loaded)
+        checked(self.read(key + skipped, row.key_size - skipped, record, size, with_key, out))
+        return loaded
+
     cdef int put_key(self, const RowValues *values, int64_t row_id, Buffer *out) noexcept nogil:
         cdef const ValueBytes *value
         cdef char word[8]
@@ -170,7 +184,7 @@ cdef class RowFormat:
         cdef ValueBytes few[FEW_VALUES]
         cdef ValueBytes *fields = few
         cdef uint32_t i
-        cdef int status
+        cdef int status = 0
         if self.records.count > FEW_VALUES:
             fields = <ValueBytes *> malloc(self.records.count * sizeof(ValueBytes))
             if fields == NULL:
@@ -178,20 +192,30 @@ cdef class RowFormat:
         for i in range(self.records.count):
             if self.record_positions[i] >= 0:
                 fields[i] = values.items[self.record_positions[i]]
-            else:
-                fields[i].data, fields[i].size = NULL, 0
-        status = record_put(fields, self.records.count, out)
+                if not is_unread(&fields[i]):
+                    continue
+                if status == 0:
+                    status = buffer_append(out, (<const UnreadValue *> fields[i].data).tag, TAG_BYTES)
+            fields[i].data, fields[i].size = NULL, 0
+        if status == 0:
+            status = record_put(fields, self.records.count, out)
         if fields != few:
             free(fields)
         return status
 
     cdef list decode(self, const RowValues *values, tuple positions):
         cdef list row = [None] * self.count
+        cdef ValueBytes item
+        cdef bytes large
         cdef uint32_t i, position
         for i in range(self.count if positions is None else len(positions)):
             position = i if positions is None else positions[i]
-            if values.items[position].data != NULL:
-                value = value_to_python(self.kinds[position], values.items[position].data, values.items[position].size)
+            item = values.items[position]
+            if is_unread(&item):
+                large = read_unread(&item)
+                item.data, item.size = PyBytes_AS_STRING(large), PyBytes_GET_SIZE(large)
+            if item.data != NULL:
+                value = value_to_python(self.kinds[position], item.data, item.size)
                 restore = self.restores[position]
                 row[position] = value if restore is None else restore(value)
         return row
@@ -205,6 +229,8 @@ cdef class RowFormat:
         cdef RowValues values
         cdef uint64_t count = 0
         cdef Row *row = NULL
+        cdef uint32_t i
+        cdef list positions = [index.positions[i] for i in range(index.codec.count)]
         core.require_open()
         row_values_init(&values, self.count)
         buffer_init(&bytes, NULL, 0)
@@ -213,8 +239,7 @@ cdef class RowFormat:
             rows.begin(core.engine, core, core.snapshot_ts, start, stop, most, False)
             while count < most and bytes.size < ENTRIES_BYTES and (row := rows.next()) != NULL:
                 row_key = rows.scan.buffer + row.key_offset + skipped
-                checked(self.read(row_key, row.key_size - skipped, rows.scan.buffer + row.value_offset, row.value_size,
-                                  with_key, &values))
+                _loaded = self.read_scanned(rows.scan, row, positions, with_key, &values)
                 checked(index.append_entry(&values, row_key, row.key_size - skipped, &bytes, &entries))
                 count += 1
             if row == NULL:

@@ -23,7 +23,7 @@ cdef enum RowSource:                 # where a value of a row is taken from
     ROW_FROM_RECORD = 1
     ROW_FROM_ROW_KEY = 2             # the encoded primary key itself
     ROW_FROM_NOTHING = 3             # None: the value is not needed
-    ROW_FROM_WHOLE_RECORD = 4        # the record itself
+    ROW_FROM_WHOLE_RECORD = 4        # the record itself, with its tags
     ROW_FROM_ELSEWHERE = 5           # its place is left as it is: see RowReader.only()
 
 cdef struct RowOutput:
@@ -72,12 +72,12 @@ cdef class RowReader:
     # Like read(), for a key that an index has given. CorruptionError: the row is not there.
     cdef int read_indexed(self, TransactionCore core, uint64_t snapshot, const char *key, size_t size,
                           Buffer *out) except -1
-    cdef tuple decode(self, const char *row_key, size_t row_key_size, const char *record, size_t record_size)
-    cdef int decode_to(self, const char *row_key, size_t row_key_size, const char *record, size_t record_size,
-                       PyObject **out) except -1
-    # decode_to() in two steps, so that row key and whole record are copied only for rows that pass a filter.
-    cdef int decode_values(self, const char *row_key, size_t row_key_size, const char *record, size_t record_size,
-                           PyObject **out) except -1
+    # `source` has given the row, and gives its large values: a Scan, a transaction, or None for the `snapshot`.
+    cdef tuple decode(self, object source, uint64_t snapshot, const char *row_key, size_t row_key_size,
+                      const char *record, size_t record_size)
+    # decode() in two steps, so that row key and whole record are copied only for rows that pass a filter.
+    cdef int decode_values(self, object source, uint64_t snapshot, const char *row_key, size_t row_key_size,
+                           const char *record, size_t record_size, PyObject **out) except -1
     cdef int add_bytes(self, const char *row_key, size_t row_key_size, const char *record, size_t record_size,
                        PyObject **out) except -1
     cdef object value(self, uint32_t output, int kind, const char *p, size_t size)

@@ -43,6 +43,7 @@ from ..values.key_values cimport KeyReader, read_int
 from ..values.record cimport (FIELD_MISSING, FIELD_NULL, FIELD_VALUE, Record, RecordCodec, record_get, record_open,
                               value_to_python)
 from ..values.scalars cimport VALUE_INT, Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve, int_get
+from .large_values.reading cimport TAG_BYTES, LargeValues, has_tag, tag_field, tags_size
 from .undecoded cimport copied, undecoded
 
 FROM_KEY = ROW_FROM_KEY
@@ -291,7 +292,7 @@ cdef class RowReader:
                 key_too_long()
             if self.read(core, snapshot, whole.data, whole.size, &record) == 0:
                 return None
-            return self.decode(whole.data + start, whole.size - start, record.data, record.size)
+            return self.decode(core, snapshot, whole.data + start, whole.size - start, record.data, record.size)
         finally:
             buffer_free(&whole)
             buffer_free(&record)
@@ -304,7 +305,7 @@ cdef class RowReader:
         buffer_init(&record, storage, ROW_STACK_BYTES)
         try:
             self.read_indexed(core, snapshot, key, size, &record)
-            return self.decode(key + skipped, size - skipped, record.data, record.size)
+            return self.decode(core, snapshot, key + skipped, size - skipped, record.data, record.size)
         finally:
             buffer_free(&record)
 
@@ -330,8 +331,8 @@ cdef class RowReader:
             while (row := rows.next()) != NULL:
                 if row.key_size < skipped:
                     checked(fail(CORRUPTION, "a key is shorter than its prefix", NULL, <uint64_t> NO_OFFSET))
-                result.append(self.decode(rows.scan.buffer + row.key_offset + skipped, row.key_size - skipped,
-                                          rows.scan.buffer + row.value_offset, row.value_size))
+                result.append(self.decode(rows.scan, 0, rows.scan.buffer + row.key_offset + skipped,
+                                          row.key_size - skipped, rows.scan.buffer + row.value_offset, row.value_size))
             rows.end()
             return result
         finally:
@@ -339,15 +340,13 @@ cdef class RowReader:
 
     # ---- values
 
-    cdef tuple decode(self, const char *row_key, size_t row_key_size, const char *record, size_t record_size):
+    cdef tuple decode(self, object source, uint64_t snapshot, const char *row_key, size_t row_key_size,
+                      const char *record, size_t record_size):
         cdef tuple row = PyTuple_New(self.count)
-        self.decode_to(row_key, row_key_size, record, record_size, items_of(row))
+        self.decode_values(source, snapshot, row_key, row_key_size, record, record_size, items_of(row))
+        if self.has_bytes:
+            self.add_bytes(row_key, row_key_size, record, record_size, items_of(row))
         return row
-
-    cdef int decode_to(self, const char *row_key, size_t row_key_size, const char *record, size_t record_size,
-                       PyObject **out) except -1:
-        self.decode_values(row_key, row_key_size, record, record_size, out)
-        return self.add_bytes(row_key, row_key_size, record, record_size, out) if self.has_bytes else 0
 
     cdef int add_bytes(self, const char *row_key, size_t row_key_size, const char *record, size_t record_size,
                        PyObject **out) except -1:
@@ -359,13 +358,15 @@ cdef class RowReader:
                 put(&out[i], PyBytes_FromStringAndSize(record, record_size))
         return 0
 
-    cdef int decode_values(self, const char *row_key, size_t row_key_size, const char *record, size_t record_size,
-                           PyObject **out) except -1:
+    cdef int decode_values(self, object source, uint64_t snapshot, const char *row_key, size_t row_key_size,
+                           const char *record, size_t record_size, PyObject **out) except -1:
         cdef Record fields
         cdef const char *p
         cdef size_t size
         cdef uint32_t i
         cdef int state
+        if self.reads_record and has_tag(record, record_size):
+            return decode_tagged(self, source, snapshot, row_key, row_key_size, record, record_size, out)
         if self.key_depth:
             self.decode_key(row_key, row_key_size, out)
         if self.reads_record:
@@ -450,6 +451,26 @@ cdef class RowReader:
             return value_to_python(path.reader.kind, p, size) if state == FIELD_VALUE else None
         finally:
             buffer_free(&scratch)
+
+
+cdef int decode_tagged(RowReader reader, object source, uint64_t snapshot, const char *row_key, size_t row_key_size,
+                       const char *stored, size_t size, PyObject **out) except -1:
+    """decode_values() for a row with large values, of which it reads those that are outputs."""
+    cdef size_t start = tags_size(stored, size)
+    cdef const char *tag = stored
+    cdef bytes value
+    cdef uint32_t i
+    reader.decode_values(None, 0, row_key, row_key_size, stored + start, size - start, out)
+    while tag != stored + start:
+        value = None
+        for i in range(reader.count):
+            if reader.outputs[i].source == ROW_FROM_RECORD and reader.outputs[i].position == tag_field(tag):
+                if value is None:
+                    value = LargeValues(reader.engine if source is None else source, snapshot).read(
+                        reader.prefix[PREFIX_BYTES:] + row_key[:row_key_size], tag)
+                put(&out[i], reader.value(i, reader.records.kind_array[tag_field(tag)], value, len(value)))
+        tag += TAG_BYTES
+    return 0
 
 
 @cython.final

@@ -20,6 +20,7 @@ from ..storage.transactions.transaction cimport TransactionCore, TransactionKeyS
 from ..storage.transactions.write_set cimport write_set_count
 from ..values.key_tuple cimport KEY_NULL_FIRST, KeyCodec, KeyColumn, key_read
 from ..values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
+from .large_values.reading cimport size_with_values
 from .row_expressions cimport RowExpression
 from .row_operators cimport Execution, Operator, fill, passes, values_of
 from .row_reader cimport GROUP_ROWS, ROW_STACK_BYTES, ROWS_PREFIX, RowReader, _RowKeys, _Rows, items_of
@@ -213,7 +214,8 @@ cdef class KeyedRead(Operator):
         try:
             if self.reader.read(execution.core, execution.snapshot, key, size, &record) == 0:
                 return None
-            return self.reader.decode(key + skipped, size - skipped, record.data, record.size)
+            return self.reader.decode(execution.core, execution.snapshot, key + skipped, size - skipped, record.data,
+                                      record.size)
         finally:
             buffer_free(&record)
 
@@ -499,18 +501,19 @@ cdef class RangeRead(Operator):
         finally:
             buffer_free(&key)
 
-    cdef bint accepts(self, Execution execution, const char *key, size_t key_size, const char *record,
+    cdef bint accepts(self, Execution execution, object source, const char *key, size_t key_size, const char *record,
                       size_t record_size, PyObject **slots) except -1:
-        """Whether a row passes the tests. If so, all its values are in the frame."""
+        """Whether a row passes the tests. If so, all its values are in the frame. `source`: see RowReader.decode()."""
         cdef Py_ssize_t i
         if self.decoders is None:
-            self.reader.decode_values(key, key_size, record, record_size, slots)
+            self.reader.decode_values(source, execution.snapshot, key, key_size, record, record_size, slots)
             if not passes(self.tests, execution.frame):
                 return False
         else:
             for i in range(len(self.decoders)):
                 if (decoder := self.decoders[i]) is not None:
-                    (<RowReader> decoder).decode_values(key, key_size, record, record_size, slots)
+                    (<RowReader> decoder).decode_values(source, execution.snapshot, key, key_size, record, record_size,
+                                                        slots)
                 if i < len(self.tests) and (<RowExpression> self.tests[i]).value(execution.frame) is not True:
                     return False
         if self.reader.has_bytes:
@@ -526,7 +529,7 @@ cdef class RangeRead(Operator):
             execution.count_row()
             if row.key_size < skipped:
                 checked(fail(CORRUPTION, "a key is shorter than its prefix", NULL, <uint64_t> NO_OFFSET))
-            if self.accepts(execution, scan.buffer + row.key_offset + skipped, row.key_size - skipped,
+            if self.accepts(execution, scan, scan.buffer + row.key_offset + skipped, row.key_size - skipped,
                             scan.buffer + row.value_offset, row.value_size, slots):
                 return True
         return False
@@ -552,7 +555,8 @@ cdef class RangeRead(Operator):
                 execution.count_row()
                 key, key_size, record.size = keys.bytes.data + keys.ends[at], keys.ends[at + 1] - keys.ends[at], 0
                 self.reader.read_indexed(execution.core, execution.snapshot, key, key_size, &record)
-                if self.accepts(execution, key + skipped, key_size - skipped, record.data, record.size, slots):
+                if self.accepts(execution, execution.core, key + skipped, key_size - skipped, record.data, record.size,
+                                slots):
                     return True
         finally:
             buffer_free(&record)
@@ -619,11 +623,11 @@ def sample_rows(RowReader reader not None, TransactionCore core, bytes start not
     while (row := rows.next()) != NULL:
         slot = count if count < sample_size else mixed(count) % (count + 1)
         count += 1
-        size += row.key_size + row.value_size
+        size += row.key_size + size_with_values(scan.buffer + row.value_offset, row.value_size)
         if slot < sample_size:
             if row.key_size < skipped:
                 checked(fail(CORRUPTION, "a key is shorter than its prefix", NULL, <uint64_t> NO_OFFSET))
-            values = reader.decode(scan.buffer + row.key_offset + skipped, row.key_size - skipped,
+            values = reader.decode(scan, 0, scan.buffer + row.key_offset + skipped, row.key_size - skipped,
                                    scan.buffer + row.value_offset, row.value_size)
             if count <= sample_size:
                 sample.append(values)

@@ -23,8 +23,9 @@ cdef struct Work:                    # buffers that one call reuses for all its 
     Buffer key                       # internal
     Buffer record
     Buffer old                       # the old record, if the writer has read it itself
-    const char *stored               # the old record
+    const char *stored               # the old record, with its tags
     size_t stored_size
+    Buffer loaded                    # what `before` has for the large values
     Entries entries
     Entries replaced
     WrittenKeys hashes

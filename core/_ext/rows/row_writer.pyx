@@ -32,6 +32,8 @@ from ..values.record cimport ValueBytes, row_values, value_append
 from ..values.scalars cimport Buffer, buffer_append, buffer_byte, buffer_free, buffer_init, int_get
 from .documents.index cimport Entries, entries_count, entries_free, entries_init, entry_at
 from .free_keys cimport FreeKeys
+from .large_values.reading cimport has_tag
+from .large_values.writing cimport drop_row, put_row, read_tagged
 from .parents cimport has_parent
 from .row_expressions cimport RowExpression
 from .row_format cimport RowValues, differ, row_values_free, row_values_init
@@ -165,6 +167,7 @@ cdef class RowWriter:
         buffer_init(&work.key, work.key_storage, WORK_STACK_BYTES)
         buffer_init(&work.record, work.record_storage, WORK_STACK_BYTES)
         buffer_init(&work.old, work.old_storage, WORK_STACK_BYTES)
+        buffer_init(&work.loaded, NULL, 0)
         work.hashes.slots, work.hashes.size, work.hashes.count = NULL, 0, 0
         row_values_init(&work.before, 0)
         row_values_init(&work.now, self.format.count)
@@ -182,6 +185,7 @@ cdef class RowWriter:
         buffer_free(&work.key)
         buffer_free(&work.record)
         buffer_free(&work.old)
+        buffer_free(&work.loaded)
         row_values_free(&work.now)
         row_values_free(&work.before)
         free(work.hashes.slots)
@@ -456,10 +460,13 @@ cdef class RowWriter:
         cdef bytes whole = ROWS + key, other = None
         if value and (index is None or index.is_unique):
             other = self.holder(index, PyBytes_AS_STRING(whole), PyBytes_GET_SIZE(whole))
+        if other is None and index is None:
+            put_row(self.core, self.rules, whole, len(whole), value, len(value), NULL, 0)
+            return
         if other is None or (index is not None and other == row_key):
             put(self.core, key, PyBytes_AS_STRING(value), PyBytes_GET_SIZE(value))
             return
-        row = self.rules.layout.decode(self.rules.layout.key_of(row_key), record)
+        row = self.rules.layout.decode(self.rules.layout.key_of(row_key), record, self.core)
         if index is None:
             raise self.rules.duplicate_row(self.core, key, row)
         self.rules.share_key(self.core, self.rows, index.layout, key, row)
@@ -539,7 +546,7 @@ cdef class RowWriter:
             return other
         work.record.size = 0
         checked(self.format.put_record(&work.now, &work.record))
-        add(core, KIND_PUT, work.key.data, work.key.size, work.record.data, work.record.size)
+        put_row(core, self.rules, work.key.data, work.key.size, work.record.data, work.record.size, NULL, 0)
         for i in range(entries_count(&work.entries)):
             if not entry_at(&work.entries, i, &key, &size):
                 add(core, KIND_PUT, key, size, NULL, 0)
@@ -573,7 +580,7 @@ cdef class RowWriter:
             self.set_key(work, row_key)
         if moves and not is_removed:
             key = self.format.prefix + row_key
-            add(self.core, KIND_DELETE, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), NULL, 0)
+            drop_row(self.core, key, len(key), work.stored, work.stored_size, &work.record)
         if moves:
             is_blocked = self.holder(None, work.key.data, work.key.size) is not None
         if is_blocked:
@@ -587,7 +594,8 @@ cdef class RowWriter:
             if moves or differ(index.inputs, &work.before, &work.now):
                 self.exchange(index, row_key, moves, is_blocked, waits, work)
         if not is_blocked:
-            add(self.core, KIND_PUT, work.key.data, work.key.size, work.record.data, work.record.size)
+            put_row(self.core, self.rules, work.key.data, work.key.size, work.record.data, work.record.size,
+                    work.stored, 0 if moves else work.stored_size)
         for exclusion in operation.exclusions:
             if moves or differ(exclusion.inputs, &work.before, &work.now):
                 self.later().excluded.append((exclusion, self.row_key(work)))
@@ -666,7 +674,7 @@ cdef class RowWriter:
                 is_unique = entry_at(&work.entries, i, &key, &size)
                 self.remove_entry(index, key, size, is_unique, row_key)
         self.set_key(work, row_key)
-        add(self.core, KIND_DELETE, work.key.data, work.key.size, NULL, 0)
+        drop_row(self.core, work.key.data, work.key.size, work.stored, work.stored_size, NULL)
         for reference in operation.children:
             self.depart(reference, &work.before, NULL)
         return self.note_change(operation, NULL, &work.before, work)
@@ -741,8 +749,12 @@ cdef class RowWriter:
             work.stored, work.stored_size = work.old.data, work.old.size
         else:
             work.stored, work.stored_size = PyBytes_AS_STRING(record), PyBytes_GET_SIZE(record)
-        checked(self.format.read(PyBytes_AS_STRING(row_key), PyBytes_GET_SIZE(row_key), work.stored, work.stored_size,
-                                 work.reads_key, &work.before))
+        if has_tag(work.stored, work.stored_size):
+            read_tagged(self.core, self.rules, row_key, work.stored, work.stored_size, work.reads_key, &work.before,
+                        &work.loaded)
+        else:
+            checked(self.format.read(PyBytes_AS_STRING(row_key), PyBytes_GET_SIZE(row_key), work.stored,
+                                     work.stored_size, work.reads_key, &work.before))
         return True
 
     cdef int require_same(self, bytes row_key, Work *work) except -1:
@@ -798,8 +810,10 @@ cdef class RowWriter:
     cdef bint delete_row(self, Operation operation, bytes row_key, bytes record, tuple indexes, bint reads,
                          Work *work) except -1:
         """`reads`: the caller wants the row in `work.before`."""
-        if (reads or record is None or indexes or operation.before or operation.children or operation.after_row) and (
-                not self.read_row(row_key, record, work)):
+        if not (reads or record is None or indexes or operation.before or operation.children or operation.after_row
+                or work.is_disturbed or self.is_disturbed(work)):
+            work.stored, work.stored_size = PyBytes_AS_STRING(record), PyBytes_GET_SIZE(record)
+        elif not self.read_row(row_key, record, work):
             return False
         if operation.before:
             old = tuple(self.format.decode(&work.before, None))

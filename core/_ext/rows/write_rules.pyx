@@ -20,6 +20,7 @@ from ..values.key_tuple cimport KeyCodec
 from ..values.record cimport FIELD_MISSING, Record, ValueBytes, record_get, record_open
 from ..values.scalars cimport Buffer, VALUE_INT, buffer_append, buffer_byte, buffer_free, buffer_init
 from .documents.index cimport DocumentIndex, Entries, gather_entries
+from .large_values.reading cimport has_tag
 from .row_format cimport ColumnIndex, RowFormat, RowValues, position_array, row_values_free, row_values_init
 from .row_reader cimport ROWS_PREFIX, _RowKeys, _Rows
 from .spilling.spool cimport Spool, new_spool
@@ -205,9 +206,8 @@ cdef class ReferenceRule:
             rows.begin(core.engine, core, core.snapshot_ts, start, stop, None, False)
             while (row := rows.next()) != NULL:
                 row_key, key.size = rows.scan.buffer + row.key_offset + skipped, 0
-                if field < 0:
-                    checked(row_format.read(row_key, row.key_size - skipped, rows.scan.buffer + row.value_offset,
-                                            row.value_size, with_key, &values))
+                if field < 0 or has_tag(rows.scan.buffer + row.value_offset, row.value_size):
+                    _loaded = row_format.read_scanned(rows.scan, row, self.child_positions, with_key, &values)
                 else:
                     value = &values.items[row_format.record_positions[field]]
                     read_field(row_format, field, rows.scan.buffer + row.value_offset, row.value_size, value)

@@ -63,6 +63,7 @@ cdef class LookupColumn:
         cdef RowValues values
         cdef Row *row
         cdef bint is_in_key = False
+        cdef tuple positions = (position,)
         cdef uint32_t i
         if position >= form.count or codec.count != 1:
             raise ValueError("one column of the table is expected")
@@ -76,8 +77,7 @@ cdef class LookupColumn:
                 if row.key_size < skipped:
                     raise ValueError("rows of the table are expected")
                 key = scan.buffer + row.key_offset + skipped
-                checked(form.read(key, row.key_size - skipped, scan.buffer + row.value_offset, row.value_size,
-                                    is_in_key, &values))
+                _loaded = form.read_scanned(scan, row, positions, is_in_key, &values)
                 self.add(codec, &values.items[position], key, row.key_size - skipped)
                 if scan.row_next == scan.row_count:
                     if self.size > most_bytes:

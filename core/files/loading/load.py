@@ -21,6 +21,7 @@ from itertools import chain, compress
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core._ext.rows.arrow.writer import encode_rows, insert_rows
+from phantomdb.core._ext.rows.large_values.writing import separated
 from phantomdb.core._ext.rows.packed_pairs import DistinctPairs
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
@@ -486,6 +487,8 @@ class _Ingest:
         folder = store.options.temporary_folder
         self.runs = {self.table.id: SortedRuns(limit, folder)}
         self.runs |= {index.index.id: SortedRuns(limit, folder) for index in self.layout.indexes}
+        if self.table.large_values_id is not None:
+            self.runs[self.table.large_values_id] = SortedRuns(limit, folder)
         layout = self.layout
         self.indexes = [(index.plain, self.runs[index.index.id].pairs) for index in layout.indexes if index.plain]
         # whether all that is stored follows from the bytes of the given values
@@ -593,9 +596,14 @@ class _Ingest:
 
     def pairs(self) -> Iterator[Pair]:
         """All keys in order. May raise UniqueViolation."""
-        return chain.from_iterable(
-            DistinctPairs(self.runs[number], partial(self.duplicate, number)) for number in sorted(self.runs)
-        )
+        return chain.from_iterable(map(self.pairs_of, sorted(self.runs)))
+
+    def pairs_of(self, number: int) -> Iterator[Pair]:
+        """The large values are taken from the rows as these pass. Their id is the last."""
+        pairs = DistinctPairs(self.runs[number], partial(self.duplicate, number))
+        if number != self.table.id or (large := self.table.large_values_id) is None:
+            return pairs
+        return separated(self.writer.core, self.writer.rules, pairs, self.runs[large].add)
 
     def duplicate(self, number: int, key: bytes) -> Exception:
         if number == self.table.id:

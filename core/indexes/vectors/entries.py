@@ -192,7 +192,7 @@ class VectorLayout(IndexLayout):
             check()
             keys = [prefix + row_key for row_key in row_keys[start : start + FETCHED_ROWS]]
             for key, record in zip(keys, space.multi_get(keys), strict=True):
-                if record is not None and (point := self._point(self.decode_row(key, record))) is not None:
+                if record is not None and (point := self._point(self.decode_row(key, record, space))) is not None:
                     points.append(point)
             if len(points) >= size:
                 break

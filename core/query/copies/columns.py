@@ -21,6 +21,8 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
     from phantomdb.core._ext.storage.cursors.scan import Scan
+    from phantomdb.core._ext.storage.keyspace import Snapshot
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
     from phantomdb.core.catalog.objects import Table
     from phantomdb.core.query.planning.statistics import PlannerStatistics
     from phantomdb.core.tables.layout import TableLayout
@@ -147,6 +149,12 @@ class ColumnReader:
         except (InvalidArgument, FieldMismatch):
             position = reader.failed_column
             raise Unfit(self._keys[position - len(IDENTITY)], self._columns[position].needed_scale) from None
+
+    def records(self, source: TransactionKeySpace | Snapshot, keys: Sequence[bytes]) -> list[bytes | None]:
+        """The records at these whole keys, for table()."""
+        sources = [key.source for key in self._keys]
+        columns = {one.stored if isinstance(one, plan.FieldSource) else one for one in sources}
+        return self._layout.records(source, keys, columns)
 
     def table(self, keys: Sequence[bytes], records: Sequence[bytes | None]) -> pa.Table:
         """The rows that have a record."""

@@ -131,7 +131,7 @@ class ColumnCopy:
         layout: TableLayout,
         snapshot: Snapshot,
         keys: Sequence[bytes],
-        held: Callable[[Sequence[bytes]], Records | None],
+        held: Callable[[ColumnReader, Sequence[bytes]], Records | None],
     ) -> None:
         """Applies the changes up to a snapshot. `keys` are all that have changed. `held` gives the records that the
         copy has for some of them, or None if they are not known. Columns that the table has lost, or that a new value
@@ -142,8 +142,8 @@ class ColumnCopy:
         self.version += 1
         self.columns = {key: column for key, column in self.columns.items() if is_current(layout.table, key)}
         for start in range(0, len(keys), STEP_KEYS):
-            step = keys[start : start + STEP_KEYS]
-            self._apply(connection, layout, step, held(step), snapshot.multi_get(step))
+            step, reader = keys[start : start + STEP_KEYS], ColumnReader(layout, self.columns, self.secret)
+            self._apply(connection, layout, step, held(reader, step), reader.records(snapshot, step))
         self.timestamp = snapshot.timestamp
 
     def _apply(

@@ -27,7 +27,7 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import PhantomError, SnapshotTooOld
 from phantomdb.core.query.copies import files
 from phantomdb.core.query.copies.changes import ChangedKeys
-from phantomdb.core.query.copies.columns import ColumnKey, key_of
+from phantomdb.core.query.copies.columns import ColumnKey, ColumnReader, key_of
 from phantomdb.core.query.copies.copy import ColumnCopy, Records
 from phantomdb.core.query.copies.lookups import LookupColumns
 
@@ -245,13 +245,13 @@ class ColumnCopies:
             copy.attach(connection)
             copy.bring_forward(connection, tables.layouts.of(table), snapshot, keys, partial(self._held, copy, table))
 
-    def _held(self, copy: ColumnCopy, table: Table, keys: Sequence[bytes]) -> Records | None:
+    def _held(self, copy: ColumnCopy, table: Table, reader: ColumnReader, keys: Sequence[bytes]) -> Records | None:
         """Returns the records of these keys at the copy's timestamp, or None if they are gone, or were of another
         definition."""
         try:
             with self._rows.snapshot_at(copy.timestamp) as snapshot:
                 is_same = self._engine.tables.catalogs.as_of(copy.timestamp).get(copy.table) == table
-                return snapshot.multi_get(keys) if is_same else None
+                return reader.records(snapshot, keys) if is_same else None
         except SnapshotTooOld:
             return None
 

@@ -141,6 +141,6 @@ def _read(rows: RowTransaction, reader: ColumnReader, keys: list[bytes]) -> pa.T
     core = rows.transaction.core
     tracks = core.track_reads(False)
     try:
-        return reader.table(keys, rows.space.multi_get(keys))
+        return reader.table(keys, reader.records(rows.space, keys))
     finally:
         core.track_reads(tracks)

@@ -123,7 +123,7 @@ class DistributedQuery(Generic[P]):
         routing = core.engine.routing
         if routing is None or routing.router.has_older_nodes() or (core.write_count and routing.rules.written_by(core)):
             return None
-        ranges = [found for one in self.fragments if (found := ShardedRanges.of(core.engine, core, 0, one.ids))]
+        ranges = [found for one in self.fragments if (found := one.ranges(core))]
         if len(ranges) < len(self.fragments):
             return None
         if self._to_pass > 0:
@@ -264,13 +264,17 @@ class PreparedFragment:
             add_reads(rows.transaction.core, reads)
         return gathered
 
+    def ranges(self, core: TransactionCore) -> ShardedRanges | None:
+        """All that it may read; see ShardedRanges.of()."""
+        return ShardedRanges.of(core.engine, core, 0, self.ids, optional=[one.large_values_id for one in self._tables])
+
     def stream(
         self, rows: RowTransaction, parameters: Sequence[object], rows_of: RowsOf, part: Part, *, is_exact: bool
     ) -> Generator[Answer]:
         """Yields the pieces from the groups of a part as they come, for a transaction that only reads. Raises Declined
         and HashSlotsMoved, also after some pieces."""
         core = rows.transaction.core
-        if (ranges := ShardedRanges.of(core.engine, core, 0, self.ids)) is None:
+        if (ranges := self.ranges(core)) is None:
             raise Declined
         starts = self._starts(rows, parameters, rows_of, ranges, is_exact=is_exact)
         for share, start in starts.items():

@@ -52,7 +52,8 @@ def sample_in_groups(
     routing = engine.routing
     if routing is None or routing.router.has_older_nodes() or (core is not None and routing.rules.written_by(core)):
         return None
-    if (ranges := ShardedRanges.of(engine, core, routing.present() if core is None else 0, [table.id])) is None:
+    snapshot = routing.present() if core is None else 0
+    if (ranges := ShardedRanges.of(engine, core, snapshot, [table.id], optional=[table.large_values_id])) is None:
         return None
     try:
         row_count, rows = _Sampling(ranges, table, [ROW_KEY, *numbers]).of_table()

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
+from phantomdb.core._ext.rows.large_values.reading import stored_size
 from phantomdb.core._ext.rows.runs.change_counts import ChangeCounts
 from phantomdb.core._ext.rows.spilling.holding import size_of
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
@@ -344,7 +345,7 @@ class StatisticsCache:
     def size_of(self, table: Table) -> tuple[float, float]:
         """(approximate number of rows, average bytes of a row)"""
         rows, sample = sample_of(self._tables, table, [ROW_RECORD, ROW_KEY])
-        return rows, sum(len(record) + len(key) for record, key in sample) / max(1, len(sample))
+        return rows, sum(stored_size(record) + len(key) for record, key in sample) / max(1, len(sample))
 
     def _sample(self, table: Table, numbers: Sequence[int]) -> Sample:
         try:

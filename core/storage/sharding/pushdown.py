@@ -44,17 +44,22 @@ class ShardedRanges:
         snapshot: int,
         numbers: Iterable[int],
         unsent: bytes | None = None,
+        optional: Iterable[int | None] = (),
     ) -> ShardedRanges | None:
         """Returns the tables and indexes with these ids, or None if one lies in the root or the transaction has changed
-        too much of them. `unsent` is the prefix of keys whose writes the groups do not need."""
+        too much of them. `unsent` is the prefix of keys whose writes the groups do not need. Of the
+        `optional` ids, those in the root are left out."""
         routing, snapshot = engine.routing, (snapshot if core is None else core.snapshot_timestamp) & ~1
         if routing is None:
             return None
         ranges = writes = b""
-        for number in numbers:
+        needed = list(numbers)
+        for number in (*needed, *filter(None, optional)):
             start, stop = TABLES + number.to_bytes(ID_BYTES), TABLES + (number + 1).to_bytes(ID_BYTES)
             if routing.fetching.hash_slots_of(start, stop, snapshot) != ALL_HASH_SLOTS:
-                return None
+                if number in needed:
+                    return None
+                continue
             ranges += encode_range(start, stop)
             if core is not None and core.write_count:
                 own = SortedWrites(core, start, stop)

@@ -21,7 +21,7 @@ from phantomdb.core._ext.rows.documents.rows import DocumentRows
 from phantomdb.core._ext.rows.sorted_entries import SortedEntries
 from phantomdb.core.catalog import constraints as catalog_constraints
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, id_prefix, id_range, statistics_key
+from phantomdb.core.catalog.keys import CATALOG_PREFIX, ID_BYTES, ROWS_PREFIX, id_prefix, id_range, statistics_key
 from phantomdb.core.catalog.objects import IndexState, Table
 from phantomdb.core.catalog.work import (
     BuildIndex,
@@ -182,7 +182,7 @@ def _add_entries(
             [
                 bytes((ROWS_PREFIX,)) + entry
                 for key, record in pairs
-                for entry, value in index.entries(layout.decode(key, record), key[len(layout.keys.prefix) :]).items()
+                for entry, value in index.entries(layout.decode(key, record, core), key[ID_BYTES:]).items()
                 if value
             ],
             core.snapshot_timestamp,

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import cached_property, partial
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.rows.large_values.reading import stored_size
 from phantomdb.core.access.rights import denied
 from phantomdb.core.catalog.objects import IndexState
 from phantomdb.core.query.planning.counts import counted
@@ -72,7 +73,7 @@ class Measures:
         """The stored bytes of the rows."""
         layout = self._table.layout
         if not self._is_sampled:
-            return _bytes_of(self._scan(*layout.range()))
+            return sum(len(key) + stored_size(record) for key, record in self._scan(*layout.range()))
         return self._scaled(lambda row_key, row: len(layout.key_of(row_key)) + len(layout.record(row)))
 
     def of_indexes(self) -> dict[str, int]:
@@ -98,7 +99,7 @@ class Measures:
         starts = keys[:: max(len(keys) // SAMPLE_RUNS, 1)]
         self._check()
         return [
-            (key[len(layout.keys.prefix) :], layout.decode(key, record))
+            (key[len(layout.keys.prefix) :], layout.decode(key, record, self._space))
             for start in starts
             for key, record in self._space.scan(start, layout.range()[1], False, RUN_ROWS)
         ]

@@ -41,7 +41,13 @@ from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.database import Database
 from phantomdb.core.errors import CorruptionError, InvalidArgument, NewerFormat, NotLeader, PhantomError
 from phantomdb.core.query.fragments.answering import fragments_of
-from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS, FORMAT_OF_ROLES, FORMAT_OF_TYPES, FORMAT_REPLICATED
+from phantomdb.core.storage.limits import (
+    FORMAT_OF_DEFINITIONS,
+    FORMAT_OF_LARGE_VALUES,
+    FORMAT_OF_ROLES,
+    FORMAT_OF_TYPES,
+    FORMAT_REPLICATED,
+)
 from phantomdb.core.storage.permissions import restrict
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.term import Term
@@ -458,6 +464,8 @@ class Member:
     def _allowed_format(self) -> int:
         """The newest format of a folder that all nodes read, by the format that the cluster has finalized."""
         used = self.node.raft.members.format
+        if used >= formats.FORMAT_OF_LARGE_VALUES:
+            return FORMAT_OF_LARGE_VALUES
         if used >= formats.FORMAT_OF_DEFINITIONS:
             return FORMAT_OF_DEFINITIONS
         if used >= formats.FORMAT_OF_TYPES:

@@ -126,6 +126,14 @@ def test_truncate_rewrite_and_drop_come_as_one_change(kept: phantomdb.Database, 
     assert dropped == [("item", None, None, None)]
 
 
+def test_rows_that_their_own_commit_rewrites_come_only_by_the_new_definition(kept: phantomdb.Database) -> None:
+    start = kept.timestamp
+    with kept.transaction() as txn:
+        txn.sql("INSERT INTO item VALUES (1, 10)")
+        txn.sql("ALTER TABLE item ALTER id TYPE text, ALTER a TYPE float")
+    assert seen(kept, since=start) == [[("item", None, None, None), ("item", ("1",), None, {"id": "1", "a": 10.0})]]
+
+
 def test_a_feed_reports_swept_rows_as_deletes(kept: phantomdb.Database) -> None:
     from tests.support.tables.rows import House
 

@@ -53,8 +53,8 @@ class ArrowReader(Iterator[ArrowBatch]):
     """Batches of at most `batch_rows` rows, or fewer when they take 4 MiB. Keys begin with `prefix_length`
     bytes that are skipped. In a transaction the whole range of the scan counts as read. The reader takes ownership of
     the scan. CorruptionError: a row is damaged; InvalidArgument: a value does not fit its column; FieldMismatch: a
-    field does not. After an error the reader is exhausted. `scan` may be a list of (key, record); `secret`: 16 bytes
-    on which the identities of long keys depend."""
+    field does not. After an error the reader is exhausted. `scan` may be a list of (key, record without tags);
+    `secret`: 16 bytes on which the identities of long keys depend."""
 
     def __new__(
         cls,

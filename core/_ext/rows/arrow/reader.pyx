@@ -2,8 +2,8 @@
 
     Scan: rows in its buffer --> key columns, record fields --> columns of a batch --> capsules
 
-A whole batch is built without the GIL and without Python objects for its rows. Batches outlive scan and reader, and
-pyarrow is not needed: a consumer imports two C structs.
+A whole batch is built without the GIL and without Python objects for its rows, except to read a large value. Batches
+outlive scan and reader, and pyarrow is not needed: a consumer imports two C structs.
 """
 cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -14,7 +14,9 @@ from libc.stdlib cimport calloc, free, malloc
 
 from ...storage.platform cimport get_u64
 from ...storage.cursors.scan cimport Row, Scan
+from ...storage.sharding cimport RAISED
 from ...storage.status cimport CORRUPTION, NO_OFFSET, checked, fail
+from ...storage.status import keep_raised
 from ...storage.transactions.transaction cimport TransactionScan
 from ...values.field_path cimport FIELD_OTHER, FieldPath, PathReader, path_find
 from ...values.field_path import FieldMismatch
@@ -24,6 +26,7 @@ from ...values.record cimport (FIELD_MISSING, FIELD_NULL, FIELD_VALUE, Record, R
 from ...values.scalars cimport Buffer, VALUE_ANY, VALUE_BYTES, VALUE_INT, VALUE_JSON, buffer_free, buffer_init, int_put
 from .column cimport (ArrowArray, ArrowSchema, Batch, ColumnType, batch_bytes, batch_new, batch_release, batch_trim,
                       column_null, column_type, export_batch, export_schema, live_batches)
+from ..large_values.reading cimport TAG_BYTES, LargeValues, has_tag, tag_field
 from ..row_identity cimport row_identity
 
 cdef enum ColumnSource:
@@ -203,6 +206,7 @@ cdef class ArrowReader:
 
     cdef Scan scan
     cdef object source               # a transaction's scan owns the range deletes that `scan` points to
+    cdef LargeValues large_values    # of the scan's rows
     cdef list pairs                  # in place of a scan
     cdef Py_ssize_t pair_next
     cdef uint64_t secret[2]
@@ -256,6 +260,7 @@ cdef class ArrowReader:
         self.scan = (<TransactionScan> scan).read_all() if isinstance(scan, TransactionScan) else scan
         if self.scan is None:
             raise TypeError("a reader needs a scan")
+        self.large_values = LargeValues(self.scan)
 
     def __dealloc__(self):
         free(self.fields)
@@ -275,6 +280,7 @@ cdef class ArrowReader:
             self.pairs = []
         else:
             self.scan.close()
+            self.large_values = None
 
     def __next__(self):
         cdef Batch *batch
@@ -334,6 +340,7 @@ cdef class ArrowReader:
 
     cdef int fill(self, Batch *batch, Scan scan) noexcept nogil:
         cdef Row *row
+        cdef bint is_tagged
         cdef int status
         while batch.length < self.batch_rows and batch_bytes(batch) < BATCH_BYTES:
             if scan.row_next == scan.row_count:
@@ -344,12 +351,45 @@ cdef class ArrowReader:
                     return status
             while scan.row_next < scan.row_count and batch.length < self.batch_rows:
                 row = &scan.rows[scan.row_next]
-                status = self.append_row(batch, scan.buffer + row.key_offset, row.key_size,
-                                         scan.buffer + row.value_offset, row.value_size)
+                is_tagged = self.reads_record and has_tag(scan.buffer + row.value_offset, row.value_size)
+                if is_tagged:
+                    status = self.append_tagged(batch, scan.buffer + row.key_offset, row.key_size,
+                                                scan.buffer + row.value_offset, row.value_size)
+                else:
+                    status = self.append_row(batch, scan.buffer + row.key_offset, row.key_size,
+                                             scan.buffer + row.value_offset, row.value_size)
                 if status != 0:
                     return status
                 scan.row_next += 1
+                if is_tagged:                               # the batch may be full
+                    break
         return 0
+
+    cdef int append_tagged(self, Batch *batch, const char *key, size_t key_size, const char *stored,
+                           size_t size) noexcept nogil:
+        """append_row() for a row with large values."""
+        cdef size_t at = 0
+        cdef uint32_t i
+        while has_tag(stored + at, size - at):
+            for i in range(self.layout.count):
+                if self.layout.outputs[i].source == SOURCE_RECORD and (
+                        self.layout.outputs[i].position == tag_field(stored + at)):
+                    return self.append_loaded(batch, key, key_size, stored, size)
+            at += TAG_BYTES
+        return self.append_row(batch, key, key_size, stored + at, size - at)
+
+    cdef int append_loaded(self, Batch *batch, const char *key, size_t key_size, const char *stored,
+                           size_t size) noexcept with gil:
+        cdef bytes record
+        cdef uint32_t i
+        try:
+            record = self.large_values.record(key[:key_size], stored[:size], [
+                self.layout.outputs[i].position for i in range(self.layout.count)
+                if self.layout.outputs[i].source == SOURCE_RECORD])
+        except BaseException as error:
+            keep_raised(error)
+            return RAISED
+        return self.append_row(batch, key, key_size, PyBytes_AS_STRING(record), PyBytes_GET_SIZE(record))
 
     cdef int read_key(self, const char *p, const char *end) noexcept nogil:
         cdef Field *field

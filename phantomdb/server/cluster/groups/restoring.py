@@ -26,6 +26,7 @@ from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.instance import KV_PREFIX
 from phantomdb.core.options import Options
 from phantomdb.core.storage.history import database_of, history_of, save
+from phantomdb.core.storage.limits import FORMAT_OF_LARGE_VALUES
 from phantomdb.core.storage.sharding import rules
 from phantomdb.core.storage.transactions import KeyTransaction, run
 from phantomdb.core.tables.sharding_rules import has_groups, rules_of, write_rules
@@ -62,6 +63,11 @@ class Restoring:
     def _load(self, database: Database, backup: Database, prepare: Callable[[], None]) -> None:
         if backup.store.engine.has_rules:
             raise InvalidArgument(f"{backup.store.home} is a node's folder, and has only a share of the sharded tables")
+        if backup.store.format >= FORMAT_OF_LARGE_VALUES > database.store.allowed_format():
+            raise InvalidArgument(
+                "the older version cannot read the rows of this backup: upgrade all nodes, then run phantomdb cluster "
+                "finalize"
+            )
         self.done, self.total = 0, sum(table.raw_bytes for table in backup.store.tree.tables())
         commit = partial(
             run, partial(KeyTransaction, database.store, CATALOG_PREFIX, "serializable"), timeout_s=TIMEOUT_S

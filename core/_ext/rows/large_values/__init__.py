@@ -1,0 +1,1 @@
+"""Large values of rows, which are stored under keys of their own."""
