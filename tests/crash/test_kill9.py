@@ -6,10 +6,7 @@ parent  waits a little, kills, reads the pipe to its end, opens the database, co
 
 from __future__ import annotations
 
-import os
 import random
-import select
-import signal
 import subprocess
 import sys
 import time
@@ -20,9 +17,9 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import DatabaseLocked
+from tests.support.storage.killing import kill_after
 from tests.support.storage.sweep import SMALL
 
-START_S = 60.0
 THREADS = 3
 KEYS = 8  # of each thread; all hold the same number in a whole commit
 
@@ -61,32 +58,6 @@ def start(
 ) -> subprocess.Popen[bytes]:
     code = CHILD.format(directory=str(directory), options=options, how=how, threads=threads, keys=KEYS, first=first)
     return subprocess.Popen([sys.executable, "-c", code], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-
-
-def kill_after(child: subprocess.Popen[bytes], seconds: float) -> bytes:
-    """Kills the child so long after its first word; everything it said."""
-    assert child.stdout is not None
-    assert child.stderr is not None
-    said = b""
-    deadline = time.monotonic() + START_S
-    while not said:
-        ready, _, _ = select.select([child.stdout], [], [], deadline - time.monotonic())
-        assert ready, "the child does not begin"
-        said = os.read(child.stdout.fileno(), 1 << 16)
-        assert said, child.stderr.read().decode()
-    deadline = time.monotonic() + seconds
-    while (left := deadline - time.monotonic()) > 0:
-        if select.select([child.stdout], [], [], left)[0]:
-            part = os.read(child.stdout.fileno(), 1 << 16)
-            assert part, child.stderr.read().decode()
-            said += part
-    child.send_signal(signal.SIGKILL)
-    said += child.stdout.read()
-    assert child.wait() == -signal.SIGKILL
-    assert child.stderr.read() == b""
-    child.stdout.close()
-    child.stderr.close()
-    return said
 
 
 def acknowledged_in(said: bytes, threads: int, before: list[int]) -> list[int]:

@@ -299,6 +299,19 @@ def test_groups_compute_with_their_values_and_those_of_the_transaction(db: phant
             }
 
 
+@pytest.mark.parametrize("executor", ["row", "vector"])
+def test_a_scan_asks_the_groups_for_many_values_at_once(db: phantomdb.Database, executor: str) -> None:
+    with closing(LocalGroups(db.store, 2)) as groups:
+        shard_tables(db.queries.tables)
+        db.sql("CREATE TABLE t (id int PRIMARY KEY, a text, b text) PARTITION BY HASH (id)")
+        db.sql("INSERT INTO t SELECT i, CASE WHEN i % 5 > 0 THEN i || $1 END, $2 FROM generate_series(1, 15) i", [A, B])
+        sql, found = session_of(db, executor), list[object]()
+        sql.execute("SELECT * FROM t")
+        db.sql("UPDATE t SET b = $1", [C])
+        assert requests_of(groups, lambda: found.extend(ask(db, "SELECT * FROM t", sql)))["trip"] < 10
+        assert sorted(found) == [(i, f"{i}{A}" if i % 5 else None, C) for i in range(1, 16)]
+
+
 def test_a_feed_gives_values_that_a_commit_has_kept_and_no_rows_that_it_has_only_passed_through(
     db: phantomdb.Database,
 ) -> None:

@@ -16,14 +16,14 @@ from libc.stddef cimport size_t
 from libc.stdlib cimport calloc, free
 
 from ...storage.cursors.cursor cimport VersionRef, compare_keys
-from ...storage.cursors.scan cimport Scan
+from ...storage.cursors.scan cimport Row, Scan
 from ...storage.engine cimport Engine, is_inherited
 from ...storage.guard cimport guard_enter, guard_exit
 from ...storage.hashing cimport key_hash
 from ...storage.keys cimport PREFIX_BYTES
 from ...storage.keyspace cimport Reader, load_value, read_key
 from ...storage.platform cimport get_u64, put_u16, put_u32, put_u64
-from ...storage.routed cimport routes_key
+from ...storage.routed cimport routes_key, routing_of
 from ...storage.sharding cimport TABLES_PREFIX
 from ...storage.sstable.block cimport KIND_DELETE
 from ...storage.status cimport CORRUPTION, NO_OFFSET, checked, fail
@@ -32,6 +32,9 @@ from ...storage.transactions.write_set cimport write_set_cursor, write_set_get
 from ...storage.tree.view cimport view_get
 from ...values.record cimport Record, ValueBytes, record_get, record_open, record_put
 from ...values.scalars cimport Buffer, buffer_free, buffer_init
+
+cdef enum:
+    AHEAD_BYTES = 256 << 10          # of the values that come from groups together with one that is asked for
 
 cdef bytes ROWS = bytes((TABLES_PREFIX,))
 
@@ -141,6 +144,30 @@ cdef bytes in_view(Scan scan, bytes key, uint64_t snapshot):
     return value
 
 
+cdef int fetch_ahead(Scan scan, bytes key, uint32_t field, uint64_t snapshot) except -1:
+    """Asks the groups for an internal key and the same field of the next rows, since a trip costs more than a value."""
+    cdef object routing = routing_of(scan.engine)
+    cdef list keys = [key]
+    cdef const Row *row
+    cdef const char *stored
+    cdef size_t size = 0, at
+    cdef uint32_t i
+    if routing.is_at_hand(key, snapshot):
+        return 0
+    for i in range(scan.row_next, scan.row_count):
+        row = &scan.rows[i]
+        stored, at = scan.buffer + row.value_offset, 0
+        while has_tag(stored + at, row.value_size - at) and tag_field(stored + at) != field:
+            at += TAG_BYTES
+        if has_tag(stored + at, row.value_size - at):
+            size += tag_value_size(stored + at)
+            if size > AHEAD_BYTES:
+                break
+            keys.append(ROWS + value_key((scan.buffer + row.key_offset)[:row.key_size], field))
+    routing.try_prefetch(keys, snapshot, ())
+    return 0
+
+
 @cython.final
 cdef class LargeValues:
     """See the stub."""
@@ -176,9 +203,12 @@ cdef class LargeValues:
         cdef bytes value, whole = ROWS + value_key(key, tag_field(tag))
         if self.core is not None and (value := in_own_writes(self, whole, tag)) is not None:
             return value
-        if self.scan is not None and self.scan.view != NULL and not routes_key(self.engine, whole, len(whole)):
+        cdef bint is_routed = routes_key(self.engine, whole, len(whole))
+        if self.scan is not None and self.scan.view != NULL and not is_routed:
             value = in_view(self.scan, whole, self.snapshot)
         else:
+            if self.scan is not None and is_routed:
+                fetch_ahead(self.scan, whole, tag_field(tag), self.snapshot)
             value = read_key(self.engine, TABLES_PREFIX, whole[PREFIX_BYTES:], self.snapshot)
         return value if fits(tag, value) else None
 
