@@ -3,6 +3,9 @@
     grow()       for rows that can spill     granted while at least as much of the shared part stays free for others
     require()    for those that cannot       may overdraw that part; then caches are dropped, and others spill or wait
 
+The session that holds the most never waits for memory, so those that do cannot block each other. They wait for as long
+as the largest holder is at work, also for room in the temporary files.
+
 Each collection of rows (core/_ext/rows/spilling/) opens a Claim once it has outgrown its first megabyte. The claims of
 all databases of the process add up, and each is held to the options of its own database. The account has no lock, which
 a forked child could inherit: threads that ask at the same moment may each get the last step.
@@ -13,6 +16,7 @@ from __future__ import annotations
 import os
 import time
 import weakref
+from collections import Counter
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core import context
@@ -26,7 +30,7 @@ if TYPE_CHECKING:
     from phantomdb.core.options import Options
 
 STEPS = 8  # a claim grows by an eighth at a time
-WAIT_S = 10.0  # for others to free memory; they may be waiting themselves, or for a lock of this statement
+WAIT_S = 10.0  # for holders that are idle or waiting, perhaps for a lock of this statement
 LOOK_S = 0.02
 
 _claims: dict[int, weakref.ref[Claim]] = {}
@@ -68,12 +72,22 @@ def claim_for(purpose: str) -> Claim:
     return Claim(purpose, _latest[0])
 
 
+def _work_of(running: context.StatementContext | None) -> Callable[[], bool]:
+    """A test whether this statement still runs, and waits for nobody."""
+    if running is None or running.caller is None or running.caller[0].backend.statement is None:
+        return lambda: False
+    backend, thread = running.caller[0].backend, running.thread
+    reference, statement = weakref.ref(backend), backend.statement
+    return lambda: getattr(reference(), "statement", None) is statement and not stopping.is_waiting(thread)
+
+
 class Claim:
     """What one collection of rows holds. It counts until this object is freed. `process_id`: of its session."""
 
     def __init__(self, purpose: str, limits: Limits, shrink_caches: Callable[[], None] | None = None) -> None:
         self.purpose, self._limits = purpose, limits
         self.process_id = 0 if (statement := context.running()) is None else statement.process_id
+        self._is_at_work = _work_of(statement)
         self._shrink_caches = None if shrink_caches is None else weakref.WeakMethod(shrink_caches)
         self.memory_bytes = self.file_bytes = 0
         key, forget = id(self), _claims.pop
@@ -90,35 +104,56 @@ class Claim:
         return self.memory_bytes
 
     def require(self, size: int) -> int:
-        """Like grow(), but it grants `size` or raises OutOfQueryMemory. It waits a while for others to make room."""
+        """Like grow(), but it grants `size` or raises OutOfQueryMemory. It waits for others to make room."""
         most = self._limits.most_bytes
-        if size > most:
+        own = sum([claim.memory_bytes for claim in claims() if claim.process_id == self.process_id]) - self.memory_bytes
+        if size + own > most:
             raise OutOfQueryMemory(
-                f"the values that an aggregate keeps of one group need more than the {most >> 20} MiB that statements "
+                f"the values that an aggregate keeps of one group need more than the {most >> 20} MiB that a session "
                 "may take: aggregate smaller groups, or raise memory_bytes"
             )
         if size + self._of_others() > self._limits.shared_bytes and self._shrink_caches is not None:
             shrink, self._shrink_caches = self._shrink_caches(), None
             if shrink is not None:
                 shrink()
-        if size + self._of_others() > most:
-            self._wait_for(size)
-        self.memory_bytes = max(size, min(most - self._of_others(), size + size // STEPS))
+        if not self._wait_until(lambda: self._may_overdraw(size), lambda claim: claim.memory_bytes):
+            raise OutOfQueryMemory(
+                f"sessions that are idle or waiting hold the {most >> 20} MiB that statements may take: try again "
+                "when pg_stat_memory shows less, or raise memory_bytes"
+            )
+        ahead = min(most - own, size + size // STEPS)
+        self.memory_bytes = ahead if self._may_overdraw(ahead) else size
         return self.memory_bytes
 
-    def _wait_for(self, size: int) -> None:
+    def _may_overdraw(self, size: int) -> bool:
+        """The sessions other than the largest keep to half of the limit, so that all stay within one and a half."""
+        held = Counter[int]()
+        for claim in claims():
+            held[claim.process_id] += claim.memory_bytes
+        if held[self.process_id] == max(held.values(), default=0):
+            return True
+        held[self.process_id] += size - self.memory_bytes
+        return held.total() <= min(self._limits.most_bytes, max(held.values()) + self._limits.most_bytes // 2)
+
+    def _wait_until(self, has_room: Callable[[], bool], held_by: Callable[[Claim], int]) -> bool:
+        """Returns False if there is no room, and the largest other holder has not been at work for WAIT_S."""
+        if has_room():
+            return True
         require_thread()
         deadline = time.monotonic() + WAIT_S
         with stopping.waiting():
-            while size + self._of_others() > self._limits.most_bytes:
-                holders = [claim for claim in claims() if claim.memory_bytes and claim.process_id != self.process_id]
-                if not holders or time.monotonic() > deadline:
-                    raise OutOfQueryMemory(
-                        f"statements hold all of the {self._limits.most_bytes >> 20} MiB that they may take: try again "
-                        "when pg_stat_memory shows less, or raise memory_bytes"
-                    )
+            while not has_room():
+                if self._is_largest_at_work(held_by):
+                    deadline = time.monotonic() + WAIT_S
+                elif time.monotonic() > deadline:
+                    return False
                 self.check()
                 time.sleep(LOOK_S)
+        return True
+
+    def _is_largest_at_work(self, held_by: Callable[[Claim], int]) -> bool:
+        others = [claim for claim in claims() if claim.process_id != self.process_id]
+        return bool(others) and max(others, key=held_by)._is_at_work()
 
     def release(self) -> None:
         self.memory_bytes = 0
@@ -139,11 +174,15 @@ class Claim:
             raise self.file_error(error.errno or 0) from None
 
     def add_file_bytes(self, size: int) -> None:
-        """Counts bytes that are about to be written, or raises OutOfQueryMemory."""
+        """Counts bytes that are about to be written, or raises OutOfQueryMemory. It waits for others to make room."""
         self.check()
         most, folder = self._limits.file_bytes, self._limits.folder
-        alike = [claim for claim in claims() if (claim._limits.file_bytes, claim._limits.folder) == (most, folder)]
-        if size + sum([claim.file_bytes for claim in alike]) > most:
+
+        def held_by(claim: Claim) -> int:
+            return claim.file_bytes if (claim._limits.file_bytes, claim._limits.folder) == (most, folder) else 0
+
+        own = sum([held_by(claim) for claim in claims() if claim.process_id == self.process_id])
+        if size + own > most or not self._wait_until(lambda: size + sum(map(held_by, claims())) <= most, held_by):
             raise OutOfQueryMemory("temporary files would be larger than query_temporary_bytes")
         self.file_bytes += size
 

@@ -23,6 +23,7 @@ class _Thread(threading.local):
 
 
 thread = _Thread()
+_waiting: list[int] = []  # a thread for each wait
 
 
 def check() -> None:
@@ -34,11 +35,18 @@ def check() -> None:
 @contextmanager
 def waiting() -> Iterator[None]:
     """Marks a wait for a lock, or for changes that others make."""
-    on_wait = thread.on_wait
+    on_wait, number = thread.on_wait, threading.get_ident()
     if on_wait is not None:
         on_wait(True)
+    _waiting.append(number)
     try:
         yield
     finally:
+        _waiting.remove(number)
         if on_wait is not None:
             on_wait(False)
+
+
+def is_waiting(number: int) -> bool:
+    """Whether the thread with this identifier is within waiting()."""
+    return number in _waiting

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import gc
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 from pathlib import Path
 
@@ -82,6 +83,80 @@ def test_a_wait_for_memory_ends_with_an_error(monkeypatch: pytest.MonkeyPatch) -
     other.require(150)
     with pytest.raises(OutOfQueryMemory, match="try again"):
         Claim("groups", LIMITS).require(100)
+
+
+def test_the_largest_holder_never_waits_and_the_others_keep_to_half(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(account, "WAIT_S", 0.0)
+    first, second, third = (Claim("groups", LIMITS) for _ in range(3))
+    first.process_id, second.process_id = 7, 8
+    assert (first.require(64), second.require(56)) == (72, 63)
+    with pytest.raises(OutOfQueryMemory, match="try again"):
+        third.require(40)
+    assert (third.require(37), first.require(200)) == (37, 200)
+    with pytest.raises(OutOfQueryMemory, match="try again"):
+        second.require(64)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("text", "count"),
+    [
+        (f"SELECT cardinality(array_agg(body)) FROM ({ROWS}) r WHERE passes(n)", 1200),
+        (f"SELECT count(body) FROM (SELECT * FROM ({ROWS}) r ORDER BY body OFFSET 0) s WHERE passes(n)", 2000),
+    ],
+    ids=["memory", "files"],
+)
+def test_a_statement_waits_for_as_long_as_the_holder_is_at_work(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, text: str, count: int
+) -> None:
+    monkeypatch.setattr(account, "WAIT_S", 0.0)
+    is_full, has_waited, looks = threading.Event(), threading.Event(), iter(range(5))
+
+    def passes(n: int) -> bool:
+        if n == count and not is_full.is_set():
+            is_full.set()
+            assert has_waited.wait(60)
+        return True
+
+    def look(claim: Claim, held_by: Callable[[Claim], int]) -> bool:
+        is_at_work = is_largest_at_work(claim, held_by)
+        if next(looks, None) is None:
+            monkeypatch.setattr(account, "WAIT_S", 30.0)  # between the holder's end and the freeing of its rows
+            has_waited.set()
+        return is_at_work
+
+    def run() -> int:
+        with db.session() as session:
+            session.sql("SET phantomdb.executor = 'row'")
+            return session.sql(text, [count]).scalar()
+
+    is_largest_at_work = Claim._is_largest_at_work
+    monkeypatch.setattr(Claim, "_is_largest_at_work", look)
+    db.create_function("passes", passes)
+    with ThreadPoolExecutor(1) as pool:
+        first = pool.submit(run)
+        try:
+            assert is_full.wait(60)
+            assert (run(), has_waited.is_set()) == (count, True)
+        finally:
+            has_waited.set()
+        assert first.result() == count
+
+
+@pytest.mark.slow
+def test_statements_that_fit_only_one_at_a_time_all_succeed(db: phantomdb.Database) -> None:
+    start = threading.Barrier(4)
+
+    def run(_: int) -> int:
+        with db.session() as session:
+            session.sql("SET phantomdb.executor = 'row'")
+            start.wait(60)
+            pauses = "CASE WHEN n % 100 = 0 THEN pg_sleep(0.001)::text END"  # in which the others grow
+            text = f"SELECT cardinality(array_agg(concat(body, {pauses}))) FROM ({ROWS}) r"
+            return session.sql(text, [1200]).scalar()
+
+    with ThreadPoolExecutor(4) as pool:
+        assert list(pool.map(run, range(4))) == [1200] * 4
 
 
 @pytest.mark.slow
