@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from functools import partial
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.rows.spilling.spool import Spool
 from phantomdb.core.catalog.objects import Action
 from phantomdb.core.tables.rows import DEFAULT
 from phantomdb.core.values.casts import caster
@@ -16,7 +19,7 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.rows import RowTransaction
 
     # By table and row key, what each action does: new values by position, or None to delete. Under the key None are
-    # the actions that have found no row, but fire triggers FOR EACH STATEMENT. A missing table is added when asked for.
+    # the actions that have found no row, but fire triggers FOR EACH STATEMENT.
     Changes = dict[int, KeyedSpool[bytes | None, dict[int, object] | None]]
 
 
@@ -25,29 +28,30 @@ def plan_actions(
     rows: RowTransaction | None,
     batch: Iterable[tuple[Reference, Departure]],
     changes: Changes,
-    gone: dict[Reference, list[Departure]],
+    gone: Mapping[Reference, Spool[Departure]],
 ) -> None:
-    """Adds to `changes` what the departures do to their children, and to `gone` those that need verifying. Raises
-    ForeignKeyViolation for RESTRICT."""
-    by_key: dict[tuple[Reference, bool], list[Departure]] = {}
+    """Adds to `changes` what the departures do to their children, and to `gone` those that need verifying. Both
+    add a missing key when asked for it. Raises ForeignKeyViolation for RESTRICT."""
+    by_key: dict[tuple[Reference, bool], Spool[Departure]] = defaultdict(partial(Spool, "cascade"))
     for reference, departure in batch:
-        by_key.setdefault((reference, departure.became is None), []).append(departure)
-    for (reference, is_delete), departures in by_key.items():
-        action = reference.key.on_delete if is_delete else reference.key.on_update
-        if action is Action.NO_ACTION:
-            gone.setdefault(reference, []).extend(departures)
-        elif action is Action.RESTRICT:
+        by_key[reference, departure.became is None].append(departure)
+    for (reference, is_delete), spool in by_key.items():
+        action, departures = reference.key.on_delete if is_delete else reference.key.on_update, spool.contents()
+        deletes, has_children = action is Action.CASCADE and is_delete, False
+        if action is Action.RESTRICT:
             reference.refuse_children(core, rows, departures)
-        elif children := reference.children(core, rows, departures):
-            deletes = action is Action.CASCADE and is_delete
-            for departure, row_key in children:
+        elif action is not Action.NO_ACTION:
+            for departure, row_key in reference.children(core, rows, departures):
                 values = None if deletes else _new_values(reference, action, departure)
                 changes[reference.child_table].append(row_key, values)
-            if action is Action.SET_DEFAULT:  # the default may be the value that was just removed
-                gone.setdefault(reference, []).extend(departures)
-        elif reference.always_fires:
-            values = None if action is Action.CASCADE and is_delete else dict.fromkeys(reference.child_positions)
-            changes[reference.child_table].append(None, values)
+                has_children = True
+            if reference.always_fires and not has_children:
+                values = None if deletes else dict.fromkeys(reference.child_positions)
+                changes[reference.child_table].append(None, values)
+        # the default may be the value that was just removed
+        if action is Action.NO_ACTION or (action is Action.SET_DEFAULT and has_children):
+            for departure in departures:
+                gone[reference].append(departure)
 
 
 def _new_values(reference: Reference, action: Action, departure: Departure) -> dict[int, object]:

@@ -17,7 +17,8 @@ Methods that take `core` and `rows` need the latter only for tables whose rows e
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import filterfalse, islice
 from operator import attrgetter
 from typing import TYPE_CHECKING
 
@@ -26,6 +27,8 @@ from msgspec.structs import astuple, replace
 from phantomdb.core._ext.rows.parents import refer_to
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.rows.row_format import ColumnIndex
+from phantomdb.core._ext.rows.spilling.keyed import KeyCounts, KeyedSpool
+from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.core._ext.rows.write_rules import ReferenceRule
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
@@ -49,7 +52,8 @@ from phantomdb.core.values.coercion import without_parameters
 if TYPE_CHECKING:
     from phantomdb.core.tables.layout import TableLayout
 
-REQUESTED_LOCKS_MAX = 64  # on departed parents, where each is a request; more of them lock the table of children
+LOCKS_MAX = 50_000  # on departed parents, which stay in memory; more of them lock the table of children
+REQUESTED_LOCKS_MAX = 64  # the same, where each is a request
 _LINK = attrgetter("columns", "target", "target_columns", "partition")  # what a foreign key demands
 
 
@@ -228,54 +232,59 @@ class Reference(ReferenceRule):
 
     def children(
         self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]
-    ) -> list[tuple[Departure, bytes]]:
-        """(departure, row key) of all children of the departed parents. The commit validates that there are no
-        others."""
-        space, index = TransactionKeySpace(core, ROWS_PREFIX), self._child_index
-        if self._for_all_rows is not None and self._condition is not None:
-            return [
+    ) -> Iterator[tuple[Departure, bytes]]:
+        """(departure, row key) of all children of the departed parents. Once they have been read, the commit validates
+        that there are no others."""
+        space = TransactionKeySpace(core, ROWS_PREFIX)
+        if self._for_all_rows is not None and (condition := self._condition) is not None:
+            return (
                 (departure, row_key)
                 for departure, row_key in self._for_all_rows.children(core, rows, gone)
                 if (record := space.get(key := self.child.key_of(row_key))) is not None
-                and self._condition(self.child.decode(key, record, core))
-            ]
-        children: list[tuple[Departure, bytes]] = []
-        if self._in_child_order is None:
-            by_parent_key = {departure.parent_key: departure for departure in gone}
-            found = self.scan_children(core, *self.child.range(), by_parent_key)
-            if rows is None:
-                cover_validated(space, *self.child.range())
-            elif not self._keeps_children_out(rows, by_parent_key, found):
-                rows.cover_children(*self.child.range())
-            children = [(by_parent_key[parent_key], row_key) for parent_key, row_key in found]
-        else:
-            keys = (index or self.child).keys
-            for departure in gone:
-                children += [
-                    (departure, key[len(keys.prefix) :] if index is None else index.row_key(key, value))
-                    for key, value in beginning_with(space, keys, self._in_child_order(departure.values))
-                ]
+                and condition(self.child.decode(key, record, core))
+            )
+        children = self._scanned(core, rows, gone) if self._in_child_order is None else self._looked_up(space, gone)
         if self.child.expiry is None:
             return children
         assert rows is not None
-        return [child for child in children if rows.get(self.child, child[1]) is not None]
+        return (child for child in children if rows.get(self.child, child[1]) is not None)
+
+    def _looked_up(self, space: TransactionKeySpace, gone: Sequence[Departure]) -> Iterator[tuple[Departure, bytes]]:
+        assert self._in_child_order is not None
+        index = self._child_index
+        keys = (index or self.child).keys
+        for departure in gone:
+            for key, value in beginning_with(space, keys, self._in_child_order(departure.values)):
+                yield departure, key[len(keys.prefix) :] if index is None else index.row_key(key, value)
+
+    def _scanned(
+        self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]
+    ) -> Iterator[tuple[Departure, bytes]]:
+        parents = by_parent_key(gone)
+        found = self.scan_children(core, *self.child.range(), parents)
+        if rows is None:
+            cover_validated(TransactionKeySpace(core, ROWS_PREFIX), *self.child.range())
+        elif not self._keeps_children_out(rows, parents, found):
+            rows.cover_children(*self.child.range())
+        return ((departure, row_key) for parent_key, row_key in found for departure in parents[parent_key])
 
     def _keeps_children_out(
-        self, rows: RowTransaction, parents: Mapping[bytes, Departure], found: list[tuple[bytes, bytes]]
+        self, rows: RowTransaction, parents: KeyedSpool[bytes, Departure], found: Sequence[tuple[bytes, bytes]]
     ) -> bool:
         """Locks the departed parents, which stops their new children and no others. False: the whole table of children
-        must be locked instead, because the transaction is optimistic, or because a child has come since its snapshot,
-        which the statement's end then notices."""
+        must be locked instead, because the transaction is optimistic, the parents are too many, or a child has come
+        since its snapshot, which the statement's end then notices."""
         transaction = rows.transaction
         holder, engine = transaction.holder, transaction.core.engine
         if not transaction.is_pessimistic or transaction.is_holding or holder.has_older_nodes or self._has_intervals:
             return False
         if self.parent.table.shard_prefix is not None:  # a child may lock the parent's row, and not its entry
             return False
-        if len(parents) > REQUESTED_LOCKS_MAX and (engine.has_rules or transaction.term.is_remote):
+        most = REQUESTED_LOCKS_MAX if engine.has_rules or transaction.term.is_remote else LOCKS_MAX
+        if any(islice(parents.items(), most, None)):
             return False
         in_all_groups = rows.has_sharded_children(self.parent.table.id)
-        keys = [bytes([ROWS_PREFIX]) + key for key in parents]
+        keys = (bytes([ROWS_PREFIX]) + key for key, _ in parents.items())
         if not all(holder.lock_row(key, RowMode.UPDATE, 0.0, in_all_groups=in_all_groups) for key in keys):
             return False
         transaction.term.catch_up()
@@ -288,30 +297,34 @@ class Reference(ReferenceRule):
             has_all_commits = transaction.term.is_remote or rows.is_sharded(self.child.table.id)  # its reads wait
             if not has_all_commits and committed.changed_since(latest.snapshot_timestamp, start, stop):
                 return False
-            return set(self.scan_children(latest, start, stop, parents)) <= set(found)
+            known: KeyCounts[tuple[bytes, bytes]] = KeyCounts("cascade")
+            for child in found:
+                known.add(child)
+            return all(child in known for child in self.scan_children(latest, start, stop, parents))
         finally:
             latest.rollback()
 
     def refuse_children(self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]) -> None:
         """Raises ForeignKeyViolation if one of the departed parents has children."""
-        if gone and (children := self.children(core, rows, gone)):
-            referenced = dict(children)
-            first = next(departure for departure in gone if departure in referenced)
+        referenced: KeyedSpool[bytes, bytes] = KeyedSpool("constraints")
+        for departure, row_key in self.children(core, rows, gone) if gone else ():
+            referenced.append(departure.parent_key, row_key)
+        if any(referenced.items()):
+            first = next(departure for departure in gone if departure.parent_key in referenced)
             if rows is not None and rows.waits_before_failing:  # for a transaction that is taking this child away
-                key = self.child.key_of(referenced[first])
+                key = self.child.key_of(max(referenced[first.parent_key]))
                 cover_validated(TransactionKeySpace(core, ROWS_PREFIX), key, key + b"\0")
             raise violations.still_referenced(self.child.table, self.key, self.parent.table, first.values)
 
     def verify_departures(self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]) -> None:
         """Raises ForeignKeyViolation if one has children, and no other parent has its values."""
-        self.refuse_children(
-            core, rows, [departure for departure in gone if not self.parent_exists(core, rows, departure.parent_key)]
-        )
+        missing = (departure for departure in gone if not self.parent_exists(core, rows, departure.parent_key))
+        self.refuse_children(core, rows, spooled(missing, "constraints"))
 
     def check_departures(self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]) -> None:
         """Verifies them now, or at the commit if the constraint is deferred."""
         if self.is_deferrable and rows is not None:
-            gone = [departure for departure in gone if not rows.pending.defer(departure)]
+            gone = spooled(filterfalse(rows.pending.defer, gone), "constraints")
         self.verify_departures(core, rows, gone)
 
 
@@ -414,6 +427,13 @@ class SharedKey(DeferrableCheck, frozen=True):
 
 
 # -------------------------------------------------------------------- helpers
+
+
+def by_parent_key(gone: Iterable[Departure]) -> KeyedSpool[bytes, Departure]:
+    parents: KeyedSpool[bytes, Departure] = KeyedSpool("cascade")
+    for departure in gone:
+        parents.append(departure.parent_key, departure)
+    return parents
 
 
 def _find_key(rows: RowTransaction, table: int, old: ForeignKey) -> tuple[Table, ForeignKey] | None:

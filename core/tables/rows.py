@@ -11,6 +11,7 @@ import datetime
 import time
 from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping, Sequence
 from functools import partial
+from itertools import chain
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -19,8 +20,9 @@ from msgspec.structs import astuple
 
 from phantomdb.core import context
 from phantomdb.core._ext.rows.rows_fields import RowsFields
+from phantomdb.core._ext.rows.spilling.holding import size_of
 from phantomdb.core._ext.rows.spilling.keyed import KeyCounts
-from phantomdb.core._ext.rows.spilling.spool import Spool, spooled
+from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
@@ -35,6 +37,7 @@ from phantomdb.core.storage.locks.holder import LockAwaited, RowLock
 from phantomdb.core.storage.transactions import FIRST_PAUSE_S
 from phantomdb.core.support.clock import utc_now
 from phantomdb.core.support.stopping import check
+from phantomdb.core.tables.deferred_triggers import DeferredTriggers, Fired
 from phantomdb.core.tables.layout_cache import LayoutCache
 
 if TYPE_CHECKING:
@@ -65,20 +68,12 @@ DEFAULT: Final = _Mark("DEFAULT")  # among the values of an insert or update: th
 HIDDEN: Final = _Mark("HIDDEN")  # in a row, for the value of a column that the session's role may not read
 
 
-class DeferredTrigger(Struct, frozen=True, eq=False):
-    """A call of a constraint trigger that waits for the commit. `mark`: in the transaction's writes, behind the row."""
-
-    trigger: BlockTrigger
-    place: int  # of its new and old row, which wait in a spool
-    mark: int
-
-
 class ConstraintModes(NamedTuple):
     """Which constraints SET CONSTRAINTS has deferred (true) or made immediate."""
 
     of_all: bool | None = None
     of_named: Mapping[tuple[int, str], bool] = MappingProxyType({})  # by (table, name)
-    fired: frozenset[DeferredTrigger] = frozenset()  # since they have become immediate; a rollback makes them due again
+    fired: Fired = Fired()
 
 
 _AS_DECLARED = ConstraintModes()
@@ -231,18 +226,18 @@ class RowTransaction(RowsFields):
 
     @property
     def has_deferred_triggers(self) -> bool:
-        return self._pending is not None and bool(self._pending.waiting_triggers())
+        return self._pending is not None and any(self._pending.waiting_triggers())
 
     def undo(self, mark: int) -> None:
         """Discards the writes since a mark of the transaction, and the triggers that these have deferred."""
         self.transaction.core.rollback_to(mark)
         if self._pending is not None:
-            self._pending.forget_triggers_since(mark)
+            self._pending.triggers.forget_since(mark)
 
     def require_no_deferred_triggers(self, is_concerned: Callable[[int], bool]) -> None:
         """Raises ObjectInUse if a deferred trigger waits with a row of a table whose id `is_concerned`."""
-        for waiting in () if self._pending is None else self._pending.waiting_triggers():
-            if is_concerned((table := waiting.trigger.table).id):
+        for trigger, _, _ in () if self._pending is None else self._pending.waiting_triggers():
+            if is_concerned((table := trigger.table).id):
                 raise ObjectInUse(
                     f'cannot alter, truncate or drop "{table.name}" because it has pending trigger events; '
                     "run SET CONSTRAINTS ALL IMMEDIATE first",
@@ -418,6 +413,9 @@ class DeferrableCheck(Struct, frozen=True):
         """For temporary files: core/_ext/rows/spilling/codec.pyx."""
         return type(self), astuple(self)
 
+    def __sizeof__(self) -> int:
+        return size_of(astuple(self))
+
     def constraint(self, rows: RowTransaction) -> tuple[Table, ForeignKey | Index] | None:
         """Returns the constraint with its table, or None if the constraint was dropped in the meantime."""
         raise NotImplementedError
@@ -434,13 +432,12 @@ class PendingChecks:
     state before it has to be checked again.
     """
 
-    __slots__ = ("_checks", "_rows", "_trigger_rows", "_triggers", "ranges")
+    __slots__ = ("_checks", "_rows", "ranges", "triggers")
 
     def __init__(self, rows: RowTransaction) -> None:
         self._rows = rows
         self._checks: KeyCounts[DeferrableCheck] = KeyCounts("constraints")
-        self._triggers: list[DeferredTrigger] = []
-        self._trigger_rows: Spool[tuple[Row | None, Row | None]] = Spool("triggers")
+        self.triggers = DeferredTriggers()
         self.ranges: set[tuple[bytes, bytes]] = set()  # of RowTransaction.cover_children()
 
     def set_mode(self, names: Collection[tuple[int, str]] | None, is_deferred: bool) -> None:
@@ -473,36 +470,28 @@ class PendingChecks:
         """Defers the call of a deferrable trigger for a row if the trigger is deferred, under the current modes."""
         if not self._is_deferred(trigger.table, trigger.trigger):
             return False
-        self._triggers.append(DeferredTrigger(trigger, len(self._trigger_rows), self._rows.transaction.core.mark()))
-        self._trigger_rows.append((new, old))
+        self.triggers.add(trigger, new, old, self._rows.transaction.core.mark())
         return True
 
-    def forget_triggers_since(self, mark: int) -> None:
-        while self._triggers and self._triggers[-1].mark > mark:
-            self._triggers.pop()
-
-    def waiting_triggers(self) -> list[DeferredTrigger]:
-        fired = (self._rows.constraint_modes or _AS_DECLARED).fired
-        return [item for item in self._triggers if item not in fired]
+    def waiting_triggers(
+        self, names: Collection[tuple[int, str]] | None = None
+    ) -> Iterator[tuple[BlockTrigger, Row | None, Row | None]]:
+        return self.triggers.due((self._rows.constraint_modes or _AS_DECLARED).fired, names)
 
     def fire_triggers(self, names: Collection[tuple[int, str]] | None = None) -> None:
         """Runs the deferred triggers in the order of their rows, and then those that they defer: all, or those with
         the given (table, name) pairs. One that has been dropped in the meantime does not run."""
         rows = self._rows
         for _ in range(MAX_ROUNDS):
-            due = [
-                item
-                for item in self.waiting_triggers()
-                if names is None or (item.trigger.table.id, item.trigger.trigger.name) in names
-            ]
-            if not due:
+            due = self.waiting_triggers(names)
+            if (first := next(due, None)) is None:
                 return
             modes = rows.constraint_modes or _AS_DECLARED
-            rows.constraint_modes = modes._replace(fired=modes.fired.union(due))
-            for item in due:
-                present = rows.catalog.table(item.trigger.table.id).triggers
-                if rows.routines is not None and any(other.name == item.trigger.trigger.name for other in present):
-                    item.trigger.call(rows.routines, *self._trigger_rows[item.place])
+            rows.constraint_modes = modes._replace(fired=modes.fired.until(len(self.triggers), names))
+            for trigger, new, old in chain([first], due):
+                present = rows.catalog.table(trigger.table.id).triggers
+                if rows.routines is not None and any(other.name == trigger.trigger.name for other in present):
+                    trigger.call(rows.routines, new, old)
         raise StatementTooComplex(f"deferred triggers have deferred further ones {MAX_ROUNDS} times over")
 
     def check_now(self, names: Collection[tuple[int, str]] | None = None) -> None:

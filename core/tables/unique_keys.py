@@ -14,7 +14,7 @@ optimistic transaction that the program has begun never waits.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, cast
 
 from phantomdb.core import context
@@ -46,21 +46,23 @@ def holder(space: TransactionKeySpace, keys: OrderedKeys, key: bytes) -> tuple[b
     return next((pair for pair in beginning_with(space, keys, values) if pair[1]), None)
 
 
-def beginning_with(space: TransactionKeySpace, keys: OrderedKeys, values: Sequence[Value]) -> list[tuple[bytes, bytes]]:
+def beginning_with(
+    space: TransactionKeySpace, keys: OrderedKeys, values: Sequence[Value]
+) -> Iterator[tuple[bytes, bytes]]:
     """(key, value) of the keys whose first values equal `values`. The commit validates that there are no others."""
     at = keys.first_interval
     if at is None or at >= len(values):
         start = keys.prefix_of(values)
         cover_validated(space, start, stop := after(start))
-        return list(space.scan(start, stop))
+        return space.scan(start, stop)
     start, stop = keys.range(values[:at], *equal_intervals(cast("Interval", values[at])))
     cover_validated(space, start, stop)
     wanted = keys.prefix_of(in_one_spelling(values))
-    return [
+    return (
         (key, value)
         for key, value in space.scan(start, stop)
         if keys.prefix_of(in_one_spelling(keys.decode(key)[: len(values)])) == wanted
-    ]
+    )
 
 
 def in_one_spelling(values: Sequence[Value]) -> tuple[Value, ...]:

@@ -42,7 +42,7 @@ cdef struct Work:                    # buffers that one call reuses for all its 
 cdef class Unfinished:
     cdef Spool waiting               # (rules, then the arguments of write_waiting())
     cdef Spool cascades              # of deleted parents: (reference, start, stop, the row for SET DEFAULT)
-    cdef list departures             # (reference, Departure) of other parents that may have children
+    cdef Spool departures            # (reference, Departure) of other parents that may have children
     cdef Spool excluded              # (exclusion constraint, row key) of the rows that it has yet to check
     cdef Spool orphans               # (reference, row key)
     cdef Spool changes               # (triggers AFTER each row, new row, old row)

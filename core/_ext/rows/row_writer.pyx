@@ -143,7 +143,7 @@ cdef class Unfinished:
     def __cinit__(self):
         self.waiting, self.changes = new_spool("constraints"), new_spool("triggers")
         self.cascades, self.orphans = new_spool("constraints"), new_spool("constraints")
-        self.excluded, self.departures, self.announced = new_spool("constraints"), [], {}
+        self.excluded, self.departures, self.announced = new_spool("constraints"), new_spool("constraints"), {}
 
 
 @cython.freelist(4)

@@ -23,6 +23,7 @@ from .spilling.spool cimport Spool, new_spool
 from .write_rules cimport Operation, ReferenceRule, RowRules
 
 cdef object NO_SESSION = nullcontext()
+cdef object NEW_SPOOL = partial(Spool, "constraints")
 
 cdef enum:
     FETCHED_ROWS = 2048              # children in groups that are asked for at once
@@ -35,25 +36,26 @@ cdef inline Spool emptied(Spool items):
 
 cpdef int finish(RowWriter writer) except -1:
     cdef Unfinished unfinished = writer.unfinished
-    cdef dict gone                   # reference -> the departures that only need verifying
+    cdef object gone = None          # reference -> the departures that only need verifying
     cdef object changes              # see actions.Changes
-    cdef list defaulted
+    cdef Spool defaulted = None
     cdef tuple item
     cdef Spool items
     if unfinished is None:
         return 0
     cdef set owned = None            # the ids of the tables that were changed as their owners
-    cdef dict acted = None           # reference that asks Python -> all its departures
+    cdef object acted = None         # reference that asks Python -> all its departures
     cdef RowWriter child
-    gone, defaulted = {}, []
+    if unfinished.waiting or unfinished.cascades or unfinished.departures:
+        gone, acted, defaulted = defaultdict(NEW_SPOOL), defaultdict(NEW_SPOOL), new_spool("constraints")
     if (unfinished.cascades or unfinished.departures or unfinished.orphans) and (
             writer.routines is not None and writer.routines.is_replica):
-        for reference, departure in unfinished.departures:
+        for reference, departure in unfinished.departures.contents():
             reference.note_unchecked(writer.core, departure.parent_key)
         for reference, row_key in unfinished.orphans:
             reference.note_unchecked(writer.core, row_key)
         unfinished.cascades, unfinished.orphans = emptied(unfinished.cascades), emptied(unfinished.orphans)
-        unfinished.departures = []
+        unfinished.departures = emptied(unfinished.departures)
     cdef Py_ssize_t seen = 0         # changes whose triggers before foreign keys have run
     if unfinished.orphans and not unfinished.waiting:
         seen = fire_before_foreign_keys(writer.routines, unfinished.changes, seen, owned)
@@ -69,12 +71,11 @@ cpdef int finish(RowWriter writer) except -1:
             if plan_cascade(writer, item[0], item[1], item[2], changes) and item[3] is not None:
                 defaulted.append(item)
         if unfinished.departures:
-            for reference, departure in unfinished.departures:
+            items, unfinished.departures = unfinished.departures, emptied(unfinished.departures)
+            for reference, departure in items.contents():
                 if (<ReferenceRule> reference).asks_python:
-                    acted = acted or {}
-                    acted.setdefault(reference, []).append(departure)
-            departures, unfinished.departures = unfinished.departures, []
-            writer.rules.plan_actions(writer.core, writer.rows, departures, changes, gone)
+                    acted[reference].append(departure)
+            writer.rules.plan_actions(writer.core, writer.rows, items.contents(), changes, gone)
         for table, rows in changes.items():
             child = beside(writer, writer.rules.of_table(table))
             if child.rules.number == writer.rules.number or not (<object> child.rules).runs_code_of_role:
@@ -84,14 +85,14 @@ cpdef int finish(RowWriter writer) except -1:
             owned.add(table)
             with writer.routines.as_owner((<object> child.rules).table) if writer.routines is not None else NO_SESSION:
                 change_children(child, rows)
-    for reference, start, stop, old in defaulted:           # the default may be the value that was just removed
-        if (<ReferenceRule> reference).children_between(writer.core, start, stop, 1):
-            gone.setdefault(reference, []).append(reference.departure(old, None))
-    if acted is not None:
-        for reference, departures in acted.items():
-            reference.note_actions(writer.core, writer.rows, departures)
-    for reference, departures in gone.items():
-        reference.check_departures(writer.core, writer.rows, departures)
+    if gone is not None:
+        for reference, start, stop, old in defaulted.contents():     # the default may be the value that was removed
+            if (<ReferenceRule> reference).children_between(writer.core, start, stop, 1):
+                gone[reference].append(reference.departure(old, None))
+        for reference, items in acted.items():
+            reference.note_actions(writer.core, writer.rows, items.contents())
+        for reference, items in gone.items():
+            reference.check_departures(writer.core, writer.rows, items.contents())
     items, unfinished.excluded = unfinished.excluded, emptied(unfinished.excluded)
     for exclusion, row_key in items.contents():
         exclusion.check(writer.core, writer.rows, row_key)

@@ -1,17 +1,18 @@
 """The rules by which the row writer changes a table. core/tables/rules.py makes them, and has the subclasses whose
 methods the writer calls."""
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Self
 
 from phantomdb.core._ext.rows.documents.index import DocumentIndex
 from phantomdb.core._ext.rows.row_expressions import RowExpression
 from phantomdb.core._ext.rows.row_format import ColumnIndex
+from phantomdb.core._ext.rows.spilling.keyed import KeyedSpool
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.indexes.layout import IndexLayout
-from phantomdb.core.tables.constraints import Reference
+from phantomdb.core.tables.constraints import Departure, Reference
 from phantomdb.core.tables.exclusions import Exclusion
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.partition_writes import PartitionMove, PartitionOperations
@@ -70,9 +71,9 @@ class ReferenceRule:
     @property
     def is_deferrable(self) -> bool: ...
     def scan_children(
-        self, core: TransactionCore, start: bytes, stop: bytes, parent_keys: Collection[bytes]
-    ) -> list[tuple[bytes, bytes]]:
-        """(key of the parent, row key) of the rows with start <= key < stop whose parent is among `parent_keys`."""
+        self, core: TransactionCore, start: bytes, stop: bytes, parents: KeyedSpool[bytes, Departure]
+    ) -> Sequence[tuple[bytes, bytes]]:
+        """(key of the parent, row key) of the rows with start <= key < stop whose parent is among `parents`."""
 
 class Operation:
     """One kind of change of a table, with the rules that it concerns. `positions`: of the given values; `writes`: those

@@ -23,6 +23,7 @@ from .documents.index cimport DocumentIndex, Entries, gather_entries
 from .large_values.reading cimport has_tag
 from .row_format cimport ColumnIndex, RowFormat, RowValues, position_array, row_values_free, row_values_init
 from .row_reader cimport ROWS_PREFIX, _RowKeys, _Rows
+from .spilling.keyed cimport KeyedSpool
 from .spilling.spool cimport Spool, new_spool
 
 cdef enum:
@@ -184,15 +185,16 @@ cdef class ReferenceRule:
             TransactionKeySpace(core, ROWS_PREFIX).cover(start, stop, True)
         return children.contents()
 
-    def scan_children(self, TransactionCore core not None, bytes start not None, bytes stop not None, parent_keys):
+    def scan_children(self, TransactionCore core not None, bytes start not None, bytes stop not None,
+                      KeyedSpool parents not None):
         cdef char storage[KEY_STACK_BYTES]
         cdef RowFormat row_format = self.child_format
         cdef size_t skipped = row_format.start_size - PREFIX_BYTES
         cdef _Rows rows = _Rows.__new__(_Rows)
-        cdef list children = []
+        cdef Spool children = new_spool("cascade")
         cdef bint with_key = self.of_child is None or self.of_child.has_any(row_format.key_positions,
                                                                             row_format.key_width)
-        cdef bytes only = next(iter(parent_keys)) if len(parent_keys) == 1 else None
+        cdef bytes only = next(iter(parents.table)) if len(parents.table) == 1 and parents.later is None else None
         cdef int field = -1 if with_key else only_field(row_format, self.of_child)
         cdef const char *row_key
         cdef ValueBytes *value
@@ -217,10 +219,10 @@ cdef class ReferenceRule:
                         key.size == PREFIX_BYTES + len(only) and memcmp(key.data + PREFIX_BYTES, <char *> only,
                                                                         len(only)) == 0)):
                     parent_key = PyBytes_FromStringAndSize(key.data + PREFIX_BYTES, key.size - PREFIX_BYTES)
-                    if parent_key in parent_keys:
+                    if parent_key in parents:
                         children.append((parent_key, PyBytes_FromStringAndSize(row_key, row.key_size - skipped)))
             rows.end()
-            return children
+            return children.contents()
         finally:
             row_values_free(&values)
             buffer_free(&key)

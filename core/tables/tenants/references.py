@@ -17,19 +17,22 @@ Queries ask coarser marks, which are written here too: shared.py.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import islice
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
 from phantomdb.core._ext.rows.parents import refer_to
+from phantomdb.core._ext.rows.spilling.keyed import KeyCounts
+from phantomdb.core._ext.rows.spilling.spool import Spool, spooled
 from phantomdb.core._ext.rows.write_rules import ReferenceRule
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.catalog.keys import ID_BYTES, ROWS_PREFIX, id_prefix
 from phantomdb.core.catalog.objects import Action, ForeignKey, Table
 from phantomdb.core.indexes.keys import OrderedKeys, after, picker
-from phantomdb.core.tables.constraints import Departure, Reference, same_keys
+from phantomdb.core.tables.constraints import Departure, Reference, by_parent_key, same_keys
 from phantomdb.core.tables.rows import RowTransaction, get_validated
 from phantomdb.core.tables.tenants.shared import SharedTenants
 from phantomdb.core.tables.unique_keys import beginning_with
@@ -39,6 +42,7 @@ if TYPE_CHECKING:
     from phantomdb.core.indexes.layout import IndexLayout
     from phantomdb.core.tables.layout import TableLayout
 
+FETCHED_PARENTS = 2048  # whose marks and children are asked for at once
 _ROWS = bytes([ROWS_PREFIX])
 
 
@@ -157,7 +161,8 @@ class TenantReference(Reference):
 
     def note_actions(self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]) -> None:
         """A trigger may have kept a child from its action."""
-        for departure, _ in self.children(core, rows, spared) if (spared := [*filter(self._may_spare, gone)]) else ():
+        spared = spooled(filter(self._may_spare, gone), "constraints")
+        for departure in self._with_children(core, rows, spared) if spared else ():
             if not self.parent_exists(core, rows, departure.parent_key):
                 self.note_unchecked(core, departure.parent_key)
 
@@ -172,47 +177,54 @@ class TenantReference(Reference):
 
     def check_departures(self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]) -> None:
         """Those without children need no check: a later child looks for its parent itself."""
-        referenced = list(dict.fromkeys([departure for departure, _ in self.children(core, rows, gone)]))
+        referenced = self._with_children(core, rows, gone)
         for departure in referenced:
             self._mark_vacant(core, departure.parent_key)
         super().check_departures(core, rows, referenced)
 
+    def _with_children(
+        self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]
+    ) -> Sequence[Departure]:
+        referenced: KeyCounts[bytes] = KeyCounts("constraints")
+        found = self.children(core, rows, gone)
+        return spooled((departure for departure, _ in found if not referenced.add(departure.parent_key)), "constraints")
+
     def children(
         self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]
-    ) -> list[tuple[Departure, bytes]]:
-        space = TransactionKeySpace(core, ROWS_PREFIX)
+    ) -> Iterator[tuple[Departure, bytes]]:
         if self._in_tenant is None or not self.key.is_valid or self.child.expiry is not None:
-            return self._anywhere.children(core, rows, gone)
-        index, keys, order = self._in_tenant
-        wanted = {
-            departure: tuple([(*departure.tenant, *departure.values)[at] for at in order])
-            for departure in gone
-            if departure.tenant
-        }
-        if len(gone) > 1:
-            _prefetch(core, [self._mark_of(one.parent_key) for one in wanted], map(keys.prefix_of, wanted.values()))
-        own = {
-            one: values for one, values in wanted.items() if get_validated(space, self._mark_of(one.parent_key)) is None
-        }
-        marked = [departure for departure in gone if departure not in own]
-        found = self._anywhere.children(core, rows, marked) if marked else []
-        if len(order) == self._tenant_width:
-            return found + self._among_rows_of_tenants(core, own)
-        return found + [
-            (departure, key[ID_BYTES:] if index is None else index.row_key(key, value))
-            for departure, values in own.items()
-            for key, value in beginning_with(space, keys, values)
-        ]
+            yield from self._anywhere.children(core, rows, gone)
+            return
+        space, (index, keys, order), rest = TransactionKeySpace(core, ROWS_PREFIX), self._in_tenant, iter(gone)
+        marked: Spool[Departure] = Spool("cascade")
+        unindexed: Spool[tuple[Departure, bytes]] = Spool("cascade")
+        while batch := list(islice(rest, FETCHED_PARENTS)):
+            wanted = {one: tuple([(*one.tenant, *one.values)[at] for at in order]) for one in batch if one.tenant}
+            if len(batch) > 1:
+                _prefetch(core, [self._mark_of(one.parent_key) for one in wanted], map(keys.prefix_of, wanted.values()))
+            for one in batch:
+                if one not in wanted or get_validated(space, self._mark_of(one.parent_key)) is not None:
+                    marked.append(one)
+                elif len(order) == self._tenant_width:
+                    unindexed.append((one, keys.prefix_of(wanted[one])))
+                else:
+                    for key, value in beginning_with(space, keys, wanted[one]):
+                        yield one, key[ID_BYTES:] if index is None else index.row_key(key, value)
+        if marked:
+            yield from self._anywhere.children(core, rows, marked.contents())
+        yield from self._among_rows_of_tenants(core, unindexed.contents())
 
     def _among_rows_of_tenants(
-        self, core: TransactionCore, tenants: dict[Departure, tuple[Value, ...]]
-    ) -> list[tuple[Departure, bytes]]:
-        """The children where no index finds them. `tenants`: the values with which their row keys begin."""
-        by_parent_key, found = {departure.parent_key: departure for departure in tenants}, []
-        for start in dict.fromkeys(map(self.child.keys.prefix_of, tenants.values())):
-            TransactionKeySpace(core, ROWS_PREFIX).cover(start, after(start), True)
-            found += self._anywhere.scan_children(core, start, after(start), by_parent_key)
-        return [(by_parent_key[parent_key], row_key) for parent_key, row_key in found]
+        self, core: TransactionCore, gone: Sequence[tuple[Departure, bytes]]
+    ) -> Iterator[tuple[Departure, bytes]]:
+        """The children where no index finds them. Each departure comes with the start of their keys."""
+        parents = by_parent_key(departure for departure, _ in gone)
+        searched: KeyCounts[bytes] = KeyCounts("cascade")
+        for _, start in gone:
+            if not searched.add(start):
+                TransactionKeySpace(core, ROWS_PREFIX).cover(start, after(start), True)
+                for parent_key, row_key in self._anywhere.scan_children(core, start, after(start), parents):
+                    yield from ((departure, row_key) for departure in parents[parent_key])
 
 
 def _tenant_access(

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import UTC, date, datetime, time
 from decimal import Decimal
+from pathlib import Path
 from uuid import UUID
 
 import pytest
@@ -182,6 +183,79 @@ def test_deferred_checks_that_spill_are_all_made(broken: str, mended: str) -> No
         db.sql(f"{broken}; {mended.format(0)}")
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("action", ["NO ACTION", "RESTRICT", "SET DEFAULT"])
+@pytest.mark.parametrize("index", ["", "CREATE INDEX ON child (parent)"])
+def test_parents_that_spill_are_all_checked(action: str, index: str) -> None:
+    with phantomdb.open(":memory:") as db, little_memory(200) as spilled:
+        db.sql(f"""CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent SELECT generate_series(1, 200);
+            CREATE TABLE child (parent int DEFAULT 190 REFERENCES parent ON DELETE {action}); {index};
+            INSERT INTO child SELECT generate_series(190, 200)""")
+        with pytest.raises(IntegrityViolation) as caught:
+            db.sql("DELETE FROM parent")
+        assert "(190)" in caught.value.detail
+        assert "constraints" in spilled
+        assert db.sql("DELETE FROM parent WHERE id < 190").row_count == 189
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("free_bytes", [200, 1 << 20])
+def test_deferred_triggers_follow_savepoints_and_modes(free_bytes: int) -> None:
+    def add(first: int) -> str:
+        return f"INSERT INTO t SELECT generate_series({first}, {first + 9})"
+
+    def calls(names: str, *firsts: int) -> list[tuple[str, int]]:
+        return [(name, n) for first in firsts for n in range(first, first + 10) for name in names]
+
+    with phantomdb.open(":memory:") as db, db.session() as session, little_memory(free_bytes):
+        session.sql("""CREATE TABLE t (n int); CREATE TABLE log (at serial, name text, n int);
+            CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql
+                AS 'BEGIN INSERT INTO log (name, n) VALUES (TG_NAME, NEW.n); RETURN NULL; END';
+            CREATE CONSTRAINT TRIGGER a AFTER INSERT ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note();
+            CREATE CONSTRAINT TRIGGER b AFTER INSERT ON t INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note()""")
+        session.sql(f"""BEGIN; {add(0)}; SAVEPOINT outer_one; {add(10)}; SAVEPOINT inner_one; {add(20)};
+            ROLLBACK TO inner_one; {add(30)}; SET CONSTRAINTS ALL IMMEDIATE; ROLLBACK TO outer_one;
+            {add(40)}; SET CONSTRAINTS b IMMEDIATE; SET CONSTRAINTS b DEFERRED; {add(50)};
+            SAVEPOINT last_one; {add(60)}; ROLLBACK TO last_one; {add(70)}; COMMIT""")
+        expected = calls("b", 0, 40) + calls("a", 0, 40) + calls("ab", 50, 70)
+        assert session.sql("SELECT name, n FROM log ORDER BY at").fetchall() == expected
+
+
+@pytest.mark.slow
+@pytest.mark.heavy
+@pytest.mark.parametrize(
+    "text",
+    [
+        "INSERT INTO watched SELECT id FROM parent",
+        "UPDATE parent SET id = -id",
+        "DELETE FROM parent",
+        "UPDATE single SET id = 2",
+    ],
+)
+def test_what_a_change_entails_takes_no_memory_for_each_row(tmp_path: Path, text: str) -> None:
+    def peak(count: int) -> int:
+        with phantomdb.open(tmp_path / str(count), durability="none") as db, little_memory(20_000):
+            db.sql(f"""SET phantomdb.executor = 'row'; CREATE TABLE single AS SELECT 1 AS id;
+                ALTER TABLE single ADD PRIMARY KEY (id); CREATE TABLE parent (id int PRIMARY KEY);
+                CREATE TABLE child (parent int REFERENCES parent ON UPDATE CASCADE ON DELETE CASCADE,
+                    single int REFERENCES single ON UPDATE CASCADE); CREATE INDEX ON child (single);
+                CREATE TABLE watched (id int);
+                CREATE FUNCTION nothing() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
+                CREATE CONSTRAINT TRIGGER late AFTER INSERT ON watched INITIALLY DEFERRED
+                    FOR EACH ROW EXECUTE FUNCTION nothing();
+                INSERT INTO parent SELECT generate_series(1, {count}); INSERT INTO child SELECT id, 1 FROM parent""")
+            db.sql(f"EXPLAIN {text}")
+            tracemalloc.start()
+            try:
+                db.sql(text)
+                return tracemalloc.get_traced_memory()[1]
+            finally:
+                tracemalloc.stop()
+
+    few = peak(2000)
+    assert peak(6000) - few < 4000 * 80  # so small a budget makes many batches, whose places are kept
+
+
 def test_a_long_sum_of_floats_is_rounded_once(sql: SqlSession) -> None:
     terms = "SELECT (ARRAY[1e100, 1, -1e100]::float8[])[n % 3 + 1] FROM generate_series(1, 3000) n"
     assert sql.execute(f"SELECT sum(f), avg(f) FROM ({terms}) t(f)").fetchall() == [(1000.0, 1000 / 3000)]
@@ -205,6 +279,7 @@ CASCADES = f"""{TRIGGERS}; ALTER TABLE child DROP next, DROP CONSTRAINT child_pa
 UPDATE child SET part = id % 3 + 1, spare = id % 4 + 1 WHERE id <= 120;
 CREATE INDEX ON child (part); CREATE INDEX ON child (spare);
 CREATE TRIGGER one AFTER UPDATE OR DELETE ON child FOR EACH ROW EXECUTE FUNCTION note()"""
+UNINDEXED = f"{CASCADES}; DROP INDEX child_part_idx, child_spare_idx"
 CHANGES = [
     ("result", "", "DELETE FROM part WHERE few > 1 RETURNING *"),
     ("", "CREATE INDEX ON part (many)", "DELETE FROM part WHERE few > 1"),
@@ -223,6 +298,9 @@ CHANGES = [
     ("triggers", TRIGGERS, "INSERT INTO part SELECT -id, few FROM part WHERE id <= 100"),
     ("cascade", CASCADES, "DELETE FROM part WHERE id <= 2"),
     ("cascade", CASCADES, "UPDATE part SET id = -id WHERE id <= 2"),
+    ("cascade", CASCADES, "UPDATE part SET id = -id WHERE id <= 160"),
+    ("cascade", UNINDEXED, "UPDATE part SET id = 161 - id WHERE id <= 160"),
+    ("cascade", UNINDEXED, "DELETE FROM part WHERE id BETWEEN 2 AND 160"),
     ("transition table", TRIGGERS, "UPDATE part SET f = 0 WHERE id <= 100"),
     ("constraints", TRIGGERS, "INSERT INTO child SELECT -id, id, -(id % 600 + 1) FROM part"),
 ]

@@ -19,6 +19,10 @@ class KeyedSpool(Holding, Generic[_K, _T]):
     """The rows of each key, as a hash join needs them."""
 
     def append(self, key: _K, row: _T) -> None: ...
+    def __getitem__(self, key: _K) -> Iterator[_T]:
+        """The rows of a key, if it has any."""
+
+    def __contains__(self, key: _K) -> bool: ...
     def items(self) -> Iterator[tuple[_K, Iterator[_T]]]:
         """Each key with its rows, both in the order in which they first came."""
 

@@ -141,6 +141,12 @@ cdef class KeyedSpool(Holding):
     def append(self, key, row):
         self.add(key, row)
 
+    def __getitem__(self, key):
+        return self.rows_of(key)
+
+    def __contains__(self, key):
+        return key in self.table or (self.later is not None and self.later.find(key) != 0)
+
     def items(self):
         for key in self.table:
             yield key, self.rows_of(key)
