@@ -250,3 +250,40 @@ def test_an_index_over_the_text_of_a_time_stays_right_in_a_rolling_upgrade(tmp_p
         eventually(lambda: ask(nodes_at(url), "finalize") == members.FORMAT)
         eventually(lambda: "Access: index" in plan_of(db, query))
         assert column(db, query) == [199, 1, 2, 3]
+
+
+def test_large_values_leave_their_rows_only_after_finalize(tmp_path: Path, stack: ExitStack) -> None:
+    """The older nodes get rules and range deletes for the ids of large values, but no such value."""
+    servers, url = three_nodes(built(NEWEST), tmp_path, stack)
+    spread(servers[1])
+    columns, body = "(id integer PRIMARY KEY, n integer, body bytea)", os.urandom(20_000)
+    tables = ["early", "late", "plain"]
+    with phantomdb.connect(url) as db:
+        db.sql(f"CREATE TABLE early {columns} PARTITION BY HASH (id)")
+
+    def change_through_each() -> None:
+        for server, table in itertools.product(servers.values(), tables):
+            with phantomdb.connect(f"phantomdb://{server.address}") as db:
+                db.sql(f"INSERT INTO {table} SELECT coalesce(max(id), 0) + 1, 0, $1 FROM {table}", [body])
+                db.sql(f"UPDATE {table} SET n = n + 1")
+                assert set(column(db, f"SELECT body FROM {table}")) == {body}
+
+    for number, server in servers.items():
+        assert server.stop() == 0
+        server.start()
+        eventually(lambda server=server: status(server)["survives"] == 1 and groups_are_whole(server))
+        if number == 1:
+            let_lead(url, server, number)
+            with phantomdb.connect(f"phantomdb://{server.address}") as db:
+                db.sql(f"CREATE TABLE late {columns} PARTITION BY HASH (id); CREATE TABLE plain {columns}")
+                db.sql("TRUNCATE early, late, plain")
+        change_through_each()
+    formats = [tmp_path / str(number) / "FORMAT" for number in servers]
+    assert not any(path.read_text().startswith("7") for path in formats)
+    eventually(lambda: ask(nodes_at(url), "finalize") == members.FORMAT)
+    eventually(lambda: all(path.read_text().startswith("7") for path in formats))
+    change_through_each()
+    with phantomdb.connect(url) as db:
+        db.sql("COMMENT ON TABLE early IS 'files'")
+    change_through_each()
+    assert_equal_groups(url)
