@@ -16,7 +16,7 @@ from typer.testing import CliRunner, Result
 import phantomdb
 from phantomdb.cli.app import app
 from phantomdb.client.cluster import compared_groups
-from phantomdb.cluster import recovery
+from phantomdb.cluster import members, recovery
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.server.cluster.groups import comparison, restoring
@@ -96,10 +96,11 @@ def test_a_backup_under_transfers_goes_into_a_folder_and_into_a_new_cluster(
     three.sharded_accounts()
     with three.connect() as db:
         db.sql(
-            "CREATE TABLE visit (id serial PRIMARY KEY, name text UNIQUE) PARTITION BY HASH (id); "
+            "CREATE TABLE visit (id serial PRIMARY KEY, name text UNIQUE, body text) PARTITION BY HASH (id); "
             "CREATE TABLE small (id int PRIMARY KEY); INSERT INTO small VALUES (1)"
         )
         db.sql("INSERT INTO visit (name) SELECT 'n' || n FROM generate_series(1, 300) n")
+        db.sql("UPDATE visit SET body = repeat(name, 5000) WHERE id <= 9")
         db.kv.put(b"key", b"value")
     with transfers(three, 1) as done:
         eventually(lambda: done)
@@ -125,8 +126,20 @@ def test_a_backup_under_transfers_goes_into_a_folder_and_into_a_new_cluster(
         with new.connect(3) as db:
             assert db.sql("INSERT INTO visit (name) VALUES ('new') RETURNING id").fetchone()[0] > 300
             assert db.sql("SELECT count(*) FROM visit, small WHERE name LIKE 'n%'").fetchone() == (301,)
+            assert db.sql("SELECT count(*) FROM visit WHERE body = repeat(name, 5000)").fetchone() == (9,)
             assert db.kv.get(b"key") == b"value"
             db.verify()
+
+
+@pytest.mark.heavy
+def test_large_values_are_not_restored_before_finalize(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with phantomdb.open(tmp_path / "db") as db:
+        db.sql("CREATE TABLE file AS SELECT repeat('x', 9000) AS body")
+    assert command("backup", tmp_path / "db", tmp_path / "backup").exit_code == 0
+    monkeypatch.setattr(members, "FORMAT", members.FORMAT_OF_DEFINITIONS)
+    with closing(Cluster(tmp_path / "new")) as new:
+        result = command("restore", tmp_path / "backup", f"phantomdb://{new.begin(3).any.address}")
+    assert "cluster finalize" in str(result.exception)
 
 
 @pytest.mark.heavy
