@@ -38,6 +38,7 @@ DRAFTS: Final = b"d"
 CONSUMERS: Final = b"k"
 
 ID_BYTES: Final = 4
+LARGE_VALUES: Final = 1 << 31  # no object has such an id: added to a table's, it gives that of its large values
 
 
 def object_key(number: int) -> bytes:

@@ -23,8 +23,9 @@ cdef struct Work:                    # buffers that one call reuses for all its 
     Buffer key                       # internal
     Buffer record
     Buffer old                       # the old record, if the writer has read it itself
-    const char *stored               # the old record
+    const char *stored               # the old record, with its tags
     size_t stored_size
+    Buffer loaded                    # what `before` has for the large values
     Entries entries
     Entries replaced
     WrittenKeys hashes
@@ -41,7 +42,7 @@ cdef struct Work:                    # buffers that one call reuses for all its 
 cdef class Unfinished:
     cdef Spool waiting               # (rules, then the arguments of write_waiting())
     cdef Spool cascades              # of deleted parents: (reference, start, stop, the row for SET DEFAULT)
-    cdef list departures             # (reference, Departure) of other parents that may have children
+    cdef Spool departures            # (reference, Departure) of other parents that may have children
     cdef Spool excluded              # (exclusion constraint, row key) of the rows that it has yet to check
     cdef Spool orphans               # (reference, row key)
     cdef Spool changes               # (triggers AFTER each row, new row, old row)

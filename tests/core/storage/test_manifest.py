@@ -575,7 +575,7 @@ def test_a_record_over_the_limit_is_refused(monkeypatch: pytest.MonkeyPatch) -> 
 @pytest.mark.parametrize(
     ("name", "text", "error"),
     [
-        ("FORMAT", b"7\nPhantomDB", NewerFormat),
+        ("FORMAT", b"8\nPhantomDB", NewerFormat),
         ("FORMAT", b"999999999", NewerFormat),
         ("FORMAT", b"0\n", CorruptionError),
         ("FORMAT", b"", CorruptionError),
@@ -598,8 +598,8 @@ def test_unreadable_marker_files_are_named(name: str, text: bytes, error: type[P
 
 def test_a_newer_format_is_named_and_never_overwritten() -> None:
     _, files = new_disk()
-    rewrite(files, f"{FOLDER}/FORMAT", b"7\n")
-    with pytest.raises(NewerFormat, match=f"format 7, this PhantomDB reads up to {limits.FORMAT_VERSION}"):
+    rewrite(files, f"{FOLDER}/FORMAT", b"8\n")
+    with pytest.raises(NewerFormat, match=f"format 8, this PhantomDB reads up to {limits.FORMAT_VERSION}"):
         create(files)
 
 
