@@ -56,6 +56,7 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
 
 SHOWN_ROWS = 10  # of a dry run
+FILLING_MODES = "fill", "refill"  # --data-only, and with --replace: sqlite/filling.py
 _NO_ROW_AT_FAULT = (
     DatatypeMismatch,
     DuplicateColumn,
@@ -107,7 +108,7 @@ class Import(Struct):
     path: str  # of the file
     form: Dialect  # named as in released calls and in the clients' protocol
     name: Name
-    mode: str | None = None  # create, append, replace; None: create, unless the table exists
+    mode: str | None = None  # create, append, replace, FILLING_MODES; None: create, unless the table exists
     columns: Sequence[str] = ()  # of the table, in the order of the file's fields
     types: Sequence[str] = ()  # NAME=TYPE
     primary_key: Sequence[str] = ()
@@ -170,6 +171,10 @@ class Importer:
 
     def run(self) -> Done:
         job = self.job
+        if job.mode in FILLING_MODES:
+            from phantomdb.core.files.sqlite.filling import fill
+
+            return fill(self.session, self.sql.execute, job, self.progress)
         name = job.file_name or job.path
         folder = self.session.engine.store.options.temporary_folder
         with opened_source(job.path, job.form, name=name, option=OPTIONS[job.caller], folder=folder) as self.source:

@@ -346,6 +346,9 @@ def import_(
         ),
     ] = None,
     sheet: Annotated[str | None, typer.Option(help="The sheet of a workbook.", show_default=False)] = None,
+    data_only: Annotated[
+        bool, typer.Option("--data-only", help="Fill existing tables from a SQLite database, in one transaction.")
+    ] = False,
 ) -> None:
     """Load a file into a table. Without --create, --append or --replace the table must not exist yet.
 
@@ -360,7 +363,11 @@ def import_(
     modes = [name for name, chosen in (("create", create), ("append", append), ("replace", replace)) if chosen]
     if len(modes) > 1:
         raise InvalidArgument("give only one of --create, --append and --replace")
-    if table is None and file == "-":
+    if data_only:
+        if create or append or table or columns or type_ or primary_key or batch or format_name:
+            raise InvalidArgument("--data-only goes with --replace, --sheet and --dry-run, and with no other option")
+        modes = ["refill" if replace else "fill"]
+    elif table is None and file == "-":
         raise InvalidArgument("standard input has no name: use --table")
     dialect = Dialect(
         format_name,
@@ -388,7 +395,7 @@ def import_(
             Path(file).name,
             dry_run,
         ),
-        is_named=table is not None,
+        is_named=table is not None or data_only,
     )
 
 

@@ -24,7 +24,7 @@ from phantomdb.cli.targets import opened
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.files.export import PACKED, appearing, packing, write_named
 from phantomdb.core.files.files import FileFormat
-from phantomdb.core.files.importing import Import, Importer, rows_text
+from phantomdb.core.files.importing import FILLING_MODES, Import, Importer, rows_text
 from phantomdb.core.files.names import Name
 
 if TYPE_CHECKING:
@@ -139,7 +139,7 @@ def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
     if Path(target).is_file() and not Path(job.path).is_file() and job.path != "-":
         raise InvalidArgument(f"{target} is a file, and the database comes first: phantomdb import {job.path} {target}")
     with _spooled(job.path) as job.path, opened_file(job.path) as file, opened(_target(target, job)) as db:
-        if job.form.kind is None and kind_of(job.path, job.file_name) == "sql":
+        if job.form.kind is None and job.mode not in FILLING_MODES and kind_of(job.path, job.file_name) == "sql":
             if _run_script(db, job, is_named=is_named):
                 raise typer.Exit(EXIT_FAILED)
             return
@@ -170,10 +170,8 @@ def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
             fail(text)
         if len(done.refused) > SHOWN_REFUSALS:
             fail(f"and {len(done.refused) - SHOWN_REFUSALS:,} more")
-        print(
-            f"{rows_text(done.rows)} imported into {shown(str(job.name))} in "
-            f"{pace(done.rows, done.bytes, done.seconds)}"
-        )
+        into = "" if job.mode in FILLING_MODES else f" into {shown(str(job.name))}"
+        print(f"{rows_text(done.rows)} imported{into} in {pace(done.rows, done.bytes, done.seconds)}")
         if done.refused:
             fail(f"{rows_text(len(done.refused))} refused: fix the rows named above, and import them with --append")
             raise typer.Exit(EXIT_FAILED)

@@ -503,6 +503,7 @@ class _Ingest:
                 else map(self.add, batches)
             )
             store.ingest(ROWS_PREFIX, self.pairs(), self.check)
+        self.writer.rules.counts.inserted += count
         return count
 
     def add_whole(self, whole: WholeRows) -> int:

@@ -220,6 +220,10 @@ class Keeper:
         ):
             if found in words:
                 self.notes.append(f"{self.table}: {note}")
+        if is_last and (folded := [table for table in self.tables if self.has_capitals(table)]):
+            self.notes.append(
+                f"names are in lower case now, in {', '.join(folded)}; for a mapper that quotes them, use --data-only"
+            )
         triggers = self.ask(
             "SELECT name FROM sqlite_master WHERE type = 'trigger' AND tbl_name = ? COLLATE NOCASE", self.table
         )
@@ -227,3 +231,7 @@ class Keeper:
         for what, names in ((f"triggers of {self.table}", triggers), ("views", views)):
             if names:
                 self.notes.append(f"{what} are not kept: {', '.join(name for (name,) in names)}")
+
+    def has_capitals(self, table: str) -> bool:
+        names = [table, *[name for (name,) in self.ask("SELECT name FROM pragma_table_info(?)", table)]]
+        return any(name != name.lower() for name in names)

@@ -139,10 +139,10 @@ def columns_of(path: str, table: str) -> list[Column]:
             for _, declared, _ in part
         ]
         tests = [
-            _FLAGS.replace("FITS", test or "0").format(_quoted(name))
+            _FLAGS.replace("FITS", test or "0").format(quoted(name))
             for (name, _, _), (_, test) in zip(part, wanted, strict=True)
         ]
-        (flags,) = rows_of(path, f"SELECT {', '.join(tests)} FROM {_quoted(table)}")
+        (flags,) = rows_of(path, f"SELECT {', '.join(tests)} FROM {quoted(table)}")
         for at, ((name, declared, place), (type_, _)) in enumerate(zip(part, wanted, strict=True)):
             has_misfits, has_bytes, has_nulls = map(bool, flags[3 * at : 3 * at + 3])
             columns.append(
@@ -153,7 +153,7 @@ def columns_of(path: str, table: str) -> list[Column]:
 
 def batches(path: str, table: str, names: Sequence[str], types: Sequence[Type | None] = ()) -> Iterator[Batch]:
     """Reads columns of a SQLite table in batches. `types`: those that the values are meant for, once they are known."""
-    rows, first = rows_of(path, f"SELECT {', '.join(map(_quoted, names))} FROM {_quoted(table)}"), 1
+    rows, first = rows_of(path, f"SELECT {', '.join(map(quoted, names))} FROM {quoted(table)}"), 1
     while part := [row for _, row in zip(range(BATCH_ROWS), rows, strict=False)]:
         columns = [
             _values(column, type_)
@@ -200,5 +200,5 @@ def _value(value: object) -> object:
     return f"\\x{value.hex()}" if value.__class__ is bytes else value
 
 
-def _quoted(name: str) -> str:
+def quoted(name: str) -> str:
     return f'"{name.replace(chr(34), chr(34) * 2)}"'

@@ -102,6 +102,7 @@ def test_import_reports_what_it_could_not_keep(moved: tuple[Any, str]) -> None:
         "gone",
         "loose: the primary key is not kept",
         "empty texts become NULL",
+        "names are in lower case now, in book, Author;",
     ):
         assert any(words in note for note in notes), (words, notes)
     assert len(notes) <= 10, notes
@@ -119,3 +120,47 @@ def test_one_table_is_imported_under_another_name(load: Any, tmp_path: Path) -> 
     assert "typeof" in load.notes
     with pytest.raises(QueryError, match="foreign key"):
         load.db.sql("INSERT INTO t (up) VALUES (9)")
+
+
+MIGRATED = """
+CREATE TABLE "Account" (id serial PRIMARY KEY, "userKey" uuid, is_active boolean, joined timestamptz, pause interval,
+    settings jsonb, boss int REFERENCES "Account", twice int GENERATED ALWAYS AS (id * 2) STORED);
+CREATE TABLE device (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, owner int REFERENCES "Account", life interval);
+CREATE TABLE version (name text); INSERT INTO version VALUES ('new')"""
+OF_A_MAPPER = """
+CREATE TABLE device (id integer PRIMARY KEY AUTOINCREMENT, owner integer, life datetime);
+CREATE TABLE Account (id integer PRIMARY KEY, userKey char(32), is_active bool, joined datetime, pause bigint,
+    settings text, boss integer, twice AS (id * 2));
+CREATE TABLE version (name text); INSERT INTO version VALUES ('old'); CREATE TABLE unused (a);
+INSERT INTO Account VALUES (1, NULL, 0, NULL, NULL, NULL, 5),
+    (5, '0000000000000000000000000000000a', 1, '2024-01-31 12:00:00.5', 90000000000, '{"a": 1}', NULL);
+INSERT INTO device VALUES (2, 5, '1970-01-03 00:00:01.000000'), (9, 5, NULL); DELETE FROM device WHERE id = 9;
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("opened", [phantomdb.open, phantomdb.connect])
+def test_data_only_fills_the_tables_of_the_migrations_or_none(opened: Any, tmp_path: Path) -> None:
+    def imported(change: str, *options: str) -> str:
+        with closing(sqlite3.connect(tmp_path / "old.db")) as old:
+            old.executescript(change)
+        paths = [str(tmp_path / "new"), str(tmp_path / "old.db")]
+        done = CliRunner().invoke(app, ["import", *paths, "--data-only", *options])
+        return str(done.exception or done.output)
+
+    with opened(tmp_path / "new") as db:
+        db.sql(MIGRATED)
+        assert "there are rows in version already" in imported(OF_A_MAPPER)
+        assert "device: 1 row" in imported("", "--replace", "--dry-run")
+        assert 'no table "unused"' in imported("INSERT INTO unused VALUES (1)", "--replace")
+        assert "foreign key" in imported("DELETE FROM unused; UPDATE device SET owner = 6", "--replace")
+        assert "device, row 1: invalid" in imported("UPDATE device SET owner = 'x'", "--replace")
+        assert db.sql('SELECT name, (SELECT count(*) FROM "Account") FROM version').fetchall() == [("new", 0)]
+        assert "4 rows imported in" in imported("UPDATE device SET owner = 5", "--replace")
+        [(account, life)] = db.sql('SELECT a::text, life::text FROM "Account" a JOIN device ON owner = a.id').fetchall()
+        assert account.endswith('00a,t,"2024-01-31 12:00:00.5+00","1 day 01:00:00","{""a"": 1}",,10)')
+        assert life == "2 days 00:00:01"
+        new_ids = [
+            db.sql(f"INSERT INTO {name} DEFAULT VALUES RETURNING id").scalar() for name in ('"Account"', "device")
+        ]
+        assert new_ids == [6, 10]

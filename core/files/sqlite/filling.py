@@ -1,0 +1,160 @@
+"""`phantomdb import --data-only`: the rows of a SQLite database go into tables that the application has made itself.
+
+Its migrations know the names and types that its models need, which the SQLite file does not tell: a `char(32)` may be
+a uuid. All tables are filled in one transaction, and their sequences go on behind the imported keys.
+"""
+
+from __future__ import annotations
+
+import graphlib
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager
+from datetime import datetime, timedelta
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+
+from phantomdb.core.catalog.objects import Table
+from phantomdb.core.errors import InvalidArgument, PhantomError
+from phantomdb.core.errors.statements import NotInThatState, UndefinedColumn, UndefinedTable
+from phantomdb.core.files.importing import Done, Import, Progress, rows_text
+from phantomdb.core.files.loading.load import load_batches
+from phantomdb.core.files.loading.replay import Rereading
+from phantomdb.core.files.names import Name, find_table
+from phantomdb.core.files.sqlite import tables as files
+from phantomdb.core.files.values import Batch
+from phantomdb.core.functions.text.quoting import quote_ident
+from phantomdb.core.support.pattern import pattern
+from phantomdb.core.values import Kind
+
+if TYPE_CHECKING:
+    from phantomdb.core.query.result import Result
+    from phantomdb.core.query.sessions.session import Session
+
+Execute = Callable[..., "Result"]  # runs SQL in the session
+_MOMENT = pattern(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(\.\d+)?")
+
+
+class _Target(NamedTuple):
+    """A table and the one of the file that fills it. `columns`: from the file's names to the table's."""
+
+    theirs: str
+    name: Name
+    table: Table
+    columns: dict[str, str]
+
+
+def fill(
+    session: Session, execute: Execute, job: Import, progress: Callable[[str, int], AbstractContextManager[Progress]]
+) -> Done:
+    """Runs an import of the mode "fill", which needs empty tables, or "refill", which empties them."""
+    started, size, notes = time.perf_counter(), Path(job.path).stat().st_size, list[str]()
+    with open(job.path, "rb") as file:
+        if file.read(len(files.MAGIC)) != files.MAGIC:
+            raise InvalidArgument("--data-only goes with a SQLite database; other files take --append")
+    session.begin()
+    try:
+        execute("SET CONSTRAINTS ALL DEFERRED; SET LOCAL TimeZone = UTC")
+        targets = _parents_first(list(_targets(session, job, notes)))
+        _empty(execute, targets, may_replace=job.mode == "refill")
+        with progress("importing", size) as shown:
+            for target in targets:
+                count = _load(session, job.path, target)
+                shown.set_rows(shown.rows + count)
+                notes.append(f"{target.name}: {rows_text(count)}")
+        execute("SET CONSTRAINTS ALL IMMEDIATE")
+        if not job.is_dry_run:
+            for target in targets:
+                _advance_sequences(execute, job.path, target)
+            session.commit()
+    except PhantomError as error:
+        detail = getattr(error, "detail", None)
+        if session.in_transaction:  # the outcome of a commit that has failed may be unknown
+            error.args = (f"{error}{f' ({detail})' if detail else ''}; nothing was imported", *error.args[1:])
+        raise
+    finally:
+        session.rollback()
+    return Done(shown.rows, size, time.perf_counter() - started, [], "", notes)
+
+
+def _targets(session: Session, job: Import, notes: list[str]) -> Iterator[_Target]:
+    """Raises UndefinedTable or UndefinedColumn if some data of the file has no place."""
+    for theirs in [job.form.sheet] if job.form.sheet else files.tables_of(job.path):
+        if (match := find_table(session, Name("", theirs))) is None:
+            if job.form.sheet or list(files.rows_of(job.path, f"SELECT 1 FROM {files.quoted(theirs)} LIMIT 1")):
+                raise UndefinedTable(f'there is no table "{theirs}": run the application\'s migrations first')
+            notes.append(f"{theirs} is left out: it is empty, and there is no such table here")
+            continue
+        name, table = match
+        columns = {}
+        for (field,) in files.rows_of(job.path, "SELECT name FROM pragma_table_xinfo(?) WHERE hidden <> 1", theirs):
+            if (column := table.column(field) or table.column(field.lower())) is None:
+                raise UndefinedColumn(f'table {name} has no column "{field}": give both databases the same migrations')
+            if column.generated is None:
+                columns[field] = column.name
+        yield _Target(theirs, name, table, columns)
+
+
+def _parents_first(targets: Sequence[_Target]) -> Sequence[_Target]:
+    """Only the foreign keys that cannot be deferred count, so most circles do not."""
+    by_id = {target.table.id: target for target in targets}
+    parents = {
+        number: {key.target for key in target.table.foreign_keys if not key.is_deferrable} & by_id.keys() - {number}
+        for number, target in by_id.items()
+    }
+    try:
+        return [by_id[number] for number in graphlib.TopologicalSorter(parents).static_order()]
+    except graphlib.CycleError:
+        return targets
+
+
+def _empty(execute: Execute, targets: Sequence[_Target], *, may_replace: bool) -> None:
+    if may_replace and targets:
+        execute(f"TRUNCATE {', '.join([str(target.name) for target in targets])}")
+    elif full := [str(one.name) for one in targets if execute(f"SELECT EXISTS (TABLE {one.name})").scalar()]:
+        raise NotInThatState(f"there are rows in {', '.join(full)} already: --replace puts the file's in their place")
+
+
+def _load(session: Session, path: str, target: _Target) -> int:
+    names = list(target.columns.values())
+    by_name = {column.name: column.type for column in target.table.columns}
+    types = [by_name[name] for name in names]
+
+    def converted(batch: Batch) -> Batch:
+        columns = [
+            list(map(_duration, column)) if type_.kind is Kind.INTERVAL else column
+            for column, type_ in zip(batch.columns, types, strict=True)
+        ]
+        return Batch(names, columns, batch.row_count, lambda row: f"{target.theirs}, {batch.locate(row)}")
+
+    read = partial(files.batches, path, target.theirs, list(target.columns), types)
+    table = session.catalog.table(target.table.id)
+    return load_batches(session, table, names, Rereading(map(converted, read()), lambda: map(converted, read())))
+
+
+def _duration(value: object) -> object:
+    """SQLite has no intervals. Django stores microseconds, and SQLAlchemy the moment that is so long after 1970."""
+    if isinstance(value, int):
+        length = timedelta(microseconds=value)
+    elif isinstance(value, str) and _MOMENT.fullmatch(value):
+        length = datetime.fromisoformat(value) - datetime.fromisoformat("1970-01-01")
+    else:
+        return value
+    return f"{length.days} days {length.seconds}.{length.microseconds:06} seconds"
+
+
+def _advance_sequences(execute: Execute, path: str, target: _Target) -> None:
+    """Moves each sequence of the table behind its column's values, and behind those that AUTOINCREMENT has given."""
+    counts = list(files.rows_of(path, "SELECT 1 FROM sqlite_master WHERE name = 'sqlite_sequence'"))
+    given = list(files.rows_of(path, "SELECT seq FROM sqlite_sequence WHERE name = ?", target.theirs)) if counts else []
+    for column in target.table.columns:
+        if column.type.kind is not Kind.INT:
+            continue
+        if sequence := execute("SELECT pg_get_serial_sequence(?, ?)", [str(target.name), column.name]).scalar():
+            least = given[0][0] if given and target.table.primary_key == (column.id,) else None
+            execute(
+                f"SELECT setval(?, used) FROM (SELECT greatest(max({quote_ident(column.name)}), ?::bigint) AS used "
+                f"FROM {target.name}) AS imported WHERE used >= (SELECT last_value FROM {sequence})",
+                [sequence, least],
+            )
