@@ -62,17 +62,16 @@ def stored_password(text: str) -> str:
 
 def _prepared(password: str) -> str:
     """Normalizes a password by SASLprep (RFC 4013). Like PostgreSQL and its clients, it leaves a password unchanged if
-    those rules refuse it."""
-    mapped = "".join(
+    those rules refuse it, and applies them before it normalizes, where the RFC does so afterwards."""
+    text = "".join(
         [
             " " if stringprep.in_table_c12(character) else "" if stringprep.in_table_b1(character) else character
             for character in password
         ]
     )
-    text = normalize("NFKC", mapped)
     if not text or any(is_in(character) for character in text for is_in in _PROHIBITED):
         return password
     is_mixed = any(map(stringprep.in_table_d1, text)) and (
         any(map(stringprep.in_table_d2, text)) or not all(map(stringprep.in_table_d1, (text[0], text[-1])))
     )
-    return password if is_mixed else text
+    return password if is_mixed else normalize("NFKC", text)

@@ -18,7 +18,7 @@ from phantomdb.core.errors.statements import FeatureNotSupported, QueryError, Sy
 from phantomdb.core.query.notices import warning
 from phantomdb.core.roles import BUILT_IN
 from phantomdb.frontends.postgres.backend import Backend
-from phantomdb.frontends.postgres.messages import INT32, UINT32, Fields, ProtocolViolation, message
+from phantomdb.frontends.postgres.messages import INT32, UINT32, Fields, ProtocolViolation, message, terminated
 
 if TYPE_CHECKING:
     from phantomdb.core.frontends.interfaces import Host, Scram
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from phantomdb.frontends.postgres.output import Output
 
 MAJOR_VERSION, CANCEL_REQUEST = 3, 80877102
-MECHANISM = "SCRAM-SHA-256"
+MECHANISM, BOUND_MECHANISM = "SCRAM-SHA-256", "SCRAM-SHA-256-PLUS"
 _OK, _PASSWORD, _SASL, _SASL_CONTINUE, _SASL_FINAL = 0, 3, 10, 11, 12
 _PASSWORD_MESSAGE = ord("p")
 # Tools connect to "postgres" or "template1" when they need just any database.
@@ -102,7 +102,7 @@ class Login:
             self._request(_PASSWORD)
         else:
             self._expected = lambda body: self._challenge(scram, body)
-            self._request(_SASL, MECHANISM.encode() + b"\0\0")
+            self._request(_SASL, terminated(*_mechanisms(scram), "").encode())
         return None
 
     def _challenge(self, scram: Scram, body: bytes) -> None:
@@ -111,9 +111,10 @@ class Login:
             return self._enter(scram)
 
         fields = Fields(body)
-        if fields.text() != MECHANISM:
+        if (chosen := fields.text()) not in _mechanisms(scram):
             raise ProtocolViolation("client selected an invalid SASL authentication mechanism")
-        self._request(_SASL_CONTINUE, scram.challenge(fields.take(fields.number(INT32))))
+        is_bound = chosen == BOUND_MECHANISM if scram.can_bind else None
+        self._request(_SASL_CONTINUE, scram.challenge(fields.take(fields.number(INT32)), is_bound=is_bound))
         self._expected = finish
 
     def _request(self, kind: int, data: bytes = b"") -> None:
@@ -152,6 +153,10 @@ class Login:
 
     def close(self) -> None:
         _cancellable.pop(self._number, None)
+
+
+def _mechanisms(scram: Scram) -> tuple[str, ...]:
+    return (BOUND_MECHANISM, MECHANISM) if scram.can_bind else (MECHANISM,)
 
 
 def settings_in(options: str) -> dict[str, str]:

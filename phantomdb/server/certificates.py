@@ -9,14 +9,32 @@ from __future__ import annotations
 import logging
 import ssl
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from weakref import WeakKeyDictionary
 
 from phantomdb.core.errors import InvalidArgument
+from phantomdb.server.channel_binding import end_point
 
 LOOK_S = 1.0
 log = logging.getLogger("phantomdb.server")
+
+_bindings: WeakKeyDictionary[ssl.SSLContext, bytes] = WeakKeyDictionary()
+_loading = threading.Lock()
+
+
+def _load(tls: ssl.SSLContext, certificate: Path, key: Path | None, password: Callable[[], str] | None = None) -> None:
+    with _loading:
+        tls.load_cert_chain(certificate, key, password)
+        _bindings[tls] = end_point(certificate.read_bytes())
+
+
+@contextmanager
+def shown_certificate(tls: ssl.SSLContext) -> Iterator[bytes]:
+    """Yields the channel binding of the connections that are wrapped inside the block; empty if there is none."""
+    with _loading:
+        yield _bindings.get(tls, b"")
 
 
 def tls_context(certificate: Path | None, key: Path | None) -> ssl.SSLContext | None:
@@ -33,8 +51,9 @@ def tls_context(certificate: Path | None, key: Path | None) -> ssl.SSLContext | 
         raise InvalidArgument(f"{key or certificate} is encrypted; the server cannot ask for its password")
 
     tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    tls.set_alpn_protocols(["postgresql"])  # for sslnegotiation=direct; a client that asks for others gets no answer
     try:
-        tls.load_cert_chain(certificate, key, password)
+        _load(tls, certificate, key, password)
     except ssl.SSLError as error:
         raise InvalidArgument(
             f"{certificate} and {key or 'the key in it'} are not a certificate and its key in PEM: "
@@ -62,7 +81,7 @@ def renewing(tls: ssl.SSLContext, certificate: Path, key: Path | None) -> Iterat
             loaded = now
             try:
                 tls_context(certificate, key)
-                tls.load_cert_chain(certificate, key)
+                _load(tls, certificate, key)
                 log.info("certificate", extra={"facts": {"file": str(certificate), "is": "shown from now on"}})
             except (OSError, InvalidArgument) as error:  # the next change may complete it
                 log.warning("certificate", extra={"facts": {"is": "refused; the old one stays", "reason": str(error)}})

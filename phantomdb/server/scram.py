@@ -20,8 +20,8 @@ from phantomdb.protocol.errors import Unauthorized
 
 SALT, ITERATIONS = b"phantomdb.scram.", 4096
 _DIGEST_BYTES = 32
-# Channel binding is not offered, so a client may only say that it has none, or that the server seems to have none.
-_FIRST = re.compile(rb"([ny],,)(n=[^,]*,r=([\x21-\x2b\x2d-\x7e]+)(?:,.*)?)", re.DOTALL)
+# A client says that it has no channel binding (n), that the server seems to have none (y), or which one it uses.
+_FIRST = re.compile(rb"((?:[ny]|p=tls-server-end-point),,)(n=[^,]*,r=([\x21-\x2b\x2d-\x7e]+)(?:,.*)?)", re.DOTALL)
 _FINAL = re.compile(rb"(c=([^,]*),r=([^,]*)(?:,[^p][^,]*)*),p=([^,]*)")
 
 
@@ -37,18 +37,23 @@ def _signed(key: bytes, text: bytes) -> bytes:
 
 class Exchange:
     """The server's side of one login. Its methods raise Unauthorized for a malformed message. `role`: the client must
-    prove the password of this role, and not a key."""
+    prove the password of this role, and not a key. `binding`: that of the connection (channel_binding.py), if any."""
 
-    def __init__(self, role: RoleDefinition | None = None) -> None:
+    def __init__(self, role: RoleDefinition | None = None, binding: bytes = b"") -> None:
+        self._binding, self.can_bind = binding, bool(binding)
         self.role, self._password = role, None if role is None else Verifier.parsed(role.password)
         self._header = self._nonce = self._said = self._proof = b""
         self.signature = b""  # the server's last message, once a key has been proved
 
-    def challenge(self, first: bytes) -> bytes:
-        """The answer to the client's first message."""
-        if (match := _FIRST.fullmatch(first)) is None:
-            raise Unauthorized("malformed SCRAM message; channel binding is not supported")
-        self._header, self._nonce = match[1], match[3] + base64.b64encode(secrets.token_bytes(18))
+    def challenge(self, first: bytes, *, is_bound: bool | None = None) -> bytes:
+        """The answer to the client's first message. `is_bound`: whether it has chosen SCRAM-SHA-256-PLUS; None if that
+        was not offered."""
+        if (match := _FIRST.fullmatch(first)) is None or first.startswith(b"p") != bool(is_bound):
+            raise Unauthorized("malformed SCRAM message, or a channel binding that was not agreed on")
+        if is_bound is not None and first.startswith(b"y"):
+            raise Unauthorized("the client has not seen the offer of channel binding: someone may be in between")
+        self._header = match[1] + (self._binding if is_bound else b"")
+        self._nonce = match[3] + base64.b64encode(secrets.token_bytes(18))
         iterations, salt = (ITERATIONS, SALT) if self._password is None else self._password[:2]
         answer = b"r=%s,s=%s,i=%d" % (self._nonce, base64.b64encode(salt), iterations)
         self._said = match[2] + b"," + answer
@@ -67,7 +72,7 @@ class Exchange:
             or not self._nonce
             or (match[2], match[3]) != (base64.b64encode(self._header), self._nonce)
         ):
-            raise Unauthorized("malformed SCRAM message")
+            raise Unauthorized("malformed SCRAM message" + ", or another certificate" * self._header.startswith(b"p"))
         self._said, self._proof = self._said + b"," + match[1], proof
 
     def proves_password(self) -> bool:

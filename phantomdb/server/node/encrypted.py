@@ -6,18 +6,24 @@ import contextlib
 import socket
 import ssl
 import threading
-from typing import Any, Self
+from typing import Any, Self, cast
+
+from phantomdb.server.certificates import shown_certificate
 
 
 def encrypted(connection: socket.socket, tls: ssl.SSLContext) -> socket.socket:
     """Wrap the connection, which must not be used directly afterwards. The handshake happens during the first reads."""
     tls.sslsocket_class = EncryptedSocket
-    return tls.wrap_socket(connection, server_side=True, do_handshake_on_connect=False)
+    with shown_certificate(tls) as binding:
+        wrapped = cast("EncryptedSocket", tls.wrap_socket(connection, server_side=True, do_handshake_on_connect=False))
+    wrapped.binding = binding
+    return wrapped
 
 
 class EncryptedSocket(ssl.SSLSocket):
     """Locks around each call, because OpenSSL's connections are not thread-safe."""
 
+    binding: bytes  # server/channel_binding.py
     _mutex: threading.Lock
     _has_ended = False  # close_notify has been sent, or could not be
 

@@ -76,7 +76,8 @@ class HostedPeer(WirePeer):
         from phantomdb.server.node.hosting import NodeHost
 
         cipher = self.connection.cipher() if hasattr(self.connection, "cipher") else None
-        self._host = NodeHost(self._server, self.client, self, self._dispatcher, Tls(*cipher or ()))
+        binding = getattr(self.connection, "binding", b"")
+        self._host = NodeHost(self._server, self.client, self, self._dispatcher, Tls(*cipher or ()), binding)
         own = self._hosted.converse(self._host)
         if self._server.across_nodes is not None and isinstance(own, MovingConversation):
             self._moving = own

@@ -10,9 +10,11 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from phantomdb.core._ext.storage.transactions.open_commits import end_commit
 from phantomdb.core.activity.messages import Tls
+from phantomdb.core.activity.reports import of_all_nodes
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
-from phantomdb.core.errors.statements import StatementCancelled, UndefinedDatabase
+from phantomdb.core.errors.statements import StatementCancelled, TooManyConnections, UndefinedDatabase
 from phantomdb.core.query.sessions.partial_commits import note_partial_commit
+from phantomdb.core.roles import Role
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.protocol.errors import Unauthorized
 from phantomdb.server.admission.client import Kind
@@ -20,6 +22,7 @@ from phantomdb.server.scram import Exchange
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core.catalog.objects import Database, RoleDefinition
     from phantomdb.core.frontends.interfaces import RequestKind, Scram
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.rows import RowTransaction
@@ -47,7 +50,10 @@ class NodeHost:
     """Belongs to one connection, which has one session. In a cluster that session ends with a term, unless it is idle
     and has no transaction, lock, cursor or temporary table then."""
 
-    def __init__(self, server: ServerState, client: Client, line: Line, dispatcher: Dispatcher, tls: Tls) -> None:
+    def __init__(
+        self, server: ServerState, client: Client, line: Line, dispatcher: Dispatcher, tls: Tls, binding: bytes
+    ) -> None:
+        self._binding = binding  # of its TLS connection, or empty
         self._server, self._client, self._line, self._dispatcher, self._tls = server, client, line, dispatcher, tls
         self.is_exposed = client.origin.is_remote and tls.cipher is None
         self.file_bytes_max = server.admission.options.file_bytes_max
@@ -79,11 +85,11 @@ class NodeHost:
         role = self._server.database.queries.tables.catalogs.as_of(0).role(user)
         if role is not None and role.had_password and not self.needs_key:  # or its clients would become the admin
             raise Unauthorized(f'password authentication failed for user "{user}": its password has been removed')
-        return Exchange(role) if role is not None and role.password else None
+        return Exchange(role, self._binding) if role is not None and role.password else None
 
     def scram(self, user: str) -> Exchange | None:
         takes_keys = self._client.origin.password is None
-        return Exchange() if takes_keys and self._keys.offers_scram(user) else None
+        return Exchange(None, self._binding) if takes_keys and self._keys.offers_scram(user) else None
 
     def log_in(self, key: str | Scram | None, *databases: str) -> Session:
         assert key is None or isinstance(key, str | Exchange)
@@ -97,8 +103,25 @@ class NodeHost:
                     raise Unauthorized(f'role "{key.role.name}" has changed during the login; connect again')
                 if isinstance(caller.role, str) and database.grants is not None:
                     session.identity.rights.require("connect", database)
-                return self.begin_session(session)
+                self.begin_session(session)
+                self._require_room(catalog.role(caller.role) if isinstance(caller.role, str) else None, database)
+                return session
         raise UndefinedDatabase(f'database "{databases[0]}" does not exist; every server has "main"')
+
+    def _require_room(self, role: RoleDefinition | None, database: Database) -> None:
+        """Raises TooManyConnections if a CONNECTION LIMIT is exceeded. The session is listed already, so of two that
+        come at once both may be refused, but never both let in. As in PostgreSQL, the admin has no limit."""
+        session = self.session
+        if (
+            session.identity.role is Role.ADMIN
+            or max(database.connection_limit, role.connection_limit if role else -1) < 0
+        ):
+            return
+        others = [one for one in of_all_nodes(session.engine).sessions if one.protocol == self._client.protocol]
+        if role is not None and 0 <= role.connection_limit < sum(one.login.role == role.name for one in others):
+            raise TooManyConnections(f'too many connections for role "{role.name}"')
+        if 0 <= database.connection_limit < sum(one.database == database.name for one in others):
+            raise TooManyConnections(f'too many connections for database "{database.name}"')
 
     def begin_session(self, session: Session) -> Session:
         """Makes it the session of this connection, and returns it."""
@@ -221,7 +244,7 @@ class NodeHost:
 
     def rollback(self) -> bool:
         if may_end := self._ending_core() is not None:
-            self._end_transaction()
+            self._end_transaction(is_committed=False)
         return may_end
 
     def _ending_core(self) -> TransactionCore | None:
@@ -232,16 +255,16 @@ class NodeHost:
         is_brief = session.ends_at_once and core.write_count <= AT_ONCE_WRITES_MAX and holder.ends_without_request
         return core if is_brief else None
 
-    def _end_transaction(self) -> None:
+    def _end_transaction(self, *, is_committed: bool) -> None:
         """Undoes what is not committed, and releases the locks."""
-        self.session.rollback()
+        self.session.rollback(counts_as="commit" if is_committed else "rollback")
         self._client.set_in_transaction(False)
 
     def commit(self, done: Callable[[], object]) -> bool:
         if (core := self._ending_core()) is None:
             return False
         if not core.write_count:
-            self._end_transaction()
+            self._end_transaction(is_committed=True)
         elif self._dispatcher.commit_open(core):
             self._line.await_commit(partial(self._end_commit, core, done))
         else:
@@ -259,7 +282,7 @@ class NodeHost:
     def _end_commit(self, core: TransactionCore | None, done: Callable[[], object], error: Exception | None) -> None:
         if core is not None:
             end_commit(core, error is None)
-            self._end_transaction()
+            self._end_transaction(is_committed=error is None)
         if error is not None:  # in place of NotLeader, which would tell of a rollback
             self.ending = error if isinstance(error, PhantomError) else CommitUnknown()
             self._client.note("commit", self.ending.code, 0.0)

@@ -16,6 +16,7 @@ from phantomdb.core.roles import Role
 from phantomdb.server import keys
 from tests.support.postgresql.wire import served, user_of
 from tests.support.sql.owned import EVERYTHING
+from tests.support.waiting import until
 
 Connect = Callable[..., psycopg.Connection[Any]]
 TUTORIAL = """
@@ -220,3 +221,27 @@ def test_a_user_creates_users_but_none_with_the_name_of_a_key(db: phantomdb.Data
         for text in (b"CREATE USER ada", b"ALTER USER app RENAME TO ada", b"CREATE USER postgres"):
             with pytest.raises(psycopg.errors.ReservedName):
                 boss.execute(text)
+
+
+@pytest.mark.parametrize("password", ["secret\U0001f21a", "1\u02e2\u1d57 secret", "\u2168\u00ad"])
+def test_a_password_is_prepared_as_libpq_does_it(db: phantomdb.Database, port: int, password: str) -> None:
+    db.sql(f"CREATE USER app PASSWORD '{password}'")
+    assert user_of(port, user="app", password=password) == "app"
+
+
+@pytest.mark.slow
+def test_connection_limits_hold_for_all_but_the_admin(db: phantomdb.Database, port: int, connect: Connect) -> None:
+    db.sql("CREATE USER app PASSWORD 'a' CONNECTION LIMIT 1; CREATE USER other PASSWORD 'a'")
+    db.sql("CREATE DATABASE shop CONNECTION LIMIT 1; CREATE DATABASE copy TEMPLATE shop")
+    assert db.sql("SELECT datconnlimit FROM pg_database WHERE datname <> 'main' ORDER BY datname").fetchall() == [
+        (-1,),
+        (1,),
+    ]
+    first = connect(user="app", password="a", dbname="shop")
+    assert 'too many connections for role "app"' in user_of(port, user="app", password="a")
+    assert 'too many connections for database "shop"' in user_of(port, user="other", password="a", dbname="shop")
+    assert user_of(port, dbname="shop") == "local"
+    with pytest.raises(psycopg.errors.InsufficientPrivilege):
+        first.execute("ALTER ROLE app CONNECTION LIMIT -1")
+    first.close()
+    until(lambda: user_of(port, user="app", password="a", dbname="shop") == "app")
