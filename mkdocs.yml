@@ -45,6 +45,7 @@ nav:
       - data/routines.md
       - data/indexes.md
       - data/ranges.md
+      - data/geospatial.md
       - data/collations.md
       - data/documents.md
       - data/collections.md

@@ -74,6 +74,7 @@ class ClusterActivity:
             whole.sessions += answer.report.sessions
             whole.statements += answer.report.statements
             whole.locks += answer.report.locks
+            whole.counts += answer.report.counts
         return whole
 
     def signal(self, node: int, pid: int, *, ends: bool) -> bool:

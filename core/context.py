@@ -120,7 +120,7 @@ class Configuration(Protocol):
         """Takes the settings of ALTER DATABASE and ALTER ROLE, in place of any that it has started with before."""
 
     def listed(self, table: str) -> Iterable[Mapping[str, object]]:
-        """The rows of pg_cursors or pg_prepared_statements."""
+        """The rows of pg_settings, pg_cursors or pg_prepared_statements."""
 
     def resolved(self, owner: Any, holder: Any) -> Any:
         """Resolves a query or an expression of a catalog object that an earlier release has stored as a text."""

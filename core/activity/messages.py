@@ -42,6 +42,7 @@ class SessionReport(Struct):
     node: int = 0
     sent: str = ""  # as Backend.sent
     tls: Tls | None = None
+    exported: tuple[int, ...] = ()  # the snapshots that its open transaction offers
 
 
 class LockReport(Struct):
@@ -91,13 +92,27 @@ class StatementReport(Struct):
     traffic: TrafficTotals | None = None
 
 
+class Counts(Struct):
+    """What one process has counted since its start, of a table, or with `table` 0 of a whole database. The fields have
+    the names of pg_stat_database."""
+
+    database: str
+    table: int = 0
+    tup_inserted: int = 0
+    tup_updated: int = 0
+    tup_deleted: int = 0
+    xact_commit: int = 0
+    xact_rollback: int = 0
+
+
 class Report(Struct):
-    """The sessions, locks and statements of one or more nodes. `silent`: the nodes that have not answered."""
+    """The sessions, locks, counts and statements of one or more nodes. `silent`: the nodes that have not answered."""
 
     sessions: list[SessionReport] = []
     locks: list[LockReport] = []
     statements: list[StatementReport] = []
     silent: list[int] = []
+    counts: list[Counts] = []
 
 
 class Nodes(Protocol):

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.activity.backends import Backend, Backends
 from phantomdb.core.activity.history import TEXT_MAX
-from phantomdb.core.activity.messages import LockReport, Login, Report, SessionReport, StatementReport
+from phantomdb.core.activity.messages import Counts, LockReport, Login, Report, SessionReport, StatementReport
 from phantomdb.core.activity.texts import printable
 from phantomdb.core.catalog.keys import ID_BYTES, ROWS_PREFIX
 from phantomdb.core.storage.locks import Mode, Target
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 def report(engine: QueryEngine, *, of_statements: bool) -> Report:
-    """This node's sessions and locks, or else its statements."""
+    """This node's sessions, locks and counts, or else its statements."""
     backends = engine.shared(Backends)
     if of_statements:
         entries, traffic = backends.history.entries(), backends.history.traffic()
@@ -41,7 +41,13 @@ def report(engine: QueryEngine, *, of_statements: bool) -> Report:
                 for ((user, role, is_user, database, language), text), one in entries.items()
             ]
         )
-    return Report(list(filter(None, map(_session, backends.all()))), _locks(engine))
+    return Report(list(filter(None, map(_session, backends.all()))), _locks(engine), counts=_counts(engine))
+
+
+def of_all_nodes(engine: QueryEngine, *, of_statements: bool = False) -> Report:
+    """The same of all nodes or processes, whatever a role may see of it."""
+    nodes = engine.shared(Backends).nodes
+    return report(engine, of_statements=of_statements) if nodes is None else nodes.report(of_statements=of_statements)
 
 
 def signal(engine: QueryEngine, pid: int, *, ends: bool) -> bool:
@@ -76,6 +82,9 @@ def _session(backend: Backend) -> SessionReport | None:
         sent=printable(backend.sent[:TEXT_MAX]),
         tls=backend.tls,
     )
+    for one in sessions:
+        if (transaction := one.transaction_state.transaction) is not None and transaction.is_open:
+            found.exported += transaction.exported
     if not running and (text := backend.fast_text) is not None:
         found.statement_started_s = found.changed_s = max(backend.fast_ended_s, found.transaction_started_s)
         found.language, found.text = backend.fast_language, printable(text[:TEXT_MAX])
@@ -83,6 +92,24 @@ def _session(backend: Backend) -> SessionReport | None:
         found.statement_started_s, found.changed_s = statement.started_s, statement.started_s + statement.duration_s
         found.language, found.text = statement.language, printable(statement.text)
     return found
+
+
+def _counts(engine: QueryEngine) -> list[Counts]:
+    """Returns the counts of each database, and of each of its tables that this process has written."""
+    catalog, transactions = engine.tables.catalogs.as_of(0), engine.shared(Backends).history.transactions
+    of_databases, of_tables = {one.id: Counts(one.name) for one in catalog.databases()}, []
+    for total in of_databases.values():
+        if (ended := transactions.get(total.database)) is not None:
+            total.xact_commit, total.xact_rollback = ended.commits, ended.rollbacks
+    for table, rows in list(engine.tables.layouts.counts.items()):
+        if rows.database in of_databases:
+            total = of_databases[rows.database]
+            total.tup_inserted += rows.inserted
+            total.tup_updated += rows.updated
+            total.tup_deleted += rows.deleted
+            if catalog.get(table) is not None:
+                of_tables.append(Counts(total.database, table, rows.inserted, rows.updated, rows.deleted))
+    return [*of_databases.values(), *of_tables]
 
 
 def _locks(engine: QueryEngine) -> list[LockReport]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import time
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from functools import cached_property
@@ -51,11 +52,7 @@ class Viewer:
     def _ask(self, *, of_statements: bool = False) -> Report:
         if self._is_blind:
             return Report()
-        report = (
-            reports.report(self._session.engine, of_statements=of_statements)
-            if self._nodes is None
-            else (self._nodes.report(of_statements=of_statements))
-        )
+        report = reports.of_all_nodes(self._session.engine, of_statements=of_statements)
         self._session.notices += [warning(f"node {node} has not answered, and is left out") for node in report.silent]
         return report
 
@@ -199,6 +196,16 @@ class Viewer:
                     "trips": traffic.trips,
                     "bytes": traffic.size,
                 }
+
+    def counts(self) -> Iterator[Row]:
+        """The sums over all nodes: a row for each database, with `table` 0, and for each table that was written."""
+        report, sums = self._now(), defaultdict[tuple[str, int], Counter[str]](Counter)
+        for one in report.counts:
+            figures = asdict(one)
+            sums[figures.pop("database"), figures.pop("table")].update(figures)
+        sessions = Counter([one.database for one in report.sessions])
+        for (database, table), total in sums.items():
+            yield {"database": database, "table": table, "numbackends": sessions[database], **total}
 
     def memory(self) -> Iterator[Row]:
         """Of this process alone. A role that may not see all statements gets only the rows of its own session."""

@@ -28,6 +28,7 @@ class Available(NamedTuple):
     is_always_there: bool = False
     types: tuple[str, ...] = ()
     operator_classes: tuple[str, ...] = ()
+    requires: str = ""  # another extension
 
 
 def _always_there(version: str, summary: str, name: str = "") -> Available:
@@ -42,6 +43,10 @@ EXTENSIONS = {
     "btree_gin": _always_there("1.3", "support for indexing common datatypes in GIN"),
     "btree_gist": _always_there("1.7", "support for indexing common datatypes in GiST"),
     "citext": Available("1.6", "data type for case-insensitive character strings", types=("citext",)),
+    "cube": Available(
+        "1.5", "data type for multidimensional cubes", types=("cube",), operator_classes=("gist_cube_ops",)
+    ),
+    "earthdistance": Available("1.1", "calculate great-circle distances on the surface of the Earth", requires="cube"),
     "fuzzystrmatch": Available("1.1", "determine similarities and distance between strings"),
     "hstore": Available(
         "1.8",

@@ -105,14 +105,23 @@ _FIELDS_5 = {
     "plan.Update": frozenset({"old"}),
     "plan.Delete": frozenset({"old"}),
 }
-_CLASSES_6: frozenset[str] = frozenset()
+_CLASSES_6 = frozenset({"SearchConfiguration"})
 _FIELDS_6 = {
     **dict.fromkeys(("plan.Insert", "plan.Update", "plan.Delete"), frozenset({"is_of_partition"})),
-    "Database": frozenset({"collation", "lc_collate", "lc_ctype"}),
+    "Database": frozenset({"collation", "lc_collate", "lc_ctype", "connection_limit"}),
+    "RoleDefinition": frozenset({"connection_limit"}),
     "Collation": frozenset({"overrides_default"}),
     "Table": frozenset({"stemmer", "has_unquoted_texts"}),
     "Column": frozenset({"has_other_stems"}),
 }
+# Built-in functions and types that came after 8c120bf. A program may have had a function of such a name before.
+NEWER_FUNCTIONS = frozenset(
+    """uuidv4 uuidv7 uuid_extract_timestamp uuid_extract_version pg_export_snapshot pg_ls_tmpdir point
+    pg_current_wal_lsn pg_current_wal_insert_lsn pg_current_wal_flush_lsn pg_wal_lsn_diff pg_last_wal_receive_lsn
+    pg_last_wal_replay_lsn pg_last_xact_replay_timestamp""".split()
+)
+_TYPES_6 = frozenset({"point", "cube", "pg_lsn", "xid"})
+_EXTENSIONS_6 = frozenset({"cube", "earthdistance"})
 _RELEASED_TYPE_NAMES = RESERVED - {"money", "jsonpath", "json"} | {
     "",
     "record",
@@ -196,7 +205,13 @@ def newer_part(encoded: bytes) -> tuple[int, str] | None:
 
 
 def _newer_member(item: list[Any]) -> str | None:
-    """What core/plans/members.py has put into a definition."""
+    """A built-in of format 6, or what core/plans/members.py has put into a definition."""
+    if item[0] == "plan.Call" and item[1]["name"] in NEWER_FUNCTIONS:
+        return f"{item[1]['name']}()"
+    if item[0] == "Extension" and item[1]["name"] in _EXTENSIONS_6:
+        return f"extension {item[1]['name']}"
+    if item[0] == "Type" and item[1].get("form") in _TYPES_6:
+        return f"type {item[1]['form']}"
     if item[0] == "Type" and item[1].get("alias") in STORED_NAMES:
         return f"a column of type {STORED_NAMES[item[1]['alias']]}"
     is_narrowing = item[0] == "plan.Call" and item[1]["name"] in [f"as {name}" for name in NARROW]

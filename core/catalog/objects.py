@@ -80,6 +80,7 @@ class RoleDefinition(PublicStruct, frozen=True):
     creates_roles: bool = False  # CREATEROLE
     admin_of: tuple[str, ...] = ()  # those of `member_of` that it has WITH ADMIN OPTION
     creator: int = 0  # the id of the role that has created it, and so administers it without being a member
+    connection_limit: int = -1  # -1: none
 
 
 class Grant(PublicStruct, frozen=True):
@@ -143,6 +144,7 @@ class Database(PublicStruct, frozen=True):
     collation: Collation | None = None  # of texts that name none; None: by code point
     lc_collate: str = "C"  # these two are only shown
     lc_ctype: str = "C"
+    connection_limit: int = -1  # -1: none
 
 
 class Schema(PublicStruct, frozen=True):
@@ -775,9 +777,32 @@ class Operator(PublicStruct, frozen=True):
     owned_by: str = ""
 
 
+class SearchConfiguration(PublicStruct, frozen=True):
+    """CREATE TEXT SEARCH CONFIGURATION. `mappings`: the number of each kind of token, with its dictionaries."""
+
+    id: int
+    schema: int
+    name: str
+    mappings: tuple[tuple[int, tuple[str, ...]], ...] = ()
+    comment: str = ""
+    owned_by: str = ""
+
+
 Securable = Database | Schema | Table | View | Sequence | Function
 Grantable = Securable | Usage
-SchemaObject = Table | View | Sequence | Function | Enumeration | Composite | UserRange | Domain | Collation | Operator
+SchemaObject = (
+    Table
+    | View
+    | Sequence
+    | Function
+    | Enumeration
+    | Composite
+    | UserRange
+    | Domain
+    | Collation
+    | Operator
+    | SearchConfiguration
+)
 Owned = SchemaObject | PipelineView | Database | Schema | Extension
 CatalogObject = Owned | RoleDefinition
 

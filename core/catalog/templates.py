@@ -73,8 +73,10 @@ def copy_database(catalog: Catalog, name: str, template: str) -> Change:
     original = catalog.database(template)
     if original is None:
         raise UndefinedDatabase(f'template database "{template}" does not exist')
-    # As in PostgreSQL, the owner, rights, settings and comment of the database itself are not copied.
-    database = replace(original, name=names.checked(name), grants=None, comment="", owned_by="", settings=())
+    # As in PostgreSQL, the owner, rights, settings, limit and comment of the database itself are not copied.
+    database = replace(
+        original, name=names.checked(name), grants=None, comment="", owned_by="", settings=(), connection_limit=-1
+    )
     items: list[CatalogObject] = [database]
     schemas = [schema for schema in catalog.schemas(original.id) if schema.name != TEMPORARY_SCHEMA]
     schema_ids = {schema.id for schema in schemas}

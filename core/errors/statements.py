@@ -97,6 +97,12 @@ class UndefinedDatabase(QueryError):
     code, sqlstate = "undefined_database", "3D000"
 
 
+class TooManyConnections(QueryError):
+    """The CONNECTION LIMIT of a role or a database is reached."""
+
+    code, sqlstate = "too_many_connections", "53300"
+
+
 class UndefinedSchema(QueryError):
     code, sqlstate = "undefined_schema", "3F000"
 

@@ -48,9 +48,11 @@ class Scram(Protocol):
     """The server's side of one login by SCRAM-SHA-256. Its methods refuse with the code "unauthorized"."""
 
     signature: bytes  # the server's last message, after Host.log_in()
+    can_bind: bool  # SCRAM-SHA-256-PLUS may be offered, with the channel binding tls-server-end-point
 
-    def challenge(self, first: bytes) -> bytes:
-        """The answer to the client's first message."""
+    def challenge(self, first: bytes, *, is_bound: bool | None = None) -> bytes:
+        """The answer to the client's first message. `is_bound`: whether it has chosen SCRAM-SHA-256-PLUS; None if that
+        was not offered."""
 
     def respond(self, final: bytes) -> None:
         """Takes the client's last message."""

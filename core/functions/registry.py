@@ -502,7 +502,7 @@ def _cost_of_guess(target: Type) -> int:
     """How unlikely it is that an untyped literal stands for the type. A type that is added later comes last, so that it
     takes no call from the overload that the call has meant so far."""
     if not (target.is_primitive or target.data_type.is_guessed_like_text):
-        return 3
+        return 3 + target.data_type.is_guessed_last
     return 0 if target.kind is Kind.TEXT else 1 if coercion.is_preferred(target) else 2
 
 

@@ -9,9 +9,10 @@ from phantomdb.core.indexes.loading import load_built_in, load_installed
 from phantomdb.core.values import Type
 
 # The classes of PostgreSQL and its extensions that stand for the default class of a type here.
-_TYPE_NAMES = """aclitem array bit bool box bpchar bytea cash char cid cidr circle citext date enum float4 float8 hstore
-    inet int2 int4 int8 interval jsonb ltree macaddr macaddr8 money multirange name numeric oid oidvector pg_lsn point
-    poly range record text tid time timestamp timestamptz timetz tsquery tsvector uuid varbit varchar vbit xid xid8"""
+_TYPE_NAMES = """aclitem array bit bool box bpchar bytea cash char cid cidr circle citext cube date enum float4 float8
+    hstore inet int2 int4 int8 interval jsonb ltree macaddr macaddr8 money multirange name numeric oid oidvector pg_lsn
+    point poly range record text tid time timestamp timestamptz timetz tsquery tsvector uuid varbit varchar vbit xid
+    xid8"""
 _SYNONYMS = (
     rf"((btree|hash|gin|gist)_)?({'|'.join(_TYPE_NAMES.split())})(_(pattern|minmax|minmax_multi|bloom|inclusion))?_ops"
     r"|(gin__int|gist__int|gist__intbig|gist__ltree|record_image|kd_point|quad_point|jsonb_path|gin_trgm|gist_trgm)_ops"

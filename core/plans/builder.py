@@ -170,6 +170,7 @@ class Builder:
         self.is_kept = False  # the plan is cached for later statements
         self.extensions: frozenset[str] | None = None  # whose functions and operators may be called; None: all
         self.on_typed: Callable[[plan.Literal, plan.Literal], None] | None = None  # told what a quoted literal becomes
+        self.find_configuration: Callable[[str], str | None] | None = None  # the regconfig of a user's name
         self._passed: set[int] = set()  # the indexes given to parameter(); the variables of routines are not among them
         self._last_column = 0
         self._collations = Derivation()
@@ -345,6 +346,8 @@ class Builder:
         """A quoted literal as `target`. It is parsed now, so that an error has a position in the statement."""
         if literal.value is None:
             return plan.Literal(target, None)
+        if target.name == "regconfig" and (find := self.find_configuration) and (own := find(str(literal.value))):
+            return plan.Literal(target, own)
         from phantomdb.core.errors.statements import QueryError
         from phantomdb.core.values import casts
         from phantomdb.core.values.datetimes import is_relative

@@ -74,7 +74,7 @@ class Background:
         self._is_stopped = False  # writers wait for compactions
         self._errors: dict[str, Exception] = {}  # of failed work that will be retried, by kind
         self.flushed_bytes = self.compacted_bytes = self.flush_count = self.compaction_count = 0
-        self.compaction_seconds = 0.0
+        self.compaction_seconds = self.flush_seconds = 0.0
         self._cancel = Cancel()
         self._shared = shared
         self._limiter = shared.limiter if shared else RateLimiter(self.options.compaction_bytes_per_second)
@@ -272,6 +272,7 @@ class Background:
     def _flush_memtables(self, partition: int, memtables: list[MemtableHandle]) -> bool:
         if not memtables:
             return False
+        began = time.monotonic()
         if self.store.manifest.partitions > 1 or self.store.replica is not None:
             # A table must not outlive the log records of its writes: if a batch spans several partitions, only the log
             # has the writes to the others, and a log without the record could not give it to another node.
@@ -295,6 +296,7 @@ class Background:
         self.store.change(added=added, flushed=memtables, flushed_ts=[(partition, max(written))] if written else [])
         self.flush_count, self._flushed_s = self.flush_count + 1, time.monotonic()
         self.flushed_bytes += result.bytes_written
+        self.flush_seconds += self._flushed_s - began
         self._succeeded("flush")
         self.set_pressure()
         return True
@@ -664,6 +666,7 @@ class Background:
         return {
             "flushes": self.flush_count,
             "flushed_bytes": self.flushed_bytes,
+            "flush_seconds": self.flush_seconds,
             "compactions": self.compaction_count,
             "compacted_bytes": self.compacted_bytes,
             "compaction_seconds": self.compaction_seconds,

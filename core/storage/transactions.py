@@ -74,6 +74,7 @@ class KeyTransaction(Resource, KeyTransactionFields):
     __slots__ = ("__dict__", "__weakref__")
 
     _has_shown_catalog = False  # a query has read pg_class or the like, which reads no key
+    exported: tuple[int, ...] = ()  # the timestamps of pg_export_snapshot()
     _passed: Sequence[Owner] = ()  # the neighbours whose locks on tables it must not hinder by intents
     _draft_start: object = None  # the catalog from which its draft is derived, if its snapshot stays
 

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
+    from phantomdb.core._ext.rows.write_rules import RowCounts
     from phantomdb.core.catalog.objects import Table
     from phantomdb.core.tables.layout import TableLayout
 
@@ -17,6 +18,7 @@ class LayoutCache:
         self._layouts: dict[int, TableLayout] = {}
         self.rules: dict[tuple[int, bool], Any] = {}  # of rules.rules_of
         self.references: dict[tuple[int, str], Any] = {}  # of constraints.reference_of
+        self.counts: dict[int, RowCounts] = {}  # by table; those of a dropped one still count for its database
 
     def of(self, table: Table) -> TableLayout:
         """Any thread may call this; concurrent callers may compute the same layout twice."""

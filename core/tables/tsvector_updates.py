@@ -37,7 +37,7 @@ class TsvectorUpdate:
         self._texts = [_position(table, name, TEXT) for name in texts]
 
     def __call__(self, row: Sequence[Any]) -> list[Value]:
-        language = self._language if self._language_at is None else row[self._language_at]
+        language = REGCONFIG.data_type.parse(self._language) if self._language_at is None else row[self._language_at]
         if language is None:
             raise NullValueNotAllowed(f'configuration column "{self._language}" must not be null')
         updated, texts = list(row), [row[at] for at in self._texts if row[at] is not None]

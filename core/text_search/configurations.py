@@ -2,20 +2,25 @@
 
 All use the one parser. A configuration gives words to the dictionary of its language, which drops stop words and stems
 the others with Snowball's algorithm; any other token is only put into lower case.
+
+A user's configuration says for each kind of token which dictionaries it goes through. It is known here by a value that
+has those after its name: see own_value().
 """
 
 from __future__ import annotations
 
 import threading
 from collections.abc import Iterable
-from functools import cache, cached_property
+from functools import cache, cached_property, lru_cache
 from pathlib import Path
 
-from phantomdb.core._ext.text_search.analyzer import Analyzer
+from phantomdb.core._ext.text_search.analyzer import Analyzer, lower
 from phantomdb.core.errors.statements import ProgramLimitExceeded, UndefinedObject
 from phantomdb.core.text_search import tokens
 
-SIMPLE = "simple"
+SIMPLE, UNACCENT = "simple", "unaccent"  # the second is the dictionary of that extension
+Mappings = tuple[tuple[int, tuple[str, ...]], ...]  # kinds of tokens, each with the names of its dictionaries
+BEFORE_MAPPINGS = "\x1f"
 LANGUAGES = tuple(
     """arabic armenian basque catalan danish dutch english finnish french german greek hindi hungarian indonesian irish
     italian lithuanian nepali norwegian portuguese romanian russian serbian spanish swedish tamil turkish
@@ -26,6 +31,8 @@ _DUTCH = "dutch_porter"  # Snowball 3 has given the name "dutch" to another algo
 _WITH_ENGLISH = frozenset({"hindi", "russian"})  # their words in ASCII are taken for English
 _STOP_WORDS = Path(__file__).with_name("stop_words")  # importlib.resources would import tempfile, zipfile and more
 _STEMMED_BYTES_MAX = 1000
+_KIND_TEXTS = frozenset(map(str, tokens.KINDS))
+_REMEMBERED_TOKENS = 4096
 _ANALYSIS_VERSION = 1  # of the parser and the stop words
 
 
@@ -71,13 +78,12 @@ class Configuration:
     def _stem(self, word: str) -> str:
         return (self.ascii_dictionary if word.isascii() else self.dictionary).stem(word)
 
-    def dictionary_for(self, kind: int) -> Dictionary | None:
-        """Returns the dictionary for a kind of token; None if such tokens are skipped."""
-        if kind in tokens.SKIPPED:
-            return None
-        if kind in tokens.ASCII_WORDS:
-            return self.ascii_dictionary
-        return self.dictionary if kind in tokens.OTHER_WORDS else _dictionary(SIMPLE)
+    @cached_property
+    def mappings(self) -> Mappings:
+        """Tokens of the kinds that it lacks are skipped."""
+        names = dict.fromkeys(tokens.ASCII_WORDS, self.ascii_dictionary.name)
+        names |= dict.fromkeys(tokens.OTHER_WORDS, self.dictionary.name)
+        return tuple([(kind, (names.get(kind, SIMPLE),)) for kind in tokens.KINDS if kind not in tokens.SKIPPED])
 
     def tsvector(self, text: str) -> bytes:
         return self.tsvector_of_all((text,))
@@ -90,6 +96,33 @@ class Configuration:
             raise ProgramLimitExceeded(str(error)) from None
 
 
+class OwnConfiguration(Configuration):
+    """One of CREATE TEXT SEARCH CONFIGURATION. Its `name` is the whole value of own_value()."""
+
+    def __init__(self, value: str) -> None:
+        written = [part.partition("=") for part in value.rpartition(BEFORE_MAPPINGS)[2].split()]
+        self._chains = {int(kind): tuple(chain.split(",")) for kind, _, chain in written if kind in _KIND_TEXTS}
+        self.name, self.mappings = value, tuple(self._chains.items())
+        self._analyzer = Analyzer(lru_cache(_REMEMBERED_TOKENS)(self._lexeme), True)
+        self.lexeme, self.lexemes = self._analyzer.lexeme, self._analyzer.lexemes
+
+    def _lexeme(self, kind: int, token: str) -> str | None:
+        """`unaccent` passes the token on, and any other dictionary knows all tokens."""
+        from phantomdb.core.types.unaccent import unaccent
+
+        for name in self._chains.get(kind, ()):
+            if name != UNACCENT:
+                return dictionary(name).stem(lower(token))
+            token = unaccent(token)
+        return None
+
+
+def own_value(name: str, mappings: Mappings) -> str:
+    """Returns the regconfig of a user's configuration. Stored plans and rows have it, so its form must not change."""
+    return name + BEFORE_MAPPINGS + " ".join([f"{kind}={','.join(chain)}" for kind, chain in mappings])
+
+
+_own_configuration = lru_cache(64)(OwnConfiguration)
 _dictionary = cache(Dictionary)
 _CONFIGURATIONS: dict[str, Configuration] = {}
 
@@ -105,6 +138,8 @@ def configuration(name: str) -> Configuration:
     """Returns the configuration of a name. Raises UndefinedObject if there is none."""
     if (found := _CONFIGURATIONS.get(name)) is not None:
         return found
+    if BEFORE_MAPPINGS in name:
+        return _own_configuration(name)
     bare = bare_name(name)
     if bare not in NAMES:
         raise UndefinedObject(f'text search configuration "{bare}" does not exist; pg_ts_config lists those that do')

@@ -12,3 +12,4 @@ PARSER, PARSER_OID = "default", 3722
 TEMPLATE_OIDS = {SIMPLE: 3727, "snowball": 8800}
 CONFIGURATION_OIDS = {SIMPLE: 3748, **{language: 8802 + 2 * at for at, language in enumerate(LANGUAGES)}}
 DICTIONARY_OIDS = {SIMPLE: 3765, **{f"{language}_stem": 8801 + 2 * at for at, language in enumerate(LANGUAGES)}}
+UNACCENT_OID = 14030  # the dictionary of that extension

@@ -481,6 +481,7 @@ class DataType:
     category: ClassVar[str] = "U"  # pg_type.typcategory. Only types of one category other than U have a common type.
     is_preferred: ClassVar[bool] = False  # within the category, when overloads fit equally well
     is_guessed_like_text: ClassVar[bool] = False  # False: a quoted literal is taken for it only if nothing else fits
+    is_guessed_last: ClassVar[bool] = False  # ... not even another such type, which had the operator first
     typtype: ClassVar[str] = "b"  # pg_type.typtype: base, range, multirange or pseudo
     size: ClassVar[int] = -1  # pg_type.typlen
     extension: ClassVar[str] = ""  # that brings the type in PostgreSQL

@@ -162,13 +162,7 @@ class Trigger(_Pseudo):
 
 @register
 class AccessItem(_Pseudo):
-    """Only named in the system catalog, as is xid."""
+    """Only named in the system catalog."""
 
     name, oid, array_oid = "aclitem", 1033, 1034
     category, typtype, size = "U", "b", 12
-
-
-@register
-class TransactionId(_Pseudo):
-    name, oid, array_oid = "xid", 28, 1011
-    category, typtype = "U", "b"

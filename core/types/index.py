@@ -1,7 +1,7 @@
 """Which module of this package defines which data types. A new type adds its line here."""
 
 MODULES = {
-    "basics": "bool bytea uuid unknown any void trigger aclitem xid",
+    "basics": "bool bytea uuid unknown any void trigger aclitem",
     "numbers": "int2 int4 int8 oid float4 float8 numeric",
     "texts": "text varchar bpchar name char",
     "datetimes": "date time timestamp timestamptz",
@@ -10,7 +10,10 @@ MODULES = {
     "jsonpath": "jsonpath",
     "money": "money",
     "refcursor": "refcursor",
-    "transaction_ids": "xid8",
+    "transaction_ids": "xid xid8",
+    "log_positions": "pg_lsn",
+    "geometry.points": "point",
+    "geometry.cubes": "cube",
     "cstring": "cstring",
     "polymorphic": """anyelement anynonarray anyenum anyarray anyrange anymultirange anycompatible anycompatiblenonarray
         anycompatiblearray anycompatiblerange anycompatiblemultirange""",

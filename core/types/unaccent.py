@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.functions.duckdb_sql import ASCII, fast
 from phantomdb.core.functions.registry import scalar
-from phantomdb.core.types.text_search.types import REGDICTIONARY, UNACCENT
+from phantomdb.core.text_search.configurations import UNACCENT
+from phantomdb.core.types.text_search.types import REGDICTIONARY
 from phantomdb.core.values import TEXT
 
 if TYPE_CHECKING:

@@ -247,6 +247,7 @@ class FastCalls(FastQueries):
             end = self._host.rollback if tag == "ROLLBACK" else partial(self._host.commit, self._answered)
             run = partial(self._end, end)
         counter = RunCounter("sql", statement.text, is_sampled=False)
+        counter.is_part = True
         return shortcut._replace(run_at_once=partial(counter.counting, run))
 
     def _begin(self, start: Callable[[], None] | None, session: Session, _values: Sequence[object]) -> Result | None:

@@ -287,7 +287,7 @@ class Statements:
         return subject_of(error, self.session)
 
     def context_of(self, error: Exception) -> str | None:
-        """Returns where in PL/pgSQL an error was raised, as the lines of PostgreSQL's CONTEXT."""
+        """Returns where in PL/pgSQL or COPY an error was raised, as the lines of PostgreSQL's CONTEXT."""
         with self.context(), suppress(PhantomError):  # the catalog may be out of reach, and the error must be sent
             return context_of(error)
         return None
@@ -496,6 +496,8 @@ class Statements:
             return None
         values, result = settings.values.copy(), Result()
         counters = [(RunCounter("sql", one.text, is_sampled=False), int(self.is_query(one))) for one in statements]
+        for counter, _ in counters[1:]:
+            counter.is_part = True
 
         def run(_session: Session, _values: Sequence[object]) -> Result | None:
             if session.in_transaction or session.holds_state or settings.channels or settings.values != values:

@@ -47,6 +47,7 @@ class AllProcesses:
                 lock.target += worker * TARGETS_MAX
             whole.sessions += report.sessions
             whole.locks += report.locks
+            whole.counts += report.counts
             whole.statements += report.statements
         whole.statements = _summed(whole.statements)
         return whole

@@ -196,6 +196,8 @@ def test_types_are_read_as_their_page_says() -> None:
         "inet": "127.0.0.1",
         "cidr": "127.0.0.0/8",
         "macaddr": "08:00:2b:01:02:03",
+        "point": "(1,2)",
+        "pg_lsn": "0/0",
         "macaddr8": "08:00:2b:01:02:03:04:05",
     }
     said = {

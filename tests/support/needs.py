@@ -42,6 +42,11 @@ NEEDS = {
     "etcd": Need(
         "etcd go /usr/share/gocode/src/go.etcd.io", "etcd-server golang-go golang-etcd-server-dev", is_in_ci=False
     ),
+    "operators-tools": Need(
+        "pgloader prometheus-postgres-exporter pg_activity",
+        "pgloader prometheus-postgres-exporter pg-activity",
+        is_in_ci=False,
+    ),
     "qemu": Need("qemu-aarch64 qemu-x86_64", "qemu-user", is_in_ci=False),
     "ruby": Need("ruby", "ruby ruby-activerecord ruby-pg", is_in_ci=False),
     "valgrind": Need("valgrind", "valgrind", is_in_ci=False),

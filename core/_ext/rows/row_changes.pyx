@@ -363,6 +363,7 @@ cdef class RowUpdate(RowChange):
         writer.set_key(work, row[operation.width])
         add(writer.core, KIND_PUT, work.key.data, work.key.size, work.record.data, work.record.size)
         work.written, work.mark = NULL, write_set_mark(writer.core.writes)
+        writer.rules.counts.updated += 1
         return True
 
 

@@ -721,6 +721,12 @@ cdef class RowWriter:
     cdef int note_change(self, Operation operation, const RowValues *now, const RowValues *before,
                          Work *work) except -1:
         """Ends the change of one row."""
+        if before == NULL:
+            self.rules.counts.inserted += 1
+        elif now == NULL:
+            self.rules.counts.deleted += 1
+        else:
+            self.rules.counts.updated += 1
         work.mark = write_set_mark(self.core.writes)
         if operation.after_row:
             new = None if now == NULL else tuple(self.format.decode(now, None))

@@ -15,7 +15,12 @@ cdef struct ColumnRule:              # the values that a column accepts without 
     bint is_nullable
     int64_t limit                    # the largest int, or the maximum length of a str; -1: no limit
 
+cdef class RowCounts:                # the one thing here that changes; the GIL guards it
+    cdef readonly object database    # its id
+    cdef public long long inserted, updated, deleted
+
 cdef class RowRules:
+    cdef readonly RowCounts counts
     cdef readonly int64_t number     # the table's id
     cdef RowFormat format
     cdef tuple key_positions

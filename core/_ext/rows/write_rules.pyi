@@ -18,6 +18,16 @@ from phantomdb.core.tables.partition_writes import PartitionMove, PartitionOpera
 from phantomdb.core.tables.row_triggers import BlockTrigger, Event
 from phantomdb.core.tables.rules import TableRules
 
+class RowCounts:
+    """How many rows of a table this process has written, whether or not they were committed."""
+
+    inserted: int
+    updated: int
+    deleted: int
+    def __init__(self, database: int) -> None: ...
+    @property
+    def database(self) -> int: ...
+
 class RowRules:
     """The columns and the primary key of one definition of a table. `columns`: (class, limit, is_nullable) says what
     each accepts without a conversion: values of exactly this class (None: no value). `limit` is the largest int or the
@@ -31,7 +41,10 @@ class RowRules:
         default_mark: object,
         sequences: Iterable[SequenceObject | None],
         placed_serial: int,
+        counts: RowCounts,
     ) -> None: ...
+    @property
+    def counts(self) -> RowCounts: ...
     @property
     def number(self) -> int: ...
 

@@ -28,17 +28,24 @@ cdef enum:
     KEY_STACK_BYTES = 256
 
 
+cdef class RowCounts:
+    """How many rows of a table this process has written, whether or not they were committed."""
+
+    def __init__(self, database):
+        self.database = database
+
+
 cdef class RowRules:
     """The columns and the primary key of one definition of a table."""
 
-    def __init__(self, layout, columns, default_mark, sequences, Py_ssize_t placed_serial):
+    def __init__(self, layout, columns, default_mark, sequences, Py_ssize_t placed_serial, RowCounts counts not None):
         cdef RowFormat row_format = <RowFormat?> layout.format
         cdef list rules = list(columns)
         cdef uint32_t i
         self.number, self.format, self.key_positions = layout.table.id, row_format, layout.row_key_positions
         self.default_mark, self.defaults, self.sequences = default_mark, layout.defaults, tuple(sequences)
         self.row_key_of = None if layout.keys.is_plain and not layout.table.spread_paths else layout.row_key
-        self.placed_serial = placed_serial
+        self.placed_serial, self.counts = placed_serial, counts
         self.has_equal_keys = layout.keys.first_interval is not None
         self.expires, self.collection = layout.expiry is not None, layout.collection
         if self.columns != NULL or not len(rules) == len(self.defaults) == len(self.sequences) == row_format.count:

@@ -28,6 +28,7 @@ class Statement:
     error: str  # the code of its error
     changes_definitions: bool
     is_repeated: bool  # it stands for the attempts after a conflict
+    is_transaction: bool  # it counts as one, unless it ends inside of one
     inner_definitions: set[str] | None  # the texts of those that its routines have run
     report: Report | None  # what it has seen of other sessions
     def __init__(self, language: str, text: str, cancellation: Cancellation, request: Cancellation | None) -> None: ...

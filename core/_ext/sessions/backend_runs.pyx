@@ -21,7 +21,7 @@ cdef class Statement:
     cdef public object language, text, error, cancellation, request, inner_definitions, report
     cdef public double started_s, clock_s, duration_s
     cdef public long long rows
-    cdef public bint changes_definitions, is_repeated
+    cdef public bint changes_definitions, is_repeated, is_transaction
 
     def __init__(self, language, text, cancellation, request):
         self.begin(language, text, cancellation, request)
@@ -30,6 +30,7 @@ cdef class Statement:
         self.language, self.cancellation, self.request, self.error = language, cancellation, request, ""
         self.text = text if len(text) <= KEPT_CHARACTERS else text[:KEPT_CHARACTERS]
         self.started_s, self.clock_s = time(), perf_counter()
+        self.is_transaction = True
         return 0
 
 
@@ -82,6 +83,8 @@ cdef class BackendRuns(BackendFields):
         statement.duration_s, statement.report = perf_counter() - statement.clock_s, None
         self.last, self.statement, self.fast_text = statement, None, None
         self.count += 1
+        if statement.is_transaction and not statement.is_repeated and not session.in_transaction:
+            self.count_transaction(session, not statement.error)
         if self.is_terminated:
             self.is_terminated = not statement.error         # else the next statement tells the client
             self._let_go()

@@ -8,7 +8,12 @@ cdef class StatementStatistics:
     cdef public double total_s, squares, min_s, max_s
     cpdef void note(self, double duration_s, long long rows) noexcept
 
+@cython.final
+cdef class TransactionCounts:
+    cdef readonly long long commits, rollbacks
+
 cdef class HistoryFields:
+    cdef readonly dict transactions
     cdef public object trace
     cdef public double slow_s
     cdef readonly dict _fast
@@ -25,6 +30,8 @@ cdef class BackendFields:
     cdef public unsigned long long count
     cdef object scope
     cdef dict statistics                # by text, of the source of the last fast statement
+    cdef TransactionCounts transactions # of its database, from the first on
+    cpdef int count_transaction(self, session, bint is_committed) except -1
     cdef int note_fast(self, session, scope, str language, str text, double duration_s, long long rows) except -1
 
 cdef double monotonic_s() noexcept

@@ -22,9 +22,16 @@ class StatementStatistics:
         """Counts a run that has succeeded."""
     def add(self, other: StatementStatistics) -> None: ...
 
+class TransactionCounts:
+    """The transactions of one database that have ended. A statement outside of one counts as one."""
+
+    commits: int
+    rollbacks: int
+
 class HistoryFields:
     """The base of History."""
 
+    transactions: dict[str, TransactionCounts]  # by database
     trace: Callable[[Statement, Watched, Origin], None] | None
     slow_s: float
     _fast: dict[Source, dict[str, StatementStatistics]]  # backends add to these by text, without the mutex
@@ -45,3 +52,5 @@ class BackendFields:
     fast_ended_s: float
     count: int  # of the statements that have ended
     def __init__(self, history: History) -> None: ...
+    def count_transaction(self, session: Watched, is_committed: bool) -> int:
+        """Counts the end of a transaction. A statement that is running then no longer counts as one itself."""

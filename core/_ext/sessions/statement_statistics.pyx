@@ -41,11 +41,16 @@ cdef class StatementStatistics:
         self.min_s, self.max_s = min(self.min_s, other.min_s), max(self.max_s, other.max_s)
 
 
+@cython.final
+cdef class TransactionCounts:
+    """Of one database."""
+
+
 cdef class HistoryFields:
     """History says what they mean."""
 
     def __cinit__(self):
-        self._fast = {}
+        self._fast, self.transactions = {}, {}
 
     cpdef tuple source(self, session, backend, str language):
         is_user = backend.is_user                            # an application has too many users to tell apart
@@ -63,6 +68,17 @@ cdef class BackendFields:
 
     def __init__(self, HistoryFields history not None):
         self.history = history
+
+    cpdef int count_transaction(self, session, bint is_committed) except -1:
+        if self.transactions is None:
+            self.transactions = self.history.transactions.setdefault(session.name, TransactionCounts())
+        if is_committed:
+            self.transactions.commits += 1
+        else:
+            self.transactions.rollbacks += 1
+        if self.statement is not None:
+            self.statement.is_transaction = False
+        return 0
 
     cdef int note_fast(self, session, scope, str language, str text, double duration_s, long long rows) except -1:
         """Counts a statement that has succeeded on a fast path. `scope`: the session's."""

@@ -1,7 +1,7 @@
 """Turns a text into lexemes with positions."""
 
 from collections.abc import Callable, Iterable
-from typing import final
+from typing import Literal, final, overload
 
 @final
 class Occurrences: ...
@@ -10,7 +10,10 @@ def lower(token: str) -> str: ...
 
 @final
 class Analyzer:
+    @overload
     def __new__(cls, stem: Callable[[str], str]) -> Analyzer: ...
+    @overload
+    def __new__(cls, stem: Callable[[int, str], str | None], takes_tokens: Literal[True]) -> Analyzer: ...
     def lexeme(self, kind: int, token: str) -> bytes | None:
         """The lexeme of a token. It is empty for a stop word, and None for a token that has no position."""
     def lexemes(self, text: str) -> list[tuple[bytes, int]]:

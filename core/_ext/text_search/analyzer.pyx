@@ -137,21 +137,26 @@ cpdef str lower(str token):
 
 @cython.final
 cdef class Analyzer:
-    """`stem` gets a word in lower case, and returns its lexeme, or "" for a stop word."""
+    """`stem` gets a word in lower case, and returns its lexeme, or "" for a stop word. With `takes_tokens` it decides
+    on all: it gets the kind and the text of each token but blanks, and may also return None to skip it."""
     cdef object _stem
+    cdef bint _takes_tokens
     cdef WordCache _cache
 
-    def __cinit__(self, stem):
-        self._stem, self._cache = stem, WordCache()
+    def __cinit__(self, stem, bint takes_tokens=False):
+        self._stem, self._takes_tokens, self._cache = stem, takes_tokens, WordCache()
 
     cpdef bytes lexeme(self, int kind, str token):
         """The lexeme of a token. It is empty for a stop word, and None for a token that has no position."""
         cdef const uint8_t *cached
         cdef bytes word, found
-        if not 0 < kind <= ENTITY or SKIPPED_KINDS >> kind & 1:
+        if not 0 < kind <= ENTITY or kind == BLANK or (SKIPPED_KINDS >> kind & 1 and not self._takes_tokens):
             return None
         if 4 * len(token) > LEXEME_BYTES_MAX and len(token.encode()) > LEXEME_BYTES_MAX:
             return None
+        if self._takes_tokens:
+            found = None if (given := self._stem(kind, token)) is None else (<str?> given).encode()
+            return found if found is not None and len(found) <= LEXEME_BYTES_MAX else None
         token = lower(token)
         found = word = token.encode()
         if WORD_KINDS >> kind & 1:

@@ -26,6 +26,7 @@ from phantomdb.core.catalog.objects import (
     RoleDefinition,
     Schema,
     SchemaObject,
+    SearchConfiguration,
     Sequence,
     Table,
     View,
@@ -91,6 +92,9 @@ KINDS: Mapping[type, ObjectKind] = {
     UserRange: ObjectKind("type", ("TYPE",), "pg_type", is_embedded=True),
     Domain: ObjectKind("type", ("DOMAIN", "TYPE"), "pg_type"),
     Collation: ObjectKind("collation", ("COLLATION",), "pg_collation", name_space="collation", is_embedded=True),
+    SearchConfiguration: ObjectKind(
+        "text search configuration", ("TSCONFIGURATION",), "pg_ts_config", name_space="configuration"
+    ),
 }
 TYPE_CLASSES: tuple[type[SchemaObject], ...] = tuple(
     [class_ for class_ in get_args(SchemaObject) if KINDS[class_].system_table == "pg_type"]

@@ -20,7 +20,7 @@ from msgspec.structs import astuple, replace
 from phantomdb.core.catalog import objects, resolved
 from phantomdb.core.catalog.catalog import Catalog, container_of, relation_named
 from phantomdb.core.catalog.dependencies import parts
-from phantomdb.core.catalog.extensions import extension_used_by, is_always_there
+from phantomdb.core.catalog.extensions import EXTENSIONS, extension_used_by, is_always_there
 from phantomdb.core.catalog.kinds import KINDS, describe
 from phantomdb.core.catalog.objects import (
     CatalogObject,
@@ -97,6 +97,8 @@ def dependencies(catalog: Catalog, item: CatalogObject, search_path: Sequence[st
     """All that `item` needs. `search_path` finds the sequences that calls such as nextval('receipt') name."""
     database = catalog.database_of(item)
     yield Dependency(item, None, {container_of(item)}, isinstance(item, Extension) and is_always_there(item.name))
+    if required := catalog.extensions(database).get(_required_by(item)):
+        yield Dependency(item, None, {required.id})
     for number, is_automatic in _wholes(item):
         yield Dependency(item, None, {number}, is_automatic)
     for part, definition, ids in _parts(item):
@@ -105,6 +107,13 @@ def dependencies(catalog: Catalog, item: CatalogObject, search_path: Sequence[st
         used.discard(item.id)
         if used:
             yield Dependency(item, part, used)
+
+
+def _required_by(item: CatalogObject) -> str:
+    """The extension that an object needs as a whole, if any."""
+    if isinstance(item, objects.SearchConfiguration):
+        return "unaccent" if any("unaccent" in chain for _, chain in item.mappings) else ""
+    return EXTENSIONS[item.name].requires if isinstance(item, Extension) and item.name in EXTENSIONS else ""
 
 
 def mentions(catalog: Catalog, items: Sequence[CatalogObject]) -> list[frozenset[int]]:
@@ -124,6 +133,8 @@ def mentions(catalog: Catalog, items: Sequence[CatalogObject]) -> list[frozenset
 
 def _mentioned(item: CatalogObject) -> frozenset[int]:
     found: set[int | None] = {number for number, _ in _wholes(item)}
+    if _required_by(item):
+        found.add(BY_NAME)
     for _, _, ids in _parts(item):
         found.update(ids)
     for node in parts(item):

@@ -19,7 +19,15 @@ from phantomdb.core.catalog import resolved as r
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.extensions import schemas_of_extensions
 from phantomdb.core.catalog.names import MAX_NAME_BYTES
-from phantomdb.core.catalog.objects import Function, Operator, SchemaObject, StoredExpression, Table, View
+from phantomdb.core.catalog.objects import (
+    Function,
+    Operator,
+    SchemaObject,
+    SearchConfiguration,
+    StoredExpression,
+    Table,
+    View,
+)
 from phantomdb.core.functions.text.quoting import quote_ident, quote_literal
 from phantomdb.core.types.index import RESERVED
 from phantomdb.core.values import Composite
@@ -295,6 +303,8 @@ class _Printer:
             return False
         from phantomdb.core.catalog.system import lookup
 
+        if isinstance(item, SearchConfiguration):  # a built-in one may hide it
+            return False
         if isinstance(item, Function):
             return lookup.is_found_by_name(self.catalog, item)
         may_be_type = not isinstance(piece, r.RelationName)

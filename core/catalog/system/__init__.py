@@ -28,6 +28,7 @@ _MODULES = (
     "pg.empty",
     "pg.views",
     "pg.statistics",
+    "pg.column_statistics",
     "information.tables",
     "information.constraints",
     "information.routines",

@@ -64,6 +64,7 @@ def _roles(context: VirtualContext) -> Iterator[Row]:
             "rolcreatedb": is_admin or definition.creates_databases,
             "rolvaliduntil": definition.valid_until,
             "rolconfig": _configuration(definition, 0) or None,
+            "rolconnlimit": definition.connection_limit,
             "rolinherit": definition.inherits,
             "rolcanlogin": definition.can_log_in,
             "rolreplication": definition.reads_past,

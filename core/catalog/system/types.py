@@ -62,9 +62,9 @@ TYPES = _Types()
 
 
 def _named_alone() -> Iterator[TypeRow]:
-    for line in """tid 27 1010 6 U, cid 29 1012 4 U, xml 142 143 -1 U, pg_node_tree 194 0 -1 Z, point 600 1017 16 G,
+    for line in """tid 27 1010 6 U, cid 29 1012 4 U, xml 142 143 -1 U, pg_node_tree 194 0 -1 Z,
         lseg 601 1018 32 G, path 602 1019 -1 G, box 603 1020 32 G, polygon 604 1027 -1 G, line 628 629 24 G,
-        circle 718 719 24 G, pg_lsn 3220 3221 8 U, internal 2281 0 8 P,
+        circle 718 719 24 G, internal 2281 0 8 P,
         event_trigger 3838 0 4 P, language_handler 2280 0 4 P, fdw_handler 3115 0 4 P, index_am_handler 325 0 4 P,
         table_am_handler 269 0 4 P, tsm_handler 3310 0 4 P""".split(","):
         name, number, array, length, category = line.split()
@@ -215,6 +215,7 @@ COLUMN_TYPES: dict[str, Type] = {
     "regtype": v.REGTYPE,
     "bytea": v.BYTES,
     "inet": Type(Kind.TEXT, name="inet"),
+    "pg_lsn": Type(Kind.TEXT, name="pg_lsn"),
 }
 COLUMN_TYPES |= {f"{name}[]": v.array(type_) for name, type_ in COLUMN_TYPES.items()}
 # Arrays that count from 0, and whose text is "1 2 3": frontends/sql/binding/catalog_types.py.

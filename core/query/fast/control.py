@@ -21,6 +21,7 @@ class Control(Prepared):
     def __init__(self, tag: str, text: str) -> None:
         self.catalog, self.tag, self._counter = Catalog(), tag, RunCounter("sql", text, is_sampled=False)
         self._action, self._begins = _ACTIONS[tag], tag == "BEGIN"
+        self._counter.is_part = True
 
     def run(self, session: Session, parameters: Parameters) -> Result | None:
         state = session.transaction_state

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from phantomdb.core import context
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.functions.registry import FunctionKind, Overload, Volatility, register, scalar
 from phantomdb.core.notifications import sessions
-from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, VOID, array
+from phantomdb.core.roles import Role
+from phantomdb.core.values import BIGINT, BOOL, INT, OID, TEXT, TIMESTAMPTZ, VOID, array
 
 if TYPE_CHECKING:
     from phantomdb.core.activity.views import Viewer
@@ -33,6 +34,19 @@ def _viewer() -> Viewer:
 
     session, rows = _caller()
     return Viewer(session, rows.catalog)
+
+
+def _export_snapshot() -> str:
+    from phantomdb.core.query.sessions.snapshots import export_snapshot
+
+    return export_snapshot(*_caller())
+
+
+def _temporary_files(_tablespace: int = 0) -> list[tuple[str, int, None]]:
+    """The files have no names, so each holder's count as one."""
+    _caller()[0].identity.require(Role.ADMIN, "list temporary files")
+    holders = [row for row in _viewer().memory() if row["holder"] not in ("process", "rows")]
+    return [(str(row["holder"]), size, None) for row in holders if (size := cast("int", row["temporary_bytes"]))]
 
 
 def _reset() -> str:
@@ -81,6 +95,16 @@ scalar(
     volatility=Volatility.VOLATILE,
     is_harmless=True,
 )
+scalar(
+    "pg_export_snapshot",
+    (),
+    TEXT,
+    _export_snapshot,
+    None,
+    "an identifier of the transaction's snapshot, for SET TRANSACTION SNAPSHOT in other sessions",
+    volatility=Volatility.VOLATILE,
+    needs_rows_if_volatile=True,
+)
 scalar("pg_stat_statements_reset", (), VOID, _reset, None, "empties pg_stat_statements", volatility=Volatility.VOLATILE)
 register(
     Overload(
@@ -93,5 +117,18 @@ register(
         summary="the channels of the session's LISTEN",
         volatility=Volatility.VOLATILE,
         is_harmless=True,
+    )
+)
+register(
+    Overload(
+        "pg_ls_tmpdir",
+        FunctionKind.TABLE,
+        (OID,),
+        TEXT,
+        _temporary_files,
+        optional=1,
+        summary="a row for each sort, join or the like of this process that has spilled to disk",
+        columns=(("name", TEXT), ("size", BIGINT), ("modification", TIMESTAMPTZ)),
+        volatility=Volatility.VOLATILE,
     )
 )

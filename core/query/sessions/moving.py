@@ -69,7 +69,7 @@ def take_transaction(session: Session) -> TransactionImage | None:
         rows.now.astimezone(UTC),
         session.settings.mark(),
     )
-    session.rollback()
+    session.rollback(counts_as="nothing")
     return image
 
 

@@ -17,7 +17,7 @@ from functools import cache, partial
 from importlib import import_module
 from threading import get_ident
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, NoReturn, TypeVar
 from weakref import ref
 
 from phantomdb.core import context as statement_context
@@ -309,13 +309,15 @@ class Session(SessionState):
             raise
         finally:
             self._end(is_committed)
+            self.backend.count_transaction(self, is_committed)
         if self.private_objects:
             definitions.forget_private(self, rows.catalog)
         if later:
             self.build(later)
 
-    def rollback(self) -> None:
-        """Undoes everything since begin(); without a transaction it does nothing."""
+    def rollback(self, *, counts_as: Literal["rollback", "commit", "nothing"] = "rollback") -> None:
+        """Undoes everything since begin(); without a transaction it does nothing. `counts_as`: for pg_stat_database,
+        since a server also ends a transaction so whose writes it has committed, or that moves to another node."""
         state = self.transaction_state
         if state.transaction is None:
             return
@@ -323,14 +325,16 @@ class Session(SessionState):
             self._refuse("this transaction is rolled back by the program that opened it")
         state.transaction.rollback()
         self._end(False)
+        if counts_as != "nothing":
+            self.backend.count_transaction(self, counts_as == "commit")
 
     def _refuse(self, why: str) -> NoReturn:
         self.transaction_state.require_open()
         raise InvalidTransactionState(why)
 
-    def _open(self, isolation: Isolation, is_optimistic: bool) -> None:
+    def _open(self, isolation: Isolation, is_optimistic: bool, as_of: int = 0) -> None:
         """Makes a new transaction the open one."""
-        transaction = KeyTransaction(self._tables.store, None, isolation)
+        transaction = KeyTransaction(self._tables.store, None, isolation, None, as_of)
         if not is_optimistic and self.identity.may_write:  # a reader holds up nobody
             transaction.begin_waiting()
         holder = transaction.holder
@@ -368,12 +372,15 @@ class Session(SessionState):
     def set_isolation(self, isolation: Isolation) -> None:
         """Sets the level of the open transaction, which must not have read or written yet. May raise
         InvalidTransactionState."""
+        if self.transaction_state.current()[0].isolation != isolation:
+            self.transaction_state.require_choice_of_level()
+            self.begin_anew(isolation)
+
+    def begin_anew(self, isolation: Isolation, as_of: int = 0) -> None:
+        """Replaces the open transaction, which has neither read nor written. Its locks and its time stay."""
         state = self.transaction_state
         transaction, rows = state.current()
-        if transaction.isolation == isolation:
-            return
-        state.require_choice_of_level()
-        self._open(isolation, False)
+        self._open(isolation, False, as_of)
         state.current()[1].now = rows.now
         if transaction.holder.held:
             transaction.holder.hand_over(state.current()[0].holder)
@@ -408,6 +415,7 @@ class Session(SessionState):
         state = self.transaction_state
         later, rows = list(state.pending_builds), state.rows
         self._end(is_committed and self.outlives_joined)
+        self.backend.count_transaction(self, is_committed)
         if self.private_objects and rows is not None:
             definitions.forget_private(self, rows.catalog)
         if not self.outlives_joined:
@@ -796,14 +804,13 @@ class Session(SessionState):
         return self.run(work, target=statement)
 
     def activity(self, name: str, catalog: Catalog) -> Iterable[Mapping[str, object]]:
-        """The rows of "sessions", "locks", "statements", "traffic", "tls" or "memory" that its role may see."""
+        """What its role may see of "sessions", "locks", "statements", "traffic", "tls", "memory" or "counts"."""
         from phantomdb.core.activity.views import Viewer
 
         viewer = Viewer(self, catalog)
         views = {"sessions": viewer.activity, "locks": viewer.locks, "statements": viewer.statements}
-        return (views | {"traffic": viewer.sharded_statements, "tls": viewer.encryption, "memory": viewer.memory})[
-            name
-        ]()
+        views |= {"traffic": viewer.sharded_statements, "tls": viewer.encryption}
+        return (views | {"memory": viewer.memory, "counts": viewer.counts})[name]()
 
     def interrupt(self) -> None:
         """Ends the running statement with StatementCancelled at its next check. Any thread may call this."""

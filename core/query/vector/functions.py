@@ -619,8 +619,8 @@ def _asks(resolved: Resolved) -> bool:
 
 
 def asks_context(source: Type, target: Type) -> bool:
-    """Whether a cast depends on the statement: on its time zone, or on what "now" and "today" are."""
-    return not is_immutable_cast(source, target)
+    """Whether a cast depends on the statement: on its time zone, on what "now" is, or on its catalog."""
+    return not is_immutable_cast(source, target) or "regconfig" in (source.name, target.name)
 
 
 def _joins_numerics(resolved: Resolved) -> bool:

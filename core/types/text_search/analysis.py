@@ -18,10 +18,10 @@ from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedObj
 from phantomdb.core.functions.properties import Operation, Source
 from phantomdb.core.functions.registry import FunctionKind, Overload, Volatility, register, resolve, scalar
 from phantomdb.core.text_search import query_syntax, tokens
-from phantomdb.core.text_search.configurations import Configuration, bare_name, configuration, dictionary
+from phantomdb.core.text_search.configurations import UNACCENT, Configuration, bare_name, configuration, dictionary
 from phantomdb.core.text_search.oids import PARSER, PARSER_OID
 from phantomdb.core.text_search.ranks import matches
-from phantomdb.core.types.text_search.types import REGCONFIG, REGDICTIONARY, TSQUERY, TSVECTOR, UNACCENT
+from phantomdb.core.types.text_search.types import REGCONFIG, REGDICTIONARY, TSQUERY, TSVECTOR
 from phantomdb.core.values import BOOL, INT, JSON, JSON_TEXT, OID, TEXT, Type, array
 from phantomdb.core.values.json import read_json, scalar_text, write_json
 from phantomdb.core.values.json_text import unmarked
@@ -34,7 +34,8 @@ _REMEMBERED_CHARACTERS_MAX = 1000
 
 def default_name() -> str:
     settings = context.current().configuration
-    return configuration((None if settings is None else settings.show(SETTING)) or DEFAULT).name
+    name: str = REGCONFIG.data_type.parse((None if settings is None else settings.show(SETTING)) or DEFAULT)
+    return name
 
 
 def _define(
@@ -208,11 +209,12 @@ def _token_types(parser: str | int) -> list[tuple[int, str, str]]:
 
 
 def _debug(name: str, text: str) -> Iterator[tuple[object, ...]]:
+    """A token is shown with the first dictionary that knows it, as in PostgreSQL even if that only passes it on."""
+    chains = dict(configuration(name).mappings)
     for kind, token in split(text):
-        if (used := configuration(name).dictionary_for(kind)) is None:
-            yield *tokens.KINDS[kind], token, [], None, None
-        else:
-            yield *tokens.KINDS[kind], token, [used.name], used.name, _lexize(used.name, token)
+        chain = list(chains.get(kind, ()))
+        known = [(used, lexemes) for used in chain if (lexemes := _lexize(used, token)) is not None]
+        yield *tokens.KINDS[kind], token, chain, *(known[0] if known else (None, None))
 
 
 def _table(name: str, arguments: tuple[Type, ...], rows: Callable[..., object], summary: str, **columns: Type) -> None:

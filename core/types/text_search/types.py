@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import struct
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar
 
+from phantomdb.core import context
 from phantomdb.core.errors.statements import UndefinedObject
 from phantomdb.core.text_search import configurations, queries, query_syntax, vectors
-from phantomdb.core.text_search.oids import CONFIGURATION_OIDS, DICTIONARY_OIDS
+from phantomdb.core.text_search.configurations import BEFORE_MAPPINGS, UNACCENT
+from phantomdb.core.text_search.oids import CONFIGURATION_OIDS, DICTIONARY_OIDS, UNACCENT_OID
 from phantomdb.core.types import Cast, Context, DataType, Kind, Type
 from phantomdb.core.types.registry import register
 
 if TYPE_CHECKING:
     import pyarrow as pa
 
-UNACCENT = "unaccent"  # the dictionary of that extension
 _OID = struct.Struct(">I")
 
 
@@ -84,8 +85,11 @@ class _BuiltInName(DataType):
                 return name
         raise UndefinedObject(f"there is no {self.name} with the oid {number}")
 
+    def oid_of(self, value: str) -> int:
+        return self.oid_by_name[value]
+
     def send(self, value: str, encoding: str) -> bytes:
-        return _OID.pack(self.oid_by_name[value])
+        return _OID.pack(self.oid_of(value))
 
     def receive(self, data: bytes, encoding: str) -> str:
         return self.name_of(*_OID.unpack(data))
@@ -99,22 +103,68 @@ class _BuiltInName(DataType):
     def cast_to(self, target: Type) -> Cast | None:
         if target.kind is not Kind.INT or not target.is_primitive or target.bits == 16:
             return None
-        return Cast(Context.IMPLICIT if target.bits == 64 else Context.ASSIGNMENT, self.oid_by_name.__getitem__)
+        return Cast(Context.IMPLICIT if target.bits == 64 else Context.ASSIGNMENT, self.oid_of)
 
 
 @register
 class Regconfig(_BuiltInName):
+    """Also a user's configuration, whose value has its mappings. Its name and oid come from the statement's catalog."""
+
     name, oid, array_oid = "regconfig", 3734, 3735
     oid_by_name = CONFIGURATION_OIDS
 
     def parse(self, text: str) -> str:
-        return self.name_of(int(text)) if _is_oid(text) else configurations.configuration(text).name
+        if _is_oid(text):
+            return self.name_of(int(text))
+        found = None if configurations.bare_name(text) in CONFIGURATION_OIDS else _own_named(text)
+        return configurations.configuration(text).name if found is None else found[1]
+
+    def format(self, value: str) -> str:
+        return value.rpartition(BEFORE_MAPPINGS)[0] or value
+
+    def to_python(self, value: str) -> str:
+        return self.format(value)
+
+    def to_arrow(self, column: pa.Array) -> pa.Array:
+        import pyarrow as pa
+
+        return pa.array([value and self.format(value) for value in column.to_pylist()], pa.string())
+
+    def key(self, value: str) -> bytes:
+        return super().key(value) if value in CONFIGURATION_OIDS else b"\xff" + value.encode()
+
+    def oid_of(self, value: str) -> int:
+        if value in CONFIGURATION_OIDS:
+            return CONFIGURATION_OIDS[value]
+        if (found := _own_named(self.format(value))) is None:
+            raise UndefinedObject(f'text search configuration "{self.format(value)}" does not exist')
+        return found[0]
+
+    def name_of(self, number: int) -> str:
+        from phantomdb.core.catalog.objects import SearchConfiguration
+        from phantomdb.core.catalog.search_configurations import value_of
+        from phantomdb.core.catalog.system import lookup
+
+        item = context.current().catalog and lookup.catalog().get(lookup.local_id(number))
+        return value_of(lookup.catalog(), item) if isinstance(item, SearchConfiguration) else super().name_of(number)
+
+
+def _own_named(text: str) -> tuple[int, str] | None:
+    """Returns the oid and the value of the user's configuration with a name, as the running statement sees it."""
+    from phantomdb.core.catalog.search_configurations import configuration_named, value_of
+    from phantomdb.core.catalog.system.oids import oid
+
+    now = context.current()
+    catalog: Any = now.catalog
+    database = None if catalog is None else catalog.database(now.database)
+    item = None if database is None else configuration_named(catalog, database.id, now.search_path, text)
+    return None if item is None else (oid(item.id), value_of(catalog, item))
 
 
 @register
 class Regdictionary(_BuiltInName):
     name, oid, array_oid = "regdictionary", 3769, 3770
-    oid_by_name: ClassVar = {**DICTIONARY_OIDS, UNACCENT: 14030}
+    oid_by_name: ClassVar = {**DICTIONARY_OIDS, UNACCENT: UNACCENT_OID}
 
     def parse(self, text: str) -> str:
         if configurations.bare_name(text).rpartition(".")[2] == UNACCENT:  # the extension may be in any schema

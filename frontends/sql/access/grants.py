@@ -11,6 +11,7 @@ from phantomdb.core.access.privileges import PRIVILEGES, class_of
 from phantomdb.core.access.rights import column_ids, denied, grants_of, memberships, rights_of
 from phantomdb.core.access.roles import ADMINS
 from phantomdb.core.access.usages import LANGUAGES, language_usage, type_usage
+from phantomdb.core.catalog.extensions import extensions_with_function
 from phantomdb.core.catalog.objects import (
     Database,
     DefaultGrant,
@@ -218,7 +219,7 @@ def _objects(ddl: DdlContext, node: pg.GrantStmt) -> Iterator[Grantable]:
                     if isinstance(relation, Sequence) is (kind == "OBJECT_SEQUENCE")
                 )
         elif kind in KINDS:
-            yield _function(ddl, kind, item["ObjectWithArgs"])
+            yield from _function(ddl, node, item["ObjectWithArgs"])
         elif _CLASSES[kind] == "type":
             yield _type(ddl, kind, item)
         elif kind == "OBJECT_LANGUAGE":
@@ -240,14 +241,19 @@ def _objects(ddl: DdlContext, node: pg.GrantStmt) -> Iterator[Grantable]:
             yield relation
 
 
-def _function(ddl: DdlContext, kind: str, node: pg.ObjectWithArgs) -> Grantable:
+def _function(ddl: DdlContext, node: pg.GrantStmt, named: pg.ObjectWithArgs) -> Iterator[Grantable]:
+    """Yields the function, unless it is built in. A grant on such a one passes, but a REVOKE must not seem to hold."""
     try:
-        return existing_function(ddl, node, kind)
+        yield existing_function(ddl, named, node["objtype"])
     except UndefinedFunction as error:
-        *schemas, name = names_of(node["objname"])
-        if schemas in ([], ["pg_catalog"]) and overloads(name):
+        *schemas, name = names_of(named["objname"])
+        homes = {"pg_catalog", *[ddl.names.extensions.get(extension) for extension in extensions_with_function(name)]}
+        if not (homes.issuperset(schemas) and overloads(name)):
+            raise
+        if "is_grant" not in node:
             error.detail = f"The privileges on the built-in function {name}() cannot be changed."
-        raise
+            raise
+        ddl.notice(f"GRANT has no effect on the built-in function {name}(), whose privileges are fixed")
 
 
 def _type(ddl: DdlContext, kind: str, node: pg.Node) -> Usage:

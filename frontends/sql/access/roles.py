@@ -29,7 +29,7 @@ from phantomdb.core.query.notices import warning
 from phantomdb.core.roles import BUILT_IN, OWNER, PREDEFINED, PUBLIC
 from phantomdb.core.values import TEXT, TIMESTAMPTZ
 from phantomdb.core.values.casts import caster
-from phantomdb.frontends.sql.definitions.nodes import option_flag, option_text, options
+from phantomdb.frontends.sql.definitions.nodes import connection_limit, option_flag, option_text, options
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 
 if TYPE_CHECKING:
@@ -162,6 +162,10 @@ def _bind_options(ddl: DdlContext, name: str, chosen: dict[str, pg.DefElem], *, 
         attributes["password"] = stored_password(text) if text else ""
     if "validUntil" in chosen:
         attributes["valid_until"] = caster(TEXT, TIMESTAMPTZ, True)(option_text(chosen["validUntil"]))
+    if "connectionlimit" in chosen:
+        attributes["connection_limit"] = connection_limit(chosen["connectionlimit"])
+    if name in BUILT_IN and attributes.get("connection_limit", -1) >= 0:
+        raise FeatureNotSupported(f'role "{name}" is built in, and has no CONNECTION LIMIT; give one to the database')
     if name in BUILT_IN and any(attributes.get(one) for one in ("password", "creates_databases", "creates_roles")):
         raise FeatureNotSupported(
             f'role "{name}" is built in, and has no password, CREATEDB or CREATEROLE; choose another name'
@@ -178,10 +182,6 @@ def _bind_options(ddl: DdlContext, name: str, chosen: dict[str, pg.DefElem], *, 
             )
         if option == "superuser" and name in ADMINS:
             ddl.notice(warning("NOSUPERUSER has no effect on the admin, who may do everything"))
-        if option == "connectionlimit" and option_text(value) != "-1":
-            raise FeatureNotSupported(
-                "CONNECTION LIMIT is not supported: the options of the server limit each key", position=position
-            )
         for named in value["arg"]["List"]["items"] if option in ("addroleto", "rolemembers", "adminmembers") else ():
             other = role_in(ddl, named["RoleSpec"])
             role, member = (other, name) if option == "addroleto" else (name, other)

@@ -57,7 +57,7 @@ class BaseQueryBinder(ABC):
         self, builder: Builder, names: Names, as_of: dict[int, pg.Node] | None = None, *, may_have_effects: bool = False
     ) -> None:
         self.builder, self.names = builder, names
-        builder.extensions = frozenset(names.extensions)
+        builder.extensions, builder.find_configuration = frozenset(names.extensions), names.search_configuration
         builder.set_default_collation(names.database.collation)
         self.may_have_effects = may_have_effects  # lock and change rows; False for plans that the catalog stores
         self.as_of = dict(as_of or {})

@@ -52,7 +52,7 @@ _SERIALS = {"smallserial", "serial2", "serial", "serial4", "bigserial", "serial8
 _KNOWN_TO_POSTGRESQL = frozenset(
     """
     aclitem box char circle float line lseg path
-    pg_lsn point polygon xid xml sparsevec""".split()
+    polygon xml sparsevec""".split()
 )
 # By name: the base type, and its modifiers. Tools copy PostgreSQL's views, which cast to these.
 STANDARD_DOMAINS = {
@@ -142,6 +142,8 @@ def _element(type_name: pg.TypeName, names: Names | None) -> Type:
     if names is not None and (of_range := names.range_type(names_of(type_name["names"]), position)) is not None:
         return of_range
     *schema, last = names_of(type_name["names"])
+    if last == "earth" and names is not None and names.finds_in_extension("earthdistance", ".".join(schema)):
+        return type_named("cube") or v.TEXT  # in PostgreSQL a domain over it
     definition = data_type_named(last)  # after the catalog's types, which may have had the name first
     if definition is not None and definition.extension:
         if names is not None and names.finds_in_extension(definition.extension, ".".join(schema)):

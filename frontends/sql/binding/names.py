@@ -212,6 +212,13 @@ class Names:
             raise WrongObjectType(f'"{name}" is not a table', position=position, table=name)
         return relation
 
+    def search_configuration(self, text: str) -> str | None:
+        """Returns the regconfig of the user's configuration of text search that a constant names, if it names one."""
+        from phantomdb.core.catalog.search_configurations import configuration_named, value_of
+
+        item = configuration_named(self.catalog, self.database.id, self.search_path, text)
+        return None if item is None else value_of(self.catalog, item)
+
     def collation(self, name: list[pg.Node], position: int | None = None) -> Collation:
         """Returns the collation behind COLLATE. Raises UndefinedObject or UndefinedSchema if there is none."""
         from phantomdb.core.catalog.collations import built_in_collation  # few statements need it

@@ -25,7 +25,7 @@ _OPTIONS = {"provider", "locale", "lc_collate", "lc_ctype", "deterministic", "ve
 
 
 def bind_define(ddl: DdlContext, node: pg.DefineStmt) -> None:
-    """Binds CREATE COLLATION, AGGREGATE and OPERATOR. Others have the same node, and are refused."""
+    """Binds CREATE COLLATION, AGGREGATE, OPERATOR and TEXT SEARCH CONFIGURATION. Others with this node are refused."""
     if node["kind"] == "OBJECT_AGGREGATE":
         from phantomdb.frontends.sql.routines.aggregates.definitions import bind_create_aggregate
 
@@ -35,6 +35,11 @@ def bind_define(ddl: DdlContext, node: pg.DefineStmt) -> None:
         from phantomdb.frontends.sql.routines.operators.definitions import bind_create_operator
 
         bind_create_operator(ddl, node)
+        return
+    if node["kind"] == "OBJECT_TSCONFIGURATION":
+        from phantomdb.frontends.sql.definitions.search_configurations import bind_create_configuration
+
+        bind_create_configuration(ddl, node)
         return
     if node["kind"] != "OBJECT_COLLATION":
         raise FeatureNotSupported(f"{ddl.definition.tag} is not supported")

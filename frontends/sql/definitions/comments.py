@@ -17,7 +17,7 @@ from phantomdb.core.errors.statements import UndefinedColumn, UndefinedObject, W
 from phantomdb.core.roles import BUILT_IN
 from phantomdb.frontends.sql.definitions.alterations import find_index
 from phantomdb.frontends.sql.definitions.domains import find_domain
-from phantomdb.frontends.sql.definitions.extensions import is_only_noted
+from phantomdb.frontends.sql.definitions.extensions import FOR_DIAGNOSIS, is_only_noted
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, column_of, only
 from phantomdb.frontends.sql.definitions.objects import classes_of, find_object
 from phantomdb.frontends.sql.definitions.steps import DdlContext
@@ -86,7 +86,7 @@ def _object(ddl: DdlContext, kind: str, node: pg.Node) -> CatalogObject | None:
         return ddl.names.table(name.name, name.schema)
     if kind == "OBJECT_ROLE":
         return None if text_of(node) in BUILT_IN else ddl.names.catalog.role(text_of(node))
-    is_noted = kind == "OBJECT_EXTENSION" and is_only_noted(ddl, text_of(node))
+    is_noted = kind == "OBJECT_EXTENSION" and (is_only_noted(ddl, text_of(node)) or text_of(node) in FOR_DIAGNOSIS)
     return None if is_noted or not classes_of(kind) else find_object(ddl, kind, node)
 
 

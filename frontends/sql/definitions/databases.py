@@ -29,7 +29,7 @@ from phantomdb.core.query.notices import warning
 from phantomdb.core.roles import OWNER, Role
 from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS
 from phantomdb.core.types import Collation
-from phantomdb.frontends.sql.definitions.nodes import only, option_text, options
+from phantomdb.frontends.sql.definitions.nodes import connection_limit, only, option_text, options
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 
 if TYPE_CHECKING:
@@ -40,10 +40,9 @@ _AS_ALL_DATABASES = {
     "encoding": ("utf8", "utf-8", "unicode"),
     "is_template": ("false", "off", "0"),
     "allow_connections": ("true", "on", "1"),
-    "connection_limit": ("-1",),
     "tablespace": ("pg_default",),
 }
-_WITHOUT_EFFECT = ("tablespace", "connection_limit", "strategy")
+_WITHOUT_EFFECT = ("tablespace", "strategy")
 _OF_LOCALES = ("locale", "lc_collate", "lc_ctype", "icu_locale", "locale_provider")
 _EMPTY_TEMPLATES = ("template0", "template1")
 
@@ -65,7 +64,7 @@ def bind_create_database(ddl: DdlContext, node: pg.CreatedbStmt) -> None:
     name, chosen = node["dbname"], options(node.get("options", ()))
     given = chosen.pop("template", {})
     template = option_text(given) if "arg" in given else None  # DEFAULT has no argument
-    owner = chosen.pop("owner", {})
+    owner, limit = chosen.pop("owner", {}), connection_limit(chosen.pop("connection_limit", {}))
     locale = {word: option_text(option) for word in _OF_LOCALES if "arg" in (option := chosen.pop(word, {}))}
     for word, option in chosen.items():
         if word == "if_not_exists" or _holds_anyway(word, option):
@@ -76,7 +75,8 @@ def bind_create_database(ddl: DdlContext, node: pg.CreatedbStmt) -> None:
             raise FeatureNotSupported(f"{word.upper()} of CREATE DATABASE is not supported")
     if "if_not_exists" in chosen and ddl.names.catalog.database(name) is not None:
         ddl.notice(f'database "{name}" already exists, skipping')
-    elif template is None or template.lower() in _EMPTY_TEMPLATES:
+        return
+    if template is None or template.lower() in _EMPTY_TEMPLATES:
         _add_database(ddl, partial(_created, name, _default_collation(ddl, locale), locale), owner)
     else:
         original = ddl.names.catalog.database(template)
@@ -85,6 +85,19 @@ def bind_create_database(ddl: DdlContext, node: pg.CreatedbStmt) -> None:
         if original and locale.keys() - {"lc_ctype"} and _default_collation(ddl, locale) != original.collation:
             ddl.notice(warning(f'the copy keeps the locale of "{template}"; for another one use TEMPLATE template0'))
         _add_database(ddl, partial(copy_database, name=name, template=template), owner)
+    if limit >= 0 and _has_older_nodes():  # which have passed over the option
+        ddl.notice(warning("CONNECTION LIMIT has no effect: it needs `phantomdb cluster finalize`"))
+    elif limit >= 0:
+        ddl.add(partial(_with_limit, name, limit))
+
+
+def _has_older_nodes() -> bool:
+    caller = context.caller()
+    return caller is not None and caller[0].engine.store.allowed_format() < FORMAT_OF_DEFINITIONS
+
+
+def _with_limit(name: str, limit: int, catalog: Catalog) -> Change:
+    return Change(catalog.with_object(replace(cast("Database", catalog.database(name)), connection_limit=limit)))
 
 
 def _default_collation(ddl: DdlContext, locale: Mapping[str, str]) -> Collation | None:
@@ -101,8 +114,7 @@ def _default_collation(ddl: DdlContext, locale: Mapping[str, str]) -> Collation 
             raise
         ddl.notice(warning(f"the database orders texts by code point: {error}"))
         return None
-    caller = context.caller()
-    if collation and caller and caller[0].engine.store.allowed_format() < FORMAT_OF_DEFINITIONS:
+    if collation and _has_older_nodes():
         ddl.notice(warning("the database orders texts by code point: a locale needs `phantomdb cluster finalize`"))
         return None
     return collation
@@ -140,9 +152,11 @@ def _add_database(ddl: DdlContext, create: Callable[[Catalog], Change], owner: p
 
 def bind_alter_database(ddl: DdlContext, node: pg.AlterDatabaseStmt) -> None:
     """Binds ALTER DATABASE with options."""
-    ddl.require_owner(database_named(ddl, node["dbname"]))
+    ddl.require_owner(database := database_named(ddl, node["dbname"]))
     for word, option in options(node.get("options", ())).items():
-        if not _holds_anyway(word, option):
+        if word == "connection_limit":
+            ddl.add(partial(_with_limit, database.name, connection_limit(option)))
+        elif not _holds_anyway(word, option):
             raise FeatureNotSupported(f"{word.upper()} of ALTER DATABASE is not supported, except with its default")
 
 

@@ -20,17 +20,33 @@ from phantomdb.core.errors.statements import (
     UndefinedObject,
     UndefinedSchema,
 )
+from phantomdb.core.query.notices import warning
 from phantomdb.frontends.sql.definitions.nodes import only, option_text, options
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
+# They look into PostgreSQL's pages, buffers and processes. No schema needs them, but many install them.
+FOR_DIAGNOSIS = frozenset(
+    """adminpack amcheck hypopg old_snapshot pageinspect pg_buffercache pg_freespacemap pg_prewarm pg_qualstats
+    pg_repack pg_stat_kcache pg_surgery pg_visibility pg_wait_sampling pg_walinspect pgrowlocks pgstattuple""".split()
+)
+
+
+def _is_passed(ddl: DdlContext, name: str) -> bool:
+    """Returns whether the statement is about an extension for diagnosis, and leaves a warning then."""
+    if name in FOR_DIAGNOSIS:
+        ddl.notice(warning(f'extension "{name}" inspects PostgreSQL itself, so it is left out, with its functions'))
+    return name in FOR_DIAGNOSIS
+
 
 def bind_create_extension(ddl: DdlContext, node: pg.CreateExtensionStmt) -> None:
     """Binds CREATE EXTENSION."""
     only(ddl, node, "extname", "if_not_exists", "options")
     name, database = node["extname"], ddl.names.database
+    if _is_passed(ddl, name):
+        return
     if name not in EXTENSIONS:
         raise FeatureNotSupported(f'extension "{name}" is not available; there are {", ".join(sorted(EXTENSIONS))}')
     chosen = options(node.get("options", ()))
@@ -40,8 +56,11 @@ def bind_create_extension(ddl: DdlContext, node: pg.CreateExtensionStmt) -> None
         _complain(ddl, name, DuplicateObject(f'extension "{name}" already exists'), "if_not_exists" in node)
         return
     _check_version(ddl, name, chosen)
-    if "cascade" in chosen:
-        ddl.notice("CASCADE has no effect here: no extension requires another")
+    if (required := EXTENSIONS[name].requires) and required not in ddl.names.extensions:
+        if "cascade" not in chosen:
+            raise UndefinedObject(f'required extension "{required}" is not installed; CASCADE installs it, too')
+        ddl.notice(f'installing required extension "{required}"')
+        ddl.add(partial(install_extension, database=database, name=required, schema=_schema(ddl, schema_name)))
     try:
         schema = _schema(ddl, schema_name)
     except (UndefinedSchema, FeatureNotSupported) as error:
@@ -88,6 +107,8 @@ def _require(ddl: DdlContext, name: str) -> None:
 def bind_update_extension(ddl: DdlContext, node: pg.AlterExtensionStmt) -> None:
     """Binds ALTER EXTENSION ... UPDATE."""
     name = node["extname"]
+    if _is_passed(ddl, name):
+        return
     _require(ddl, name)
     _check_version(ddl, name, options(node.get("options", ())))
     ddl.notice(f'version "{EXTENSIONS[name].version}" of extension "{name}" is already installed')
@@ -95,6 +116,8 @@ def bind_update_extension(ddl: DdlContext, node: pg.AlterExtensionStmt) -> None:
 
 def move_extension(ddl: DdlContext, name: str, schema: str) -> None:
     """Binds ALTER EXTENSION ... SET SCHEMA."""
+    if _is_passed(ddl, name):
+        return
     _require(ddl, name)
     if name == "plpgsql":
         raise FeatureNotSupported('extension "plpgsql" does not support SET SCHEMA')
@@ -104,7 +127,7 @@ def move_extension(ddl: DdlContext, name: str, schema: str) -> None:
 def forget_noted(ddl: DdlContext, name: str) -> bool:
     """Binds DROP EXTENSION of one that has no object in the catalog. Returns False for any other."""
     if not is_only_noted(ddl, name):
-        return False
+        return _is_passed(ddl, name)
     ddl.notice(f'the functions of extension "{name}" remain: they are built in')
     ddl.add(partial(note_extension, database=ddl.names.database.id, name=name, is_noted=False))
     return True

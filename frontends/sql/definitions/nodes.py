@@ -109,6 +109,14 @@ class QualifiedName(Struct, frozen=True):
         return cls(names.schema_in(parts, position), parts[-1], position)
 
 
+def connection_limit(option: pg.DefElem) -> int:
+    """Returns the number of CONNECTION LIMIT, which is -1 for none. Raises InvalidParameterValue."""
+    text = option_text(option) if "arg" in option else "-1"
+    if text != "-1" and not (text.isascii() and text.isdigit() and len(text) < 10):
+        raise InvalidParameterValue(f"invalid connection limit: {text}", position=option.get("location"))
+    return int(text)
+
+
 def column_of(table: Table, name: str, position: int | None = None) -> Column:
     """Raises UndefinedColumn if there is none."""
     column = table.column(name)

@@ -17,7 +17,7 @@ from contextlib import nullcontext
 from functools import partial
 from importlib import import_module
 from itertools import filterfalse, islice
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from msgspec.structs import replace
 
@@ -76,8 +76,15 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
 _Binder = Callable[[DdlContext, Any], None]  # it takes the fields of its kind of statement
+# Statements for many kinds of objects, and the field that names the kind.
+_OF_ANY_OBJECT = {
+    "DropStmt": "removeType",
+    "RenameStmt": "renameType",
+    "AlterOwnerStmt": "objectType",
+    "AlterObjectSchemaStmt": "objectType",
+}
 # Binders that are loaded when they are first needed, since many programs begin with CREATE TABLE IF NOT EXISTS. By the
-# kind of statement, or by that and the kind of object of a DROP or RENAME.
+# kind of statement, or by that and the kind of its object.
 _LATER_BINDERS = {
     "IndexStmt": "definitions.indexes.bind_create_index",
     "ViewStmt": "definitions.views.bind_create_view",
@@ -100,6 +107,7 @@ _LATER_BINDERS = {
     "AlterDomainStmt": "definitions.domains.bind_alter_domain",
     "DefineStmt": "definitions.collations.bind_define",
     "AlterCollationStmt": "definitions.collations.bind_refresh_collation",
+    "AlterTSConfigurationStmt": "definitions.search_configurations.bind_alter_configuration",
     "CreateRangeStmt": "definitions.ranges.bind_create_range",
     "CreateEnumStmt": "definitions.enumerations.bind_create_type",
     "AlterEnumStmt": "definitions.enumerations.bind_add_value",
@@ -122,7 +130,24 @@ _LATER_BINDERS = {
     "AlterPolicyStmt": "access.policies.bind_alter_policy",
     "RenameStmt OBJECT_POLICY": "access.policies.bind_rename_policy",
     "DropStmt OBJECT_POLICY": "access.policies.bind_drop_policy",
+    "CreateStatsStmt": "definitions.without_effect.bind_create_statistics",
+    "ClusterStmt": "definitions.without_effect.bind_cluster",
+    "AlterDatabaseRefreshCollStmt": "definitions.without_effect.bind_collation_version",
+    **{
+        kind: f"definitions.without_effect.bind_{subject}"
+        for subject, object_type, kinds in (
+            ("statistics", "STATISTIC_EXT", "AlterStatsStmt"),
+            ("publication", "PUBLICATION", "CreatePublicationStmt AlterPublicationStmt"),
+            (
+                "tablespace",
+                "TABLESPACE",
+                "CreateTableSpaceStmt DropTableSpaceStmt AlterTableSpaceOptionsStmt AlterTableMoveAllStmt",
+            ),
+        )
+        for kind in (*kinds.split(), *[f"{general} OBJECT_{object_type}" for general in _OF_ANY_OBJECT])
+    },
 }
+_MAY_NAME_CONFIGURATIONS = "OBJECT_SCHEMA", "OBJECT_TSCONFIGURATION"
 # Words between CREATE and what is created.
 _BETWEEN = {"OR", "REPLACE", "GLOBAL", "LOCAL", "TEMP", "TEMPORARY", "UNLOGGED", "UNIQUE", "RECURSIVE", "CONSTRAINT"}
 
@@ -278,6 +303,10 @@ def _followed(
     _check_temporary(sql, catalog, change.catalog)
     if statement.kind in ("AlterTableStmt", "DropStmt"):
         change = change._replace(catalog=with_row_types_followed(catalog, change.catalog))
+    if statement.kind == "AlterTSConfigurationStmt" or _object_type(statement.node) in _MAY_NAME_CONFIGURATIONS:
+        from phantomdb.frontends.sql.definitions.search_configurations import with_configurations_followed
+
+        change = with_configurations_followed(catalog, change, sql.notices)
     if statement.kind in ("RenameStmt", "AlterObjectSchemaStmt"):
         return change._replace(catalog=with_relations_renamed(catalog, change.catalog, search_path))
     return change._replace(catalog=with_relations_qualified(catalog, change.catalog, statement, search_path))
@@ -351,10 +380,15 @@ class DefinitionBinder:
         return ddl.definition
 
 
+def _object_type(statement: pg.Node) -> str:
+    """Returns the kind of object of a statement that serves many."""
+    kind, fields = part(statement)
+    return cast("dict[str, str]", fields)[_OF_ANY_OBJECT[kind]] if kind in _OF_ANY_OBJECT else ""
+
+
 def _binder(statement: pg.Node) -> _Binder | None:
-    """Returns the binder of a statement. That of DROP and RENAME may depend on the kind of object."""
-    kind = kind_of(statement)
-    what = statement.get("DropStmt", {}).get("removeType") or statement.get("RenameStmt", {}).get("renameType")
+    """Returns the binder of a statement. It may depend on the kind of object."""
+    kind, what = kind_of(statement), _object_type(statement)
     module, _, name = (_LATER_BINDERS.get(f"{kind} {what}") or _LATER_BINDERS.get(kind, "")).rpartition(".")
     return getattr(import_module(f"phantomdb.frontends.sql.{module}"), name) if module else _BINDERS.get(kind)
 

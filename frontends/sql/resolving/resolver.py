@@ -320,7 +320,7 @@ class Resolver:
         literal = self.meanings.typed.get(self.meanings.values.get(body))
         if literal is None:
             return
-        if literal.type.names_object:
+        if literal.type.names_object or literal.type.name == "regconfig":
             self._object_constant(body, literal.type.name)
         elif (element := literal.type.element) is not None and element.names_object:
             span, texts = self.edits.name(self.edits.at(body["location"])), cast("list[str | None]", literal.value)

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.catalog.objects import Domain, Function, Table
@@ -16,6 +17,7 @@ if TYPE_CHECKING:
 
 # The checks of domains are compiled into plans, which keep nothing of them but these texts.
 _OF_DOMAIN = re.compile(r"value for domain (.+?) violates check constraint |domain (.+) does not allow null values")
+_OF_ROW = re.compile(r"(?:line|row) (\d+): ")  # as all readers and loaders of core/files begin their messages
 
 
 class Call(NamedTuple):
@@ -50,8 +52,19 @@ def context_text(calls: Iterable[Call]) -> str:
 
 
 def context_of(error: Exception) -> str | None:
-    """Returns context_text() of an error that has left its bodies, or None if it has come from none."""
-    return context_text(vars(error).get("calls", ())) or None
+    """Returns context_text() of the bodies that an error has left, then its line of COPY; None if it has neither."""
+    return "\n".join(filter(None, [context_text(vars(error).get("calls", ())), vars(error).get("copied")])) or None
+
+
+@contextmanager
+def copying_into(table: str) -> Iterator[None]:
+    """Gives an error about one row the context by which loaders find that row, and set it aside."""
+    try:
+        yield
+    except QueryError as error:
+        if (place := _OF_ROW.match(str(error))) is not None:
+            vars(error)["copied"] = f"COPY {table}, line {place[1]}"
+        raise
 
 
 def _name(function: Function | None) -> str:

@@ -8,6 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.catalog.extensions import ALWAYS_THERE
+from phantomdb.core.catalog.newer import NEWER_FUNCTIONS
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function
 from phantomdb.core.catalog.signatures import Signature, instance_of, needs_instance, row_type_names, signature_of
 from phantomdb.core.errors.statements import (
@@ -288,6 +289,8 @@ def _best(candidates: list[Candidate], values: list[plan.Expression]) -> list[Ca
 
 
 def _built_in_wins(name: str, values: list[plan.Expression], candidate: Candidate) -> bool:
+    if name in NEWER_FUNCTIONS:
+        return False
     try:
         resolved = resolve(name, [value.type for value in values], untyped=list(map(is_untyped, values)))
     except (UndefinedFunction, DatatypeMismatch):

@@ -67,7 +67,7 @@ def with_replaced(ddl: DdlContext, catalog: Catalog, function: Function) -> Chan
         if isinstance(item, Table) and not old.language:
             after = _bound_anew(ddl, queries, after)
         if isinstance(item, Table):
-            after = _with_indexes(catalog, item, after, builds, function.id if has_new_values else 0)
+            after = with_changed_indexes(catalog, item, after, builds, function.id if has_new_values else 0)
             after = replace(after, triggers=tuple([_without_steps(trigger, function) for trigger in after.triggers]))
         if after != item:
             catalog = catalog.with_object(after)
@@ -160,7 +160,7 @@ def _with_expressions(value: Any, change: Callable[[StoredExpression], StoredExp
     return with_parts_replaced(value, replacement)
 
 
-def _with_indexes(catalog: Catalog, before: Table, after: Table, builds: list[RowWork], function: int) -> Table:
+def with_changed_indexes(catalog: Catalog, before: Table, after: Table, builds: list[RowWork], function: int) -> Table:
     """Returns `after`, in which each index whose entries would now be others has a new id. Appends to `builds` the work
     that builds them."""
     indexes = []

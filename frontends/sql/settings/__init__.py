@@ -17,6 +17,7 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING
 
+from phantomdb.core import context
 from phantomdb.core.catalog.objects import SchemaObject, StoredExpression, View
 from phantomdb.core.catalog.resolved import Resolved
 from phantomdb.core.context import POSTGRESQL_VERSION, Configuration
@@ -114,10 +115,11 @@ def _interval_style(text: str) -> str:
 
 
 def _text_search_config(text: str) -> str:
-    from phantomdb.core.text_search.configurations import configuration as text_search_configuration
+    from phantomdb.core.types.text_search.types import REGCONFIG
 
     try:
-        return f"pg_catalog.{text_search_configuration(text).name}"
+        name = REGCONFIG.data_type.format(REGCONFIG.data_type.parse(text))
+        return name if "." in name else f"pg_catalog.{name}"
     except UndefinedObject:
         raise InvalidParameterValue(f'invalid value for parameter "default_text_search_config": "{text}"') from None
 
@@ -216,6 +218,7 @@ SETTINGS: dict[str, Setting] = {
         ),
         "least level of notices that PostgreSQL's protocol sends",
     ),
+    "data_directory": fixed("", "the folder of the database; only the admin sees it"),
     "datestyle": Setting("ISO, MDY", _date_style, "how dates are shown, and the order of day and month", _scope),
     "default_table_access_method": only("default_table_access_method", "heap", "no effect: there is one kind of table"),
     "default_tablespace": only("default_tablespace", "", "no effect: there are no tablespaces"),
@@ -284,6 +287,7 @@ SETTINGS: dict[str, Setting] = {
     "session_replication_role": Setting(
         "origin", _replication_role, "`replica` switches foreign keys and ordinary triggers off"
     ),
+    "shared_buffers": fixed("128MB", "the database's `block_cache_bytes`"),
     "standard_conforming_strings": only("standard_conforming_strings", "on", "backslashes are ordinary characters"),
     "statement_timeout": Setting("0", time_shown, "time a query may take, in ms; 0 is no limit", _statement_timeout),
     "synchronize_seqscans": switch("synchronize_seqscans", "on", "no effect: each scan begins at the first row"),
@@ -337,6 +341,10 @@ def value_of(session: Session, name: str) -> str:
         return database.lc_collate if name == "lc_collate" else database.lc_ctype
     if name == "max_connections" and (most := session.backend.all.connections_max) is not None:
         return str(most)
+    if name == "shared_buffers":
+        return f"{session.engine.store.options.block_cache_bytes >> 10}kB"
+    if name == "data_directory" and session.identity.role is Role.ADMIN:
+        return str(session.engine.store.directory)
     if name == "is_superuser":
         return "on" if session.identity.role is Role.ADMIN else "off"
     if (
@@ -383,7 +391,9 @@ def set_value(
             session.identity.require_role(value, name)
     if name == "datestyle" and value is not None:  # it keeps the part that is not named
         value = _date_style(value, setting.default if is_reset else value_of(session, name))
-    shown = setting.default if value is None else setting.check(value)
+    names_object = name == "default_text_search_config"
+    with context.use(session.direct_context(session.catalog)) if names_object else nullcontext():
+        shown = setting.default if value is None else setting.check(value)
     if (name, shown) in _OF_THE_ADMIN and not is_reset:  # the admin has set that default
         with nullcontext() if is_tried else session.failing():
             session.identity.require(Role.ADMIN, _OF_THE_ADMIN[name, shown])
@@ -537,6 +547,10 @@ class SessionConfiguration:
     def listed(self, table: str) -> list[dict[str, object]]:
         from phantomdb.core.catalog.system.types import type_row
 
+        if table == "pg_settings":
+            from phantomdb.frontends.sql.settings import listing
+
+            return list(listing.rows(self.all(), SETTINGS | _tuning(), self.defaults))
         if table == "pg_cursors":
             return [
                 {"name": name, **cursor.listed()}
@@ -624,7 +638,11 @@ def run_set(session: Session, node: pg.VariableSetStmt, notices: list[str]) -> R
 def _set_modes(session: Session, what: str, modes: list[pg.Node], notices: list[str]) -> None:
     """Runs SET TRANSACTION and SET SESSION CHARACTERISTICS."""
     if what == "TRANSACTION SNAPSHOT":
-        raise FeatureNotSupported("SET TRANSACTION SNAPSHOT", position=location_of(modes))
+        from phantomdb.core.query.sessions.snapshots import import_snapshot
+
+        with session.failing():  # it must not go on with another snapshot
+            import_snapshot(session, text_of_constant(modes[0]))
+        return
     is_one = what == "TRANSACTION"
     if is_one and not session.in_transaction:
         notices.append(_outside_transaction("SET TRANSACTION"))

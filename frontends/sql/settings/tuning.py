@@ -71,7 +71,7 @@ _OF_THE_SERVER = """
     local_preload_libraries= log_destination=stderr log_timezone=UTC logging_collector=off max_function_args=100
     max_locks_per_transaction=64 max_logical_replication_workers=0 max_pred_locks_per_transaction=64
     max_replication_slots=0 max_wal_senders=0 max_wal_size=1GB max_worker_processes=8 min_wal_size=80MB segment_size=1GB
-    session_preload_libraries= shared_buffers=128MB shared_preload_libraries= superuser_reserved_connections=0
+    session_preload_libraries= shared_preload_libraries= superuser_reserved_connections=0
     synchronous_standby_names= track_commit_timestamp=off wal_block_size=8192 wal_buffers=4MB wal_keep_size=0
     wal_level=minimal wal_segment_size=16MB"""
 _LOCALES = ("C", "POSIX", "C.UTF-8", "C.utf8")

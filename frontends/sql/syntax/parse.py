@@ -51,7 +51,7 @@ column_references: Callable[[pg.SelectStmt | pg.ChangeStmt | None], list[tuple[l
 
 _WORD = re.compile(r"[A-Za-z_]+")
 _PARAMETER_LIST = re.compile(rb"IN\s*\((\s*\$\d+(?:\s*,\s*\$\d+)+)\s*\)", re.IGNORECASE)
-_SYSTEM_COLUMNS = "ctid", "xmax", "cmin", "cmax", "tableoid"
+_SYSTEM_COLUMNS = "ctid", "xmin", "xmax", "cmin", "cmax", "tableoid"
 MAX_TEXT_CHARACTERS = 64 << 20
 MANY_ROWS = 100  # of parameters; a statement with fewer is worth its own plan, which runs with less work
 # libpg_query writes its tree recursively and never looks at the stack. A level of the tree takes at least two
@@ -60,7 +60,7 @@ _SHORT_CHARACTERS = 4096
 _STACK_BYTES, _STACK_BYTES_PER_CHARACTER = 8 << 20, 256
 # The kinds of nodes that change rows, with their tags; the first words of definitions.
 CHANGES = {"InsertStmt": "INSERT", "UpdateStmt": "UPDATE", "DeleteStmt": "DELETE", "MergeStmt": "MERGE"}
-DEFINITIONS = {"CREATE", "ALTER", "DROP", "COMMENT", "TRUNCATE", "REFRESH", "REINDEX", "GRANT", "REVOKE", "REASSIGN"}
+DEFINITIONS = set("CREATE ALTER DROP COMMENT TRUNCATE REFRESH REINDEX CLUSTER GRANT REVOKE REASSIGN".split())
 _WITHOUT_MARKS = {"", "SELECT", "WITH", "VALUES", "DECLARE", "EXECUTE", "CALL", "NOTIFY", *CHANGES.values()}
 
 
@@ -267,7 +267,7 @@ class Statement(Struct, dict=True):
 
     @cached_property
     def asks_system_columns(self) -> bool:
-        """Whether it may name ctid, xmax or tableoid."""
+        """Whether it may name ctid, xmin, xmax or tableoid."""
         text = self.text.lower()
         return any(name in text and re.search(rf"\b{name}\b", text) for name in _SYSTEM_COLUMNS)
 

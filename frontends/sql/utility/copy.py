@@ -45,6 +45,7 @@ from phantomdb.core.values.numbers import capped_int
 from phantomdb.frontends.sql.binding.names import table_of
 from phantomdb.frontends.sql.encodings import CODECS
 from phantomdb.frontends.sql.given_files import client_files, not_sent, paths_read_by
+from phantomdb.frontends.sql.routines.origins import copying_into
 from phantomdb.frontends.sql.settings import options_of, text_of_constant
 from phantomdb.frontends.sql.settings.checks import is_true
 from phantomdb.frontends.sql.syntax.extensions import MARK
@@ -321,7 +322,7 @@ def _load(
             )
         return names, batches
 
-    with nesting_checked():
+    with nesting_checked(), copying_into(named.name):
         names, first = read()
         count = load_batches(
             sql.session, table, names, Rereading(first, lambda: read()[1]), statement_triggers=named.id == table.id

@@ -140,7 +140,6 @@ def test_what_holds_anyway_is_taken(db: phantomdb.Database) -> None:
     assert rows(db, "SELECT has_table_privilege('ro', 'own.t', 'select')") == [(True,)]
     for text in (
         "ALTER DATABASE shop ALLOW_CONNECTIONS false",
-        "ALTER DATABASE shop CONNECTION LIMIT 0",
         "REVOKE SELECT ON pg_class FROM PUBLIC",
         "GRANT UPDATE ON pg_catalog.pg_class TO ro",
     ):

@@ -49,6 +49,27 @@ def test_it_waits_for_the_upgrade(db: phantomdb.Database, statement: str) -> Non
     assert db.store.format == 5
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "ALTER TABLE day ADD place point",
+        "ALTER TABLE day ADD id uuid DEFAULT uuidv7()",
+        "CREATE EXTENSION cube",
+        "CREATE TEXT SEARCH CONFIGURATION plain (COPY = simple)",
+        "CREATE ROLE app CONNECTION LIMIT 1",
+        "ALTER DATABASE main CONNECTION LIMIT 1",
+    ],
+)
+def test_it_waits_for_format_6(db: phantomdb.Database, statement: str) -> None:
+    db.store.allowed_format = lambda: 5
+    with pytest.raises(FeatureNotSupported, match="cluster finalize"):
+        db.sql(statement)
+    del db.store.allowed_format
+    db.sql(statement)
+    assert db.store.format == 6
+
+
 def test_what_older_nodes_understand_is_allowed(db: phantomdb.Database) -> None:
     db.sql("ALTER TYPE mood ADD VALUE 'ok' BEFORE 'happy'; ALTER TABLE day ADD CHECK (m <> 'sad')")
     db.sql("CREATE VIEW v AS SELECT ip FROM day WHERE m IN ('ok', 'happy') ORDER BY at")

@@ -269,3 +269,23 @@ def test_each_node_knows_an_operator_and_the_creator_of_a_role(nodes: list[Nearb
         with connect(node) as client:
             assert client.execute("SELECT sum(id), ## 2 FROM v").fetchall() == [(16, False)]
             client.execute("SET ROLE boss; ALTER ROLE team LOGIN")
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("is_sharded", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_snapshots_counters_and_limits_span_the_nodes(nodes: list[Nearby], is_sharded: bool) -> None:
+    if is_sharded:
+        spread(nodes[0])
+    with connect(nodes[0]) as writer, connect(nodes[1]) as exporter, connect(nodes[2]) as importer:
+        writer.execute("CREATE TABLE t (id integer PRIMARY KEY) PARTITION BY HASH (id)")
+        writer.execute("CREATE USER app PASSWORD 'a' CONNECTION LIMIT 1; INSERT INTO t SELECT generate_series(1, 8)")
+        exporter.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
+        [(snapshot,)] = exporter.execute("SELECT pg_export_snapshot()")
+        writer.execute("DELETE FROM t WHERE id > 1")
+        importer.execute(f"BEGIN ISOLATION LEVEL REPEATABLE READ; SET TRANSACTION SNAPSHOT '{snapshot}'")
+        for client in (importer, exporter):
+            assert [client.execute("SELECT id FROM t WHERE id = %s", [n]).rowcount for n in range(2, 9)] == [1] * 7
+            assert client.execute("SELECT n_tup_ins, n_tup_del FROM pg_stat_user_tables").fetchall() == [(8, 7)]
+        with psycopg.connect(f"postgresql://app:a@{nodes[1].address}/main"):
+            with pytest.raises(psycopg.OperationalError, match="too many connections"):
+                psycopg.connect(f"postgresql://app:a@{nodes[2].address}/main")

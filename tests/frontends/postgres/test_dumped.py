@@ -73,3 +73,13 @@ def test_a_dumped_call_means_the_function_for_its_type_of_text(connect: Connect)
     client.execute("CREATE TABLE t (t text, v varchar(5), CHECK (f(v) || f(v::text) || f(t::varchar) = 'vtv'))")
     [(check,)] = client.execute("SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 't'::regclass")
     client.execute(f"ALTER TABLE t ADD {check}; INSERT INTO t VALUES ('a', 'a')")
+
+
+@pytest.mark.parametrize("bad", ["3\tx", "3", "1\t1", "3\t-1", "3\t\\N"])
+@pytest.mark.parametrize("options", ["", "(FORMAT csv, DELIMITER E'\\t', NULL '\\N')"])
+def test_an_error_of_copy_has_its_line_as_context(connect: Connect, bad: str, options: str) -> None:
+    client = connect()
+    client.execute("CREATE TABLE reading (id int PRIMARY KEY, n int NOT NULL CHECK (n > 0))")
+    with pytest.raises(psycopg.Error) as caught, client.cursor().copy(f"COPY reading FROM STDIN {options}") as copy:
+        copy.write(f"1\t1\n2\t2\n{bad}\n4\t4\n")
+    assert caught.value.diag.context == "COPY reading, line 3"

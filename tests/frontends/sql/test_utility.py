@@ -371,10 +371,8 @@ def test_checkpoint_and_vacuum_run_outside_transactions(sql: SqlSession, databas
     "text",
     [
         "SECURITY LABEL ON TABLE t IS NULL",
-        "CLUSTER t",
         "COMMIT PREPARED 'x'",
         "PREPARE TRANSACTION 'x'",
-        "SET TRANSACTION SNAPSHOT 'x'",
         "DECLARE c BINARY CURSOR FOR SELECT 1",
     ],
 )

@@ -47,6 +47,8 @@ cdef inline int add_run(RunCounter counter, SessionFields session, double began_
     if began_s:
         counter.duration_s = monotonic_s() - began_s
         counter.untimed = UNTIMED_RUNS if counter.is_sampled and counter.duration_s < BRIEF_S else 0
+    if session.transaction_state.rows is None and not counter.is_part:
+        session.backend.count_transaction(session, True)
     return session.backend.note_fast(session, session.scope, counter.language, counter.text, counter.duration_s, rows)
 
 
@@ -54,7 +56,7 @@ cdef class RunCounter:
     """Counts the runs of one statement in pg_stat_statements."""
 
     cdef public str language, text
-    cdef public bint is_sampled
+    cdef public bint is_sampled, is_part
     cdef double duration_s           # of the last run that was timed
     cdef int untimed                 # runs until the next
 

@@ -2,18 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from functools import partial
+from collections.abc import Iterable, Iterator
+from functools import cache, partial
 
 from phantomdb.core.catalog.objects import Sequence, Table
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.ownership import current_rights
 from phantomdb.core.catalog.system.table import Row, VirtualContext, empty, own, table
-from phantomdb.core.context import current
+from phantomdb.core.context import caller, current
+from phantomdb.core.support.clock import started
+
+_CHANGES = "inserted", "updated", "deleted"
+_BUFFER_BYTES = 8192  # as the setting block_size says
 
 
 def _counters(names: str) -> str:
     return ", ".join(f"{name} bigint" for name in names.split())
+
+
+def _counts(context: VirtualContext) -> Iterable[Row]:
+    asking = caller()
+    return () if asking is None else asking[0].activity("counts", context.catalog)
 
 
 def _tables(context: VirtualContext) -> Iterator[Row]:
@@ -22,8 +31,16 @@ def _tables(context: VirtualContext) -> Iterator[Row]:
 
 
 def _tables_with_sizes(context: VirtualContext) -> Iterator[Row]:
+    counts = cache(lambda: {row["table"]: row for row in _counts(context)})
+
+    def written(item: Table, name: str) -> object:
+        if not counts() or current_rights(context.catalog).hides_statistics_of(item):
+            return None
+        return counts().get(item.id, {}).get(name, 0)
+
     for row, (_, item) in zip(_tables(context), context.selected.all(Table), strict=True):
-        yield {**row, "n_live_tup": partial(_estimated_rows, context, item)}
+        changes = {f"n_tup_{name[:3]}": partial(written, item, f"tup_{name}") for name in _CHANGES}
+        yield {**row, **changes, "n_live_tup": partial(_estimated_rows, context, item)}
 
 
 def _estimated_rows(context: VirtualContext, item: Table) -> int | None:
@@ -77,6 +94,34 @@ def _databases(context: VirtualContext) -> Iterator[Row]:
     return ({"datid": oid(item.id), "datname": item.name} for item in context.catalog.databases())
 
 
+def _databases_with_counts(context: VirtualContext) -> Iterator[Row]:
+    counts = {row["database"]: row for row in _counts(context) if not row["table"]}
+    names = "numbackends", "xact_commit", "xact_rollback", *[f"tup_{name}" for name in _CHANGES]
+    for row in _databases(context):
+        if (found := counts.get(row["datname"])) is None:
+            yield row
+        else:
+            yield {**row, **{name: found[name] for name in names}, "stats_reset": started()}
+
+
+def _checkpoints(_context: VirtualContext) -> Iterator[Row]:
+    """A checkpoint is a flush of memtables here, whose time includes its syncs, and the background writer is
+    compaction. No clock starts the one, no limit stops the other, and sessions write no blocks of the cache."""
+    if (asking := caller()) is None:
+        return
+    stats = asking[0].engine.store.stats()
+    yield {
+        **dict.fromkeys(("checkpoints_timed", "maxwritten_clean", "buffers_backend", "buffers_backend_fsync"), 0),
+        "checkpoints_req": stats["flushes"],
+        "checkpoint_write_time": float(round(stats["flush_seconds"] * 1000)),
+        "checkpoint_sync_time": 0.0,
+        "buffers_checkpoint": stats["flushed_bytes"] // _BUFFER_BYTES,
+        "buffers_clean": stats["compacted_bytes"] // _BUFFER_BYTES,
+        "buffers_alloc": stats["cache_inserts"],
+        "stats_reset": started(),
+    }
+
+
 table(
     "pg_catalog.pg_stat_database",
     f"""datid oid, datname name, numbackends int, {_counters("xact_commit xact_rollback blks_read blks_hit")},
@@ -84,7 +129,7 @@ table(
     deadlocks bigint, checksum_failures bigint, checksum_last_failure timestamptz, blk_read_time double, blk_write_time
     double, session_time double, active_time double, idle_in_transaction_time double,
     {_counters("sessions sessions_abandoned sessions_fatal sessions_killed")}, stats_reset timestamptz""",
-)(_databases)
+)(_databases_with_counts)
 table(
     "pg_catalog.pg_stat_database_conflicts",
     f"""datid oid, datname name,
@@ -101,7 +146,9 @@ for _name, _columns in {
     "wal": f"""{_counters("wal_records wal_fpi wal_bytes wal_buffers_full wal_write wal_sync")}, wal_write_time double,
         wal_sync_time double""",
 }.items():
-    table(f"pg_catalog.pg_stat_{_name}", f"{_columns}, stats_reset timestamptz")(lambda _context: [{}])
+    table(f"pg_catalog.pg_stat_{_name}", f"{_columns}, stats_reset timestamptz")(
+        _checkpoints if _name == "bgwriter" else lambda _context: [{}]
+    )
 
 # ... and none in these, unless it tracks functions, has standbys, or is at such work.
 _FUNCTIONS = "funcid oid, schemaname name, funcname name, calls bigint, total_time double, self_time double"
@@ -110,17 +157,17 @@ for _name, _columns in {
     "user_functions": _FUNCTIONS,
     "xact_user_functions": _FUNCTIONS,
     "replication": """pid int, usesysid oid, usename name, application_name text, client_addr inet, client_hostname
-        text, client_port int, backend_start timestamptz, backend_xmin bigint, state text, sent_lsn text, write_lsn
-        text, flush_lsn text, replay_lsn text, write_lag interval, flush_lag interval, replay_lag interval,
+        text, client_port int, backend_start timestamptz, backend_xmin bigint, state text, sent_lsn pg_lsn, write_lsn
+        pg_lsn, flush_lsn pg_lsn, replay_lsn pg_lsn, write_lag interval, flush_lag interval, replay_lag interval,
         sync_priority int, sync_state text, reply_time timestamptz""",
     "replication_slots": f"""slot_name text, {_counters("spill_txns spill_count spill_bytes stream_txns stream_count")},
         {_counters("stream_bytes total_txns total_bytes")}, stats_reset timestamptz""",
-    "wal_receiver": """pid int, status text, receive_start_lsn text, receive_start_tli int, written_lsn text,
-        flushed_lsn text, received_tli int, last_msg_send_time timestamptz, last_msg_receipt_time timestamptz,
-        latest_end_lsn text, latest_end_time timestamptz, slot_name text, sender_host text, sender_port int, conninfo
+    "wal_receiver": """pid int, status text, receive_start_lsn pg_lsn, receive_start_tli int, written_lsn pg_lsn,
+        flushed_lsn pg_lsn, received_tli int, last_msg_send_time timestamptz, last_msg_receipt_time timestamptz,
+        latest_end_lsn pg_lsn, latest_end_time timestamptz, slot_name text, sender_host text, sender_port int, conninfo
         text""",
-    "subscription": """subid oid, subname name, pid int, relid oid, received_lsn text, last_msg_send_time timestamptz,
-        last_msg_receipt_time timestamptz, latest_end_lsn text, latest_end_time timestamptz""",
+    "subscription": """subid oid, subname name, pid int, relid oid, received_lsn pg_lsn, last_msg_send_time timestamptz,
+        last_msg_receipt_time timestamptz, latest_end_lsn pg_lsn, latest_end_time timestamptz""",
     "subscription_stats": """subid oid, subname name, apply_error_count bigint, sync_error_count bigint, stats_reset
         timestamptz""",
     "slru": """name text, blks_zeroed bigint, blks_hit bigint, blks_read bigint, blks_written bigint, blks_exists
@@ -142,10 +189,3 @@ for _name, _columns in {
         {_counters("index_vacuum_count max_dead_tuples num_dead_tuples")}""",
 }.items():
     empty(f"pg_catalog.pg_stat_{_name}", _columns)
-
-empty(
-    "pg_catalog.pg_stats",
-    """schemaname name, tablename name, attname name, inherited bool, null_frac real, avg_width int, n_distinct real,
-    most_common_vals text[], most_common_freqs real[], histogram_bounds text[], correlation real, most_common_elems
-    text[], most_common_elem_freqs real[], elem_count_histogram real[]""",
-)

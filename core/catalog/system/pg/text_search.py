@@ -1,14 +1,23 @@
-"""pg_catalog: the parser, the dictionaries and the configurations of text search, all of which are built in."""
+"""pg_catalog: the parser, the dictionaries and the configurations of text search."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
+from phantomdb.core.catalog.objects import SearchConfiguration
 from phantomdb.core.catalog.system.built_ins import oid_of_name_alone
+from phantomdb.core.catalog.system.oids import oid
+from phantomdb.core.catalog.system.ownership import owner_oid
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
-from phantomdb.core.text_search import tokens
-from phantomdb.core.text_search.configurations import SIMPLE, configuration, dictionary
-from phantomdb.core.text_search.oids import CONFIGURATION_OIDS, DICTIONARY_OIDS, PARSER, PARSER_OID, TEMPLATE_OIDS
+from phantomdb.core.text_search.configurations import SIMPLE, UNACCENT, configuration, dictionary
+from phantomdb.core.text_search.oids import (
+    CONFIGURATION_OIDS,
+    DICTIONARY_OIDS,
+    PARSER,
+    PARSER_OID,
+    TEMPLATE_OIDS,
+    UNACCENT_OID,
+)
 
 
 @table(
@@ -48,14 +57,20 @@ def _dictionaries(_context: VirtualContext) -> Iterator[Row]:
 
 
 @table("pg_catalog.pg_ts_config", "oid oid, cfgname name, cfgnamespace oid=11, cfgowner oid=10, cfgparser oid")
-def _configurations(_context: VirtualContext) -> Iterator[Row]:
+def _configurations(context: VirtualContext) -> Iterator[Row]:
     for name, number in CONFIGURATION_OIDS.items():
         yield {"oid": number, "cfgname": name, "cfgparser": PARSER_OID}
+    for schema, item in context.selected.all(SearchConfiguration):
+        names = {"oid": oid(item.id), "cfgname": item.name, "cfgnamespace": oid(schema.id)}
+        yield names | {"cfgowner": owner_oid(context.catalog, item), "cfgparser": PARSER_OID}
 
 
 @table("pg_catalog.pg_ts_config_map", "mapcfg oid, maptokentype int, mapseqno int=1, mapdict oid")
-def _mappings(_context: VirtualContext) -> Iterator[Row]:
-    for name, number in CONFIGURATION_OIDS.items():
-        for kind in tokens.KINDS:
-            if (used := configuration(name).dictionary_for(kind)) is not None:
-                yield {"mapcfg": number, "maptokentype": kind, "mapdict": DICTIONARY_OIDS[used.name]}
+def _mappings(context: VirtualContext) -> Iterator[Row]:
+    every = {number: configuration(name).mappings for name, number in CONFIGURATION_OIDS.items()}
+    every |= {oid(item.id): item.mappings for _, item in context.selected.all(SearchConfiguration)}
+    for number, mappings in every.items():
+        for kind, chain in mappings:
+            for place, name in enumerate(chain, 1):
+                used = UNACCENT_OID if name == UNACCENT else DICTIONARY_OIDS[name]
+                yield {"mapcfg": number, "maptokentype": kind, "mapseqno": place, "mapdict": used}

@@ -11,7 +11,6 @@ from phantomdb.core.catalog.objects import Sequence, Table, View
 from phantomdb.core.catalog.system import definitions
 from phantomdb.core.catalog.system.ownership import current_rights, owner_name
 from phantomdb.core.catalog.system.pg.relations import has_triggers
-from phantomdb.core.catalog.system.pg.units import UNITS, in_unit
 from phantomdb.core.catalog.system.table import Row, VirtualContext, own, table
 from phantomdb.core.context import caller as context_caller
 from phantomdb.core.context import current
@@ -177,20 +176,12 @@ table(
     "pg_catalog.pg_stat_memory",
     "holder text, pid int, bytes bigint, limit_bytes bigint, temporary_bytes bigint",
 )(partial(_of_activity, "memory"))
-
-
-@table(
+table(
     "pg_catalog.pg_settings",
     """name text, setting text, unit text, category text=Session, short_desc text=,
     extra_desc text, context text=user, vartype text=string, source text=session, min_val text, max_val text, enumvals
     text[], boot_val text, reset_val text, sourcefile text, sourceline int, pending_restart bool=f""",
-)
-def _settings(_context: VirtualContext) -> Iterator[Row]:
-    configuration = current().configuration
-    for name, shown, meaning in sorted(() if configuration is None else configuration.all()):
-        unit = UNITS.get(name)
-        values = dict.fromkeys(("setting", "boot_val", "reset_val"), shown if unit is None else in_unit(shown, unit))
-        yield {"name": name, "unit": unit, "short_desc": meaning, **values}
+)(partial(_of_session, "pg_settings"))
 
 
 @table("pg_catalog.pg_timezone_names", "name text, abbrev text, utc_offset interval, is_dst bool")

@@ -44,6 +44,11 @@ SAMPLES = {
         "CREATE TYPE s.it AS RANGE (subtype = time)",
         "CREATE VIEW user_ AS SELECT isempty(s.it('10:00', '11:00'))",
     ),
+    "SearchConfiguration": Sample(
+        "TEXT SEARCH CONFIGURATION",
+        "CREATE TEXT SEARCH CONFIGURATION s.it (COPY = simple)",
+        "CREATE VIEW user_ AS SELECT to_tsvector('s.it', 'a')",
+    ),
     "Domain": Sample(
         "DOMAIN", "CREATE DOMAIN s.it AS int", "CREATE FUNCTION user_(s.it) RETURNS int LANGUAGE sql AS 'SELECT 1'"
     ),

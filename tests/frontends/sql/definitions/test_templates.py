@@ -122,7 +122,8 @@ def test_each_number_in_a_definition_is_renumbered_or_known_to_be_no_id() -> Non
         Table.spread_by View.column_comments Sequence.start Sequence.increment Sequence.minimum Sequence.maximum
         Sequence.cache Sequence.declared_bits TableStatistics.table TableStatistics.row_count TableStatistics.bytes
         TableStatistics.columns Sequence.restart_counter Transition.space ForeignKey.set_on_delete
-        Cap.size Cap.count View.defaults Table.spread_paths Function.out_positions"""
+        Cap.size Cap.count View.defaults Table.spread_paths Function.out_positions
+        Database.connection_limit RoleDefinition.connection_limit SearchConfiguration.mappings"""
     kinds = [kind for kind in vars(objects).values() if isinstance(kind, type) and issubclass(kind, Struct)]
     others = {
         f"{kind.__name__}.{name}"

@@ -1,0 +1,122 @@
+"""CREATE and ALTER TEXT SEARCH CONFIGURATION, over the built-in parser and dictionaries, and `unaccent`."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from phantomdb.core.catalog import names as catalog_names
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.dependencies import with_parts_replaced
+from phantomdb.core.catalog.objects import SearchConfiguration, Table
+from phantomdb.core.catalog.search_configurations import configuration_named, value_of
+from phantomdb.core.catalog.work import Change, RowWork
+from phantomdb.core.errors.statements import (
+    FeatureNotSupported,
+    InvalidObjectDefinition,
+    InvalidParameterValue,
+    SyntaxFailure,
+    UndefinedObject,
+    UniqueViolation,
+)
+from phantomdb.core.functions.text.quoting import quote_ident
+from phantomdb.core.plans import plan
+from phantomdb.core.query.notices import warning
+from phantomdb.core.text_search import tokens
+from phantomdb.core.text_search.configurations import NAMES, UNACCENT, bare_name, configuration, dictionary
+from phantomdb.core.text_search.oids import PARSER
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, name_in, only, options
+from phantomdb.frontends.sql.definitions.steps import DdlContext
+from phantomdb.frontends.sql.routines.replacing import with_changed_indexes
+from phantomdb.frontends.sql.syntax.parse import names_of
+
+if TYPE_CHECKING:
+    from phantomdb.frontends.sql.syntax import pg_nodes as pg
+
+_KINDS = {name: kind for kind, (name, _) in tokens.KINDS.items()}
+
+
+def _text(path: list[pg.Node]) -> str:
+    return ".".join(map(quote_ident, names_of(path)))
+
+
+def _own(ddl: DdlContext, text: str) -> SearchConfiguration | None:
+    return configuration_named(ddl.names.catalog, ddl.names.database.id, ddl.names.search_path, text)
+
+
+def bind_create_configuration(ddl: DdlContext, node: pg.DefineStmt) -> None:
+    only(ddl, node, "kind", "defnames", "definition")
+    name, chosen = QualifiedName.joined(ddl.names, names_of(node["defnames"])), options(node.get("definition", []))
+    schema = ddl.names.creation_schema(name.schema).id
+    if unknown := chosen.keys() - {"parser", "copy"}:
+        raise SyntaxFailure(f'text search configuration parameter "{min(unknown)}" not recognized')
+    if len(chosen) != 1:
+        raise (SyntaxFailure if chosen else InvalidObjectDefinition)("give either PARSER or COPY")
+    source = _text(name_in(*chosen.values()))
+    if "parser" in chosen and bare_name(source) != PARSER:
+        raise UndefinedObject(f'text search parser "{source}" does not exist; there is only "{PARSER}"')
+    mappings = () if "parser" in chosen else (_own(ddl, source) or configuration(source)).mappings
+
+    def create(catalog: Catalog) -> Change:
+        item = SearchConfiguration(catalog.new_id(), schema, catalog_names.checked(name.name), mappings)
+        return Change(catalog.with_object(item), created=item.id)
+
+    ddl.add(create)
+
+
+def _dictionary(ddl: DdlContext, path: list[pg.Node]) -> str:
+    """A dump of ours names `unaccent` without its schema."""
+    if names_of(path)[-1] == UNACCENT and UNACCENT in ddl.names.extensions:
+        return UNACCENT
+    return dictionary(_text(path)).name
+
+
+def bind_alter_configuration(ddl: DdlContext, node: pg.AlterTSConfigurationStmt) -> None:
+    """Binds ADD, ALTER and DROP MAPPING."""
+    if (item := _own(ddl, text := _text(node["cfgname"]))) is None:
+        if bare_name(text) in NAMES:
+            raise FeatureNotSupported(f'configuration "{text}" is built in, and cannot be altered; create a COPY of it')
+        raise UndefinedObject(f'text search configuration "{text}" does not exist')
+    ddl.require_owner(item)
+    named, mappings = names_of(node.get("tokentype", [])), dict(item.mappings)
+    if unknown := [name for name in named if name not in _KINDS]:
+        raise InvalidParameterValue(f'token type "{unknown[0]}" does not exist')
+    chain = tuple([_dictionary(ddl, one["List"]["items"]) for one in node.get("dicts", ())])
+    if chain and "blank" in named:
+        raise FeatureNotSupported("a mapping for the token type blank is not supported")
+    for kind in dict.fromkeys([_KINDS[name] for name in named] or mappings):
+        if "replace" in node:
+            mappings[kind] = tuple([chain[1] if one == chain[0] else one for one in mappings.get(kind, ())])
+        elif chain and kind in mappings and "override" not in node:
+            raise UniqueViolation(f'token type "{tokens.KINDS[kind][0]}" has a mapping already; use ALTER MAPPING')
+        elif chain or kind in mappings:
+            mappings[kind] = chain
+        elif "missing_ok" not in node:
+            raise UndefinedObject(f'mapping for token type "{tokens.KINDS[kind][0]}" does not exist')
+    altered = replace(item, mappings=tuple(sorted([pair for pair in mappings.items() if pair[1]])))
+    ddl.add(lambda catalog: Change(catalog.with_object(altered)))
+
+
+def with_configurations_followed(before: Catalog, change: Change, notices: list[str]) -> Change:
+    """Gives all stored plans the new names and mappings of configurations, and builds the indexes over them again."""
+    catalog, builds, values = change.catalog, list[RowWork](), dict[object, str]()
+    for old in [item for item in before.objects.values() if isinstance(item, SearchConfiguration)]:
+        new = catalog.get(old.id)
+        if isinstance(new, SearchConfiguration) and value_of(before, old) != value_of(catalog, new):
+            values[value_of(before, old)], database = value_of(catalog, new), catalog.database_of(new)
+
+    def replacement(part: Struct) -> plan.Literal | None:
+        if isinstance(part, plan.Literal) and part.type.name == "regconfig" and part.value in values:
+            return replace(part, value=values[part.value])
+        return None
+
+    for item in [item for item in catalog.objects.values() if values and catalog.database_of(item) == database]:
+        if (after := with_parts_replaced(item, replacement)) is not item:
+            if isinstance(item, Table):
+                after = with_changed_indexes(catalog, item, after, builds, 0)
+            catalog = catalog.with_object(after)
+        if isinstance(item, Table) and any(column.type.name == "regconfig" for column in item.columns):
+            notices.append(warning(f'rows of "{item.name}" keep a configuration as it was: assign it to them again'))
+    return change._replace(catalog=catalog, work=(*change.work, *builds))

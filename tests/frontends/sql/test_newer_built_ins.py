@@ -1,0 +1,81 @@
+"""What PostgreSQL 15 cannot judge: the UUIDs of version 18, the limits of xmin, and own configurations in programs."""
+
+from __future__ import annotations
+
+import tarfile
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+
+import phantomdb
+from phantomdb.core.errors.statements import DatetimeOutOfRange, FeatureNotSupported
+from tests.support.paths import ROOT
+
+
+@pytest.fixture
+def db() -> Iterator[phantomdb.Database]:
+    with phantomdb.open(":memory:") as opened:
+        yield opened
+
+
+def test_uuids_of_version_7_ascend_and_tell_their_time(db: phantomdb.Database) -> None:
+    before = datetime.now(UTC).replace(microsecond=0)
+    db.sql("CREATE TABLE t (n int, id uuid DEFAULT uuidv7()); INSERT INTO t SELECT generate_series(1, 500)")
+    rows = db.sql("SELECT n, uuid_extract_version(id), uuid_extract_timestamp(id) FROM t ORDER BY id").fetchall()
+    assert [row[:2] for row in rows] == [(n, 7) for n in range(1, 501)] and rows[0][2] >= before
+    assert db.sql("SELECT uuid_extract_timestamp(uuidv7('-2 years')) < now() - interval '1 year'").scalar()
+    with pytest.raises(DatetimeOutOfRange):
+        db.sql("SELECT uuidv7('-1000 years')")
+
+
+@pytest.mark.parametrize("text", ["C232AB00-9414-11EC-B3C8-9F6BDECED846", "017F22E2-79B0-7CC3-98C4-DC0C0C07398F"])
+def test_the_examples_of_rfc_9562(db: phantomdb.Database, text: str) -> None:
+    found = db.sql("SELECT uuid_extract_timestamp(?::uuid), uuid_extract_timestamp(uuidv4())", [text]).fetchall()
+    assert found == [(datetime(2022, 2, 22, 19, 22, 22, tzinfo=UTC), None)]
+
+
+def test_a_programs_own_names_come_before_newer_built_in_ones(db: phantomdb.Database) -> None:
+    db.sql("""
+        CREATE FUNCTION uuidv7() RETURNS text RETURN 'mine'; CREATE TYPE point AS (x int, y int);
+        CREATE FUNCTION point(float8, float8) RETURNS point RETURN ROW($2, $1)::point;
+        CREATE TABLE box (xmin int); INSERT INTO box VALUES (5)""")
+    db.collection("area").insert_one({"xmin": 6})
+    found = db.sql("SELECT uuidv7(), (point(1, 2)).x, box.xmin, area.xmin FROM box, area").fetchall()
+    assert found == [("mine", 2, 5, 6)]
+
+
+def test_two_quoted_literals_are_not_taken_for_points_or_cubes(db: phantomdb.Database) -> None:
+    db.sql("CREATE EXTENSION cube; CREATE EXTENSION vector; SELECT point(1, 2)")
+    assert db.sql("SELECT 'a' <-> 'b', '[1,0]' <=> '[0,1]'").fetchall() == [("'a' <-> 'b'", 1)]
+
+
+def test_xmin_serves_optimistic_locking_and_tells_no_order(db: phantomdb.Database) -> None:
+    db.sql("CREATE TABLE t (id int PRIMARY KEY, n int)")
+    version = db.sql("INSERT INTO t VALUES (1, 0) RETURNING xmin").scalar()
+    for _ in range(6):  # the later runs take fast paths
+        update = "UPDATE t SET n = n + 1 WHERE id = ? AND xmin = ? RETURNING xmin"
+        [(newer,)], lost = db.sql(update, [1, version]).fetchall(), db.sql(update, [1, version]).fetchall()
+        version = db.sql("SELECT xmin FROM t WHERE id = 1").scalar()
+        assert not lost and version == newer
+    for text in ("xmin::text::bigint", "xmin > 5", "xmin BETWEEN 1 AND 5"):
+        with pytest.raises(FeatureNotSupported, match="checksum"):
+            db.sql(f"SELECT {text} FROM t")
+
+
+@pytest.mark.slow
+def test_the_stored_sample_has_its_configuration_points_and_limits(tmp_path: Path) -> None:
+    with tarfile.open(ROOT / "tests" / "samples" / "geometry-format-6.tar.xz") as archive:
+        archive.extractall(tmp_path, **({"filter": "data"} if hasattr(tarfile, "data_filter") else {}))
+    with phantomdb.open(tmp_path / "db") as db:
+        db.sql("CREATE DATABASE copy TEMPLATE main; CREATE SCHEMA moved")
+        db.sql("ALTER TEXT SEARCH CONFIGURATION plain SET SCHEMA moved; SET search_path = moved, public")
+        search = "SELECT at, to_tsvector(language, name) FROM town WHERE to_tsvector('plain', name) @@ to_tsquery(?, ?)"
+        for session in (db, db.session("copy")):
+            for _ in range(6):
+                assert session.sql(search, ["plain", "Besancon"]).fetchall() == [("(6.02,47.24)", "'besancon':1")]
+            session.sql("INSERT INTO town (name) SELECT 'x' || generate_series(1, 3000)")
+            assert "town_words" in str(session.sql(f"EXPLAIN {search}", ["plain", "Besancon"]).fetchall())
+        assert db.sql("SELECT rolconnlimit FROM pg_roles WHERE rolname = 'app'").scalar() == 3
+        db.verify()

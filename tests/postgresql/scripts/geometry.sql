@@ -1,0 +1,36 @@
+-- in both executors
+SELECT point '(1.5, -2)', ' 1e3,4 '::point, point(1, 2), (point(1, 2))[0], (point(1, 2))[2], '(NaN,Infinity)'::point::text;
+SELECT '(1,2'::point;
+SELECT '(1,2,3)'::point;
+SELECT '(1e999,2)'::point;
+SELECT point(1, 2) + point(3, 5), point(1, 2) - '(3,5)', point(1, 2) * point(3, 5), point(1, 2) / point(0, 2), point(0, 0) <-> '(3,4)';
+SELECT point(1, 2) / point(0, 0);
+CREATE TABLE town (name text PRIMARY KEY, at point);
+INSERT INTO town VALUES ('Vienna', '(16.37,48.21)'), ('Sydney', point(151.21, -33.87)), ('Lima', '-77.04,-12.05'), ('Atlantis', NULL);
+CREATE INDEX ON town USING gist (at);
+SELECT name, at[1], at ~= '(16.3700001,48.21)', at << '(20,0)', at >> '(20,0)', at <<| '(0,0)', at |>> '(0,0)', at ?| '(16.37,0)', at ?- '(0,48.21)' FROM town;
+SELECT name FROM town ORDER BY at <-> '(0,0)' LIMIT 2;
+UPDATE town SET at[0] = 16.5 WHERE name IN ('Vienna', 'Atlantis') RETURNING at;
+UPDATE town SET at[2] = 1;
+SELECT to_jsonb(town), ARRAY[at] FROM town;
+
+SELECT ll_to_earth(0, 0);
+CREATE EXTENSION earthdistance;
+CREATE EXTENSION earthdistance CASCADE;
+DROP EXTENSION cube;
+SELECT '1'::cube, '1, 2'::cube, '(1,2),(1,2)'::cube, '[(3,4),(1,2)]'::cube, '()'::cube, cube(1), cube(1, 2), cube(ARRAY[1, 2]), cube(ARRAY[1, 2], ARRAY[3, 0]), cube(cube(1, 2), 3, 4);
+SELECT '(1,2),(3)'::cube;
+SELECT '(1,x)'::cube;
+SELECT cube(ARRAY[1, 2], ARRAY[3]);
+CREATE TABLE shape (c cube);
+INSERT INTO shape VALUES ('(0,0),(2,3)'), ('(2,0),(0,3)'), ('(1,1)'), ('(1,1,1),(5,5,5)'), ('(-4),(-1)'), ('(1,1,0)');
+SELECT c, cube_dim(c), cube_is_point(c), cube_ll_coord(c, 1), cube_ur_coord(c, 3), c -> 1, cube_size(c), cube_enlarge(c, 1, 3), cube_enlarge(c, -1.25, 3) FROM shape;
+SELECT a.c, b.c, a.c = b.c, a.c @> b.c, a.c <@ b.c, a.c && b.c, a.c <-> b.c, a.c <#> b.c, a.c <=> b.c FROM shape a, shape b;
+SELECT cube_union('(0,0),(2,3)', '(1,1,1),(5,5,5)'), cube_inter('(0,0),(2,3)', '(1,1),(5,5)');
+SELECT earth(), ll_to_earth(0, 0), ll_to_earth(48.21, 16.37), sec_to_gc(1e6), gc_to_sec(1e6), sec_to_gc(-1), gc_to_sec(1e9);
+CREATE INDEX ON town USING gist (ll_to_earth(at[1], at[0])) WHERE at IS NOT NULL;
+SELECT a.name, b.name, earth_distance(ll_to_earth(a.at[1], a.at[0]), ll_to_earth(b.at[1], b.at[0])), a.at <@> b.at FROM town a, town b;
+SELECT name, latitude(ll_to_earth(at[1], at[0])), longitude(ll_to_earth(at[1], at[0])) FROM town WHERE at IS NOT NULL;
+SELECT name FROM town WHERE at IS NOT NULL AND earth_box(ll_to_earth(48, 16), 50000) @> ll_to_earth(at[1], at[0]);
+CREATE TABLE pin (at earth);
+INSERT INTO pin VALUES (ll_to_earth(10, 20)) RETURNING latitude(at);
