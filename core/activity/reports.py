@@ -96,10 +96,10 @@ def _session(backend: Backend) -> SessionReport | None:
 
 def _counts(engine: QueryEngine) -> list[Counts]:
     """Returns the counts of each database, and of each of its tables that this process has written."""
-    catalog, transactions = engine.tables.catalogs.as_of(0), engine.shared(Backends).history.transactions
+    catalog, transactions = engine.tables.catalogs.local(), engine.shared(Backends).history.transactions
     of_databases, of_tables = {one.id: Counts(one.name) for one in catalog.databases()}, []
-    for total in of_databases.values():
-        if (ended := transactions.get(total.database)) is not None:
+    for number, total in of_databases.items():
+        if (ended := transactions.get(number)) is not None:
             total.xact_commit, total.xact_rollback = ended.commits, ended.rollbacks
     for table, rows in list(engine.tables.layouts.counts.items()):
         if rows.database in of_databases:
@@ -107,7 +107,7 @@ def _counts(engine: QueryEngine) -> list[Counts]:
             total.tup_inserted += rows.inserted
             total.tup_updated += rows.updated
             total.tup_deleted += rows.deleted
-            if catalog.get(table) is not None:
+            if table != rows.database and catalog.get(table) is not None:
                 of_tables.append(Counts(total.database, table, rows.inserted, rows.updated, rows.deleted))
     return [*of_databases.values(), *of_tables]
 

@@ -336,6 +336,11 @@ class CatalogCache:
         newest = self._newest
         return newest.catalog if self._keys.get(VERSION_KEY) == newest.row else None
 
+    @property
+    def last_seen(self) -> Catalog:
+        """The committed catalog that was the newest when a transaction last asked."""
+        return self._newest.catalog
+
     def _with_own_changes(self, transaction: KeyTransaction) -> Catalog:
         keys = TransactionKeySpace(transaction.core, CATALOG_PREFIX)
         if not transaction._draft_key or (draft := keys.get(transaction._draft_key)) is None:

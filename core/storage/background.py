@@ -74,7 +74,9 @@ class Background:
         self._is_stopped = False  # writers wait for compactions
         self._errors: dict[str, Exception] = {}  # of failed work that will be retried, by kind
         self.flushed_bytes = self.compacted_bytes = self.flush_count = self.compaction_count = 0
-        self.compaction_seconds = self.flush_seconds = 0.0
+        self.ingested_tables = self.ingested_bytes = 0  # which sessions have written and synced themselves
+        self.compaction_seconds = 0.0
+        self.flush_write_seconds = self.flush_sync_seconds = 0.0  # for the tables; for the log and the manifest
         self._cancel = Cancel()
         self._shared = shared
         self._limiter = shared.limiter if shared else RateLimiter(self.options.compaction_bytes_per_second)
@@ -279,6 +281,7 @@ class Background:
             self.control.sync_commits()
         else:
             self.control.sync_values()
+        synced_s = time.monotonic()
         snapshots, horizon = self._collectable()
         levels = self.store.tree.partitions[partition]
         newest_first: list[MemtableHandle | list[TableHandle]] = list(reversed(memtables))
@@ -293,10 +296,12 @@ class Background:
         added = [table_meta(properties, partition, 0) for properties in result.tables]
         # An empty memtable has no timestamps; one exists if it was replaced for a transaction that needs a larger one.
         written = [memtable.timestamps[1] for memtable in memtables if memtable.timestamps]
+        written_s = time.monotonic()
         self.store.change(added=added, flushed=memtables, flushed_ts=[(partition, max(written))] if written else [])
         self.flush_count, self._flushed_s = self.flush_count + 1, time.monotonic()
         self.flushed_bytes += result.bytes_written
-        self.flush_seconds += self._flushed_s - began
+        self.flush_write_seconds += written_s - synced_s
+        self.flush_sync_seconds += synced_s - began + self._flushed_s - written_s
         self._succeeded("flush")
         self.set_pressure()
         return True
@@ -666,7 +671,10 @@ class Background:
         return {
             "flushes": self.flush_count,
             "flushed_bytes": self.flushed_bytes,
-            "flush_seconds": self.flush_seconds,
+            "flush_write_seconds": self.flush_write_seconds,
+            "flush_sync_seconds": self.flush_sync_seconds,
+            "ingested_tables": self.ingested_tables,
+            "ingested_bytes": self.ingested_bytes,
             "compactions": self.compaction_count,
             "compacted_bytes": self.compacted_bytes,
             "compaction_seconds": self.compaction_seconds,

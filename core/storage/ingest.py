@@ -147,6 +147,8 @@ def _install(
     if that is uncertain, the next change of the manifest decides. `ranges`: internal keys to delete below the new
     ones. `lock` is called when no other ingest can come in between any more."""
     store, control = background.store, background.store.control
+    background.ingested_tables += len(writer.tables)
+    background.ingested_bytes += sum([table["file_size"] for table in writer.tables])
     installing = False
     with store.ingest_mutex:
         try:

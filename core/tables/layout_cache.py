@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import threading
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.write_rules import RowCounts
+    from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Table
     from phantomdb.core.tables.layout import TableLayout
+
+SPARE_TABLES = 256  # how many more layouts there must be, before those of dropped tables are looked for again
 
 
 class LayoutCache:
@@ -18,7 +21,8 @@ class LayoutCache:
         self._layouts: dict[int, TableLayout] = {}
         self.rules: dict[tuple[int, bool], Any] = {}  # of rules.rules_of
         self.references: dict[tuple[int, str], Any] = {}  # of constraints.reference_of
-        self.counts: dict[int, RowCounts] = {}  # by table; those of a dropped one still count for its database
+        self.counts: dict[int, RowCounts] = {}  # by table; by database, the sums of the tables that were removed
+        self._removing, self._remove_at = threading.Lock(), SPARE_TABLES
 
     def of(self, table: Table) -> TableLayout:
         """Any thread may call this; concurrent callers may compute the same layout twice."""
@@ -29,10 +33,28 @@ class LayoutCache:
             layout = self._layouts[table.id] = TableLayout(table, layout)
         return layout
 
-    def keep_only(self, tables: Iterable[int]) -> None:
-        """Removes the layouts of tables that no longer exist."""
-        kept = set(tables)
-        for number in [number for number in self._layouts if number not in kept]:
-            self._layouts.pop(number, None)
-        self.rules.clear()
-        self.references.clear()
+    def counts_of(self, catalog: Catalog, table: Table) -> RowCounts:
+        """The table's counters for pg_stat_user_tables."""
+        if len(self._layouts) > self._remove_at:
+            self._remove_dropped(catalog)
+        return self._counts_at(table.id, catalog.database_of(table))
+
+    def _counts_at(self, number: int, database: int) -> RowCounts:
+        from phantomdb.core._ext.rows.write_rules import RowCounts
+
+        return self.counts.setdefault(number, RowCounts(database))
+
+    def _remove_dropped(self, catalog: Catalog) -> None:
+        """Removes what it has of the tables that the catalog lacks, unless they are newer than all that it has."""
+        with self._removing:
+            newest = max(catalog.objects)
+            for number in [number for number in list(self._layouts) if number < newest and not catalog.get(number)]:
+                self._layouts.pop(number, None)
+                if (rows := self.counts.pop(number, None)) is not None:
+                    total = self._counts_at(rows.database, rows.database)
+                    total.inserted += rows.inserted
+                    total.updated += rows.updated
+                    total.deleted += rows.deleted
+            self.rules.clear()
+            self.references.clear()
+            self._remove_at = 2 * len(self._layouts) + SPARE_TABLES

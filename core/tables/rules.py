@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, cast
 
 from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
 from phantomdb.core._ext.rows.statement_end import finish
-from phantomdb.core._ext.rows.write_rules import IndexRule, Operation, RowCounts, RowRules
+from phantomdb.core._ext.rows.write_rules import IndexRule, Operation, RowRules
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.keys import ROWS_PREFIX
@@ -112,7 +112,7 @@ class TableRules(RowRules):
             DEFAULT,
             self.serials,
             self._placed,
-            layouts.counts.setdefault(table, RowCounts(catalog.database_of(self.table))),
+            layouts.counts_of(catalog, self.table),
         )
 
     @cached_property

@@ -23,10 +23,10 @@ import pytest
 from tests.support.postgresql.server import PostgresServer, needed_programs
 from tests.support.waiting import PATIENCE_S, until
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("operators-tools")]
+pytestmark = pytest.mark.slow
 
 
-@pytest.fixture(params=["phantomdb", "postgresql"])
+@pytest.fixture(params=["phantomdb", pytest.param("postgresql", marks=pytest.mark.long)])
 def target(request: pytest.FixtureRequest) -> Iterator[str]:
     if request.param == "phantomdb":
         yield request.getfixturevalue("url")
@@ -41,6 +41,7 @@ def pgloader(folder: Path, *arguments: str) -> str:
     return subprocess.run(command, capture_output=True, text=True, check=True, cwd=folder).stdout
 
 
+@pytest.mark.needs("pgloader")
 def test_pgloader_sets_the_bad_rows_aside(target: str, tmp_path: Path) -> None:
     bad = {300: "300,x", 500: "y,1", 700: "1,1", 900: "900,-1"}
     (tmp_path / "rows.csv").write_text("".join([f"{bad.get(n, f'{n},{n}')}\n" for n in range(1000)]))
@@ -52,6 +53,7 @@ def test_pgloader_sets_the_bad_rows_aside(target: str, tmp_path: Path) -> None:
     assert set(range(1000)) - loaded == bad.keys(), output
 
 
+@pytest.mark.needs("pgloader")
 def test_pgloader_moves_a_sqlite_database(target: str, tmp_path: Path) -> None:
     with closing(sqlite3.connect(tmp_path / "old.db")) as old:
         old.executescript("""
@@ -68,6 +70,7 @@ def test_pgloader_moves_a_sqlite_database(target: str, tmp_path: Path) -> None:
             client.execute("INSERT INTO book VALUES (3, 9)")
 
 
+@pytest.mark.needs("postgres-exporter")
 def test_postgres_exporter_scrapes_without_errors(target: str, tmp_path: Path) -> None:
     with psycopg.connect(target, autocommit=True) as client:
         client.execute("CREATE TABLE item AS SELECT generate_series(1, 1000) AS id")
@@ -97,6 +100,7 @@ def test_postgres_exporter_scrapes_without_errors(target: str, tmp_path: Path) -
     assert "level=error" not in (tmp_path / "log").read_text()
 
 
+@pytest.mark.needs("pg-activity")
 def test_pg_activity_shows_who_runs_waits_and_blocks(target: str) -> None:
     with ExitStack() as stack:
         holder, waiter = [stack.enter_context(closing(psycopg.connect(target, autocommit=True))) for _ in range(2)]

@@ -34,6 +34,9 @@ NEEDS = {
     "namespaces": Need("unshare nsenter ip tc nft", "util-linux iproute2 nftables"),
     "node": Need("node npm", "nodejs npm"),
     "openssl": Need("openssl", "openssl"),
+    "pg-activity": Need("pg_activity", "pg-activity"),
+    "pgloader": Need("pgloader", "pgloader"),
+    "postgres-exporter": Need("prometheus-postgres-exporter", "prometheus-postgres-exporter"),
     "postgresql": Need("/usr/lib/postgresql/*/bin/initdb|initdb psql", "postgresql"),
     "redis-cli": Need("redis-cli", "redis-tools"),
     "sqlite3": Need("sqlite3", "sqlite3"),
@@ -41,11 +44,6 @@ NEEDS = {
     "dictionary": Need("/usr/share/dictd/gcide.dict.dz", "dict-gcide", is_in_ci=False),
     "etcd": Need(
         "etcd go /usr/share/gocode/src/go.etcd.io", "etcd-server golang-go golang-etcd-server-dev", is_in_ci=False
-    ),
-    "operators-tools": Need(
-        "pgloader prometheus-postgres-exporter pg_activity",
-        "pgloader prometheus-postgres-exporter pg-activity",
-        is_in_ci=False,
     ),
     "qemu": Need("qemu-aarch64 qemu-x86_64", "qemu-user", is_in_ci=False),
     "ruby": Need("ruby", "ruby ruby-activerecord ruby-pg", is_in_ci=False),

@@ -31,7 +31,7 @@ class TransactionCounts:
 class HistoryFields:
     """The base of History."""
 
-    transactions: dict[str, TransactionCounts]  # by database
+    transactions: dict[int, TransactionCounts]  # by the id of the database
     trace: Callable[[Statement, Watched, Origin], None] | None
     slow_s: float
     _fast: dict[Source, dict[str, StatementStatistics]]  # backends add to these by text, without the mutex

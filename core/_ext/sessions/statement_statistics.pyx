@@ -71,7 +71,10 @@ cdef class BackendFields:
 
     cpdef int count_transaction(self, session, bint is_committed) except -1:
         if self.transactions is None:
-            self.transactions = self.history.transactions.setdefault(session.name, TransactionCounts())
+            database = session.database_id()
+            if not database:
+                return 0
+            self.transactions = self.history.transactions.setdefault(database, TransactionCounts())
         if is_committed:
             self.transactions.commits += 1
         else:

@@ -161,6 +161,11 @@ class SessionState(SessionFields):
         if isinstance(role, str):
             self.identity.resolve_role()
 
+    def database_id(self) -> int:
+        """The id of its database; 0 if this process has seen none of that name. It reads nothing, so it cannot fail."""
+        database = self._tables.catalogs.last_seen.database(self.name)
+        return 0 if database is None else database.id
+
     # ---------------------------------------------------------------- settings and identity
 
     @property

@@ -29,7 +29,8 @@ _BOUNDS = (*(str(float(bound)) for bound in BOUNDS_S), "+Inf")
 _COUNTERS = frozenset(
     """
     commits bytes_written stall_ns cache_inserts cache_evictions block_reads block_read_bytes fingerprint_misses flushes
-    flushed_bytes flush_seconds compactions compacted_bytes compaction_seconds expired_rows_removed""".split()
+    flushed_bytes flush_write_seconds flush_sync_seconds ingested_tables ingested_bytes compactions compacted_bytes
+    compaction_seconds expired_rows_removed""".split()
 )
 
 

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from operator import sub
+from pathlib import Path
 
 import psycopg
 import pytest
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.tables import layout_cache
 from tests.support.postgresql.wire import served
 
 FIGURES = """
@@ -81,3 +84,37 @@ def test_pg_stats_shows_what_the_planner_knows_to_those_who_may_read_it(db: phan
     db.sql("CREATE ROLE app; GRANT SELECT ON t TO app; ALTER TABLE t ENABLE ROW LEVEL SECURITY")
     assert not db.session(role="app").sql(text).fetchall()
     assert db.session(role="app").sql("SHOW data_directory").scalar() == ""
+
+
+def test_counters_belong_to_a_database_and_not_to_its_name(db: phantomdb.Database) -> None:
+    commits = "SELECT xact_commit FROM pg_stat_database WHERE datname = 'shop'"
+    for _ in range(2):
+        db.sql("CREATE DATABASE shop")
+        with db.session("shop") as shop:
+            shop.sql("SELECT 1")
+        assert db.sql(commits).scalar() == 1
+        db.sql("DROP DATABASE shop")
+
+
+def test_dropped_tables_are_forgotten_but_count_for_their_database(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(layout_cache, "SPARE_TABLES", 2)
+    with phantomdb.open(":memory:") as db:
+        db.sql("CREATE TABLE kept (id int)")
+        for _ in range(12):
+            db.sql("CREATE TABLE brief (id int); INSERT INTO brief VALUES (1); INSERT INTO kept VALUES (1)")
+            db.sql("DROP TABLE brief")
+        assert db.sql(FIGURES).fetchall()[0][2] == 24
+        assert db.sql("SELECT relname, n_tup_ins FROM pg_stat_user_tables").fetchall() == [("kept", 12)]
+        assert len(db.queries.tables.layouts.counts) < 10
+
+
+@pytest.mark.slow
+def test_pg_stat_bgwriter_tells_flushes_from_bulk_loads(tmp_path: Path) -> None:
+    text = "SELECT checkpoints_req, buffers_checkpoint > 0, buffers_backend > 0 FROM pg_stat_bgwriter"
+    with phantomdb.open(tmp_path) as db:
+        db.sql("CREATE TABLE t AS SELECT md5(i::text) FROM generate_series(1, 1000) i")
+        assert db.sql(text).fetchall() == [(0, False, False)]
+        db.sql("CHECKPOINT")
+        assert db.sql(text).fetchall() == [(1, True, False)]
+        db.ingest((b"%05d" % number, os.urandom(32)) for number in range(1000))
+        assert db.sql(text).fetchall()[0][2]

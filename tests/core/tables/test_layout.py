@@ -225,8 +225,6 @@ def test_layouts_are_kept_by_definition() -> None:
     assert cache.of(table) is layout
     other = Table(8, 2, "u", (Column(1, "a", INT),), (1,), (), 2)
     assert cache.of(other).table is other
-    cache.keep_only([])
-    assert cache.of(table) is not layout
 
 
 # ---- random statements against a list of rows

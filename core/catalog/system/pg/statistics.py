@@ -105,18 +105,21 @@ def _databases_with_counts(context: VirtualContext) -> Iterator[Row]:
 
 
 def _checkpoints(_context: VirtualContext) -> Iterator[Row]:
-    """A checkpoint is a flush of memtables here, whose time includes its syncs, and the background writer is
-    compaction. No clock starts the one, no limit stops the other, and sessions write no blocks of the cache."""
+    """A checkpoint is a flush of memtables here, and each counts as requested. The background writer is compaction,
+    which no limit of pages stops. Backends write what is too large for a memtable."""
     if (asking := caller()) is None:
         return
     stats = asking[0].engine.store.stats()
     yield {
-        **dict.fromkeys(("checkpoints_timed", "maxwritten_clean", "buffers_backend", "buffers_backend_fsync"), 0),
+        "checkpoints_timed": 0,
         "checkpoints_req": stats["flushes"],
-        "checkpoint_write_time": float(round(stats["flush_seconds"] * 1000)),
-        "checkpoint_sync_time": 0.0,
+        "checkpoint_write_time": float(round(stats["flush_write_seconds"] * 1000)),
+        "checkpoint_sync_time": float(round(stats["flush_sync_seconds"] * 1000)),
         "buffers_checkpoint": stats["flushed_bytes"] // _BUFFER_BYTES,
         "buffers_clean": stats["compacted_bytes"] // _BUFFER_BYTES,
+        "maxwritten_clean": 0,
+        "buffers_backend": stats["ingested_bytes"] // _BUFFER_BYTES,
+        "buffers_backend_fsync": stats["ingested_tables"],
         "buffers_alloc": stats["cache_inserts"],
         "stats_reset": started(),
     }
