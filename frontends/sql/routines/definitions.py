@@ -21,6 +21,7 @@ from phantomdb.core.errors.statements import (
     DuplicateAlias,
     DuplicateFunction,
     FeatureNotSupported,
+    InsufficientPrivilege,
     InvalidFunctionDefinition,
     QueryError,
     SyntaxFailure,
@@ -94,6 +95,8 @@ def bind_create_function(ddl: DdlContext, node: pg.CreateFunctionStmt) -> None:
     if "language" not in named and "sql_body" not in node:
         raise InvalidFunctionDefinition("no language specified")
     language = option_text(named["language"]).lower() if "language" in named else "sql"
+    if language in ("c", "internal"):  # install scripts catch this error, which hosted PostgreSQL gives, and do without
+        raise InsufficientPrivilege(f"permission denied for language {language}: no role has it; use sql or plpgsql")
     if language not in ("sql", "plpgsql"):
         raise FeatureNotSupported(f"functions in LANGUAGE {language} are not supported; use sql or plpgsql")
     is_temporary = is_in_temporary_schema(ddl, name)

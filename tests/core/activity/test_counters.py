@@ -118,3 +118,12 @@ def test_pg_stat_bgwriter_tells_flushes_from_bulk_loads(tmp_path: Path) -> None:
         assert db.sql(text).fetchall() == [(1, True, False)]
         db.ingest((b"%05d" % number, os.urandom(32)) for number in range(1000))
         assert db.sql(text).fetchall()[0][2]
+
+
+def test_a_partition_has_no_figures_of_its_own(db: phantomdb.Database) -> None:
+    db.sql("""
+        CREATE TABLE whole (n int) PARTITION BY LIST (n); CREATE TABLE part PARTITION OF whole DEFAULT;
+        INSERT INTO part VALUES (1)""")
+    counted = db.sql("SELECT relname, n_tup_ins FROM pg_stat_user_tables WHERE relname <> 't' ORDER BY 1").fetchall()
+    assert counted == [("part", None), ("whole", 1)]
+    assert db.sql("SELECT tablename FROM pg_stats").fetchall() == [("whole",)]

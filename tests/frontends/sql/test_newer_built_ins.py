@@ -79,3 +79,13 @@ def test_the_stored_sample_has_its_configuration_points_and_limits(tmp_path: Pat
             assert "town_words" in str(session.sql(f"EXPLAIN {search}", ["plain", "Besancon"]).fetchall())
         assert db.sql("SELECT rolconnlimit FROM pg_roles WHERE rolname = 'app'").scalar() == 3
         db.verify()
+
+
+def test_an_install_script_does_without_a_function_in_c(db: phantomdb.Database) -> None:
+    db.sql("""
+        DO $$ BEGIN
+            CREATE FUNCTION f() RETURNS int LANGUAGE c AS 'library', 'f';
+        EXCEPTION WHEN insufficient_privilege THEN
+            CREATE FUNCTION f() RETURNS int RETURN 1;
+        END $$""")
+    assert db.sql("SELECT f()").scalar() == 1

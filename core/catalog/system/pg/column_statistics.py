@@ -28,7 +28,8 @@ def _columns(context: VirtualContext) -> Iterator[Row]:
     if (asking := caller()) is None:
         return
     for schema, item in context.selected.all(Table):
-        if item.is_flexible or current_rights(context.catalog).hides_statistics_of(item):
+        is_partition = not isinstance(context.catalog.get(item.id), Table)
+        if is_partition or item.is_flexible or current_rights(context.catalog).hides_statistics_of(item):
             continue
         statistics = asking[0].engine.statistics.of(item)
         for column in item.columns if statistics.row_count else ():

@@ -34,7 +34,9 @@ def _tables_with_sizes(context: VirtualContext) -> Iterator[Row]:
     counts = cache(lambda: {row["table"]: row for row in _counts(context)})
 
     def written(item: Table, name: str) -> object:
-        if not counts() or current_rights(context.catalog).hides_statistics_of(item):
+        """The rows of a partition count for the table that holds them."""
+        is_partition = not isinstance(context.catalog.get(item.id), Table)
+        if is_partition or not counts() or current_rights(context.catalog).hides_statistics_of(item):
             return None
         return counts().get(item.id, {}).get(name, 0)
 

@@ -203,7 +203,7 @@ def test_wrong_columns_have_their_sqlstates(column: str, state: str) -> None:
         "create table t () inherits (item)",
         "create table t of x",
         "create extension x",
-        "create function f() returns int language c as 'x'",
+        "create function f() returns int language plperl as 'x'",
         "create constraint trigger x after insert on item from item for each row execute function f()",
         "create role x superuser",
         "create view v as select 1 with check option",
