@@ -47,6 +47,19 @@ CORRECTED = {
         "frontends/graphql/test_queries.py::test_the_schema_equals_the_stored_file",
         "frontends/graphql/test_queries.py::test_a_table_prints_as_its_type",
     ],
+    "what was refused now works": [
+        "core/access/test_setups.py::test_what_holds_anyway_is_taken",
+        *[
+            f"frontends/sql/test_utility.py::test_unsupported_utility_statements_are_refused_with_a_position[{text}]"
+            for text in ("CLUSTER t", "SET TRANSACTION SNAPSHOT 'x'")
+        ],
+    ],
+    "LANGUAGE c is refused with the error that PostgreSQL gives to all but superusers": [
+        (
+            "frontends/sql/definitions/test_statements.py::test_unsupported_ddl_is_refused_and_leaves_the_catalog_"
+            "unchanged[create function f() returns int language c as 'x']"
+        )
+    ],
     "CASCADE drops the field, as in PostgreSQL": [
         (
             "frontends/sql/definitions/test_domains_of_parts.py::"

@@ -39,6 +39,7 @@ from phantomdb.core.catalog.objects import (
     Policy,
     RoleDefinition,
     Schema,
+    SearchConfiguration,
     Table,
     View,
 )
@@ -285,6 +286,28 @@ class Catalog:
     def find_domain(self, path: Sequence[int], name: str) -> Domain | None:
         """The first domain of that name."""
         return self.find_object((Domain,), path, name)
+
+    def find_configuration(self, database: int, search_path: Sequence[str], text: str) -> SearchConfiguration | None:
+        """The user's configuration of text search that a constant names. A built-in one comes first."""
+        from phantomdb.core.functions.text.quoting import parse_ident
+        from phantomdb.core.text_search.configurations import NAMES, bare_name
+
+        with suppress(InvalidParameterValue):
+            *schemas, name = parse_ident(text)
+            path = [self.schema(database, schema) for schema in schemas[-1:] or search_path]
+            if bare_name(text) not in NAMES:
+                return self.find_object((SearchConfiguration,), [schema.id for schema in path if schema], name)
+        return None
+
+    def regconfig(self, number: int) -> str | None:
+        """The value that stands for a user's configuration; None for any other id. It has the whole name and all
+        mappings, so an index or another node computes lexemes without a catalog."""
+        from phantomdb.core.functions.text.quoting import quote_ident
+        from phantomdb.core.text_search.configurations import own_value
+
+        if not isinstance(item := self.objects.get(number), SearchConfiguration):
+            return None
+        return own_value(f"{quote_ident(self.schema_by_id(item.schema).name)}.{quote_ident(item.name)}", item.mappings)
 
     def find_index(self, path: Sequence[int], name: str) -> tuple[Table, Index | None] | None:
         """(table, index) of the first index of that name; the index is None for the primary key of the table."""

@@ -172,13 +172,26 @@ class Importer:
     def run(self) -> Done:
         job = self.job
         if job.mode in FILLING_MODES:
-            from phantomdb.core.files.sqlite.filling import fill
-
-            return fill(self.session, self.sql.execute, job, self.progress)
+            return self.fill()
         name = job.file_name or job.path
         folder = self.session.engine.store.options.temporary_folder
         with opened_source(job.path, job.form, name=name, option=OPTIONS[job.caller], folder=folder) as self.source:
             return self.run_source()
+
+    def fill(self) -> Done:
+        """Runs --data-only."""
+        from phantomdb.core.files.sqlite.filling import fill
+
+        job, started, size = self.job, time.perf_counter(), Path(self.job.path).stat().st_size
+        with self.progress("importing", size) as shown:
+
+            def on_rows(table: Name, count: int) -> None:
+                shown.set_rows(shown.rows + count)
+                self.notes.append(f"{table}: {rows_text(count)}")
+
+            options = {"may_replace": job.mode == "refill", "is_dry_run": job.is_dry_run}
+            left_out = fill(self.session, self.sql.execute, job.path, job.form.sheet, on_rows, **options)
+        return Done(shown.rows, size, time.perf_counter() - started, [], "", [*left_out, *self.notes])
 
     def run_source(self) -> Done:
         job, source = self.job, self.source

@@ -17,6 +17,7 @@ from pathlib import Path
 from phantomdb.core._ext.text_search.analyzer import Analyzer, lower
 from phantomdb.core.errors.statements import ProgramLimitExceeded, UndefinedObject
 from phantomdb.core.text_search import tokens
+from phantomdb.core.text_search.accents import unaccent
 
 SIMPLE, UNACCENT = "simple", "unaccent"  # the second is the dictionary of that extension
 Mappings = tuple[tuple[int, tuple[str, ...]], ...]  # kinds of tokens, each with the names of its dictionaries
@@ -108,8 +109,6 @@ class OwnConfiguration(Configuration):
 
     def _lexeme(self, kind: int, token: str) -> str | None:
         """`unaccent` passes the token on, and any other dictionary knows all tokens."""
-        from phantomdb.core.types.unaccent import unaccent
-
         for name in self._chains.get(kind, ()):
             if name != UNACCENT:
                 return dictionary(name).stem(lower(token))

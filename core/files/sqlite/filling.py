@@ -7,18 +7,14 @@ a uuid. All tables are filled in one transaction, and their sequences go on behi
 from __future__ import annotations
 
 import graphlib
-import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager
 from datetime import datetime, timedelta
 from functools import partial
-from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import InvalidArgument, PhantomError
 from phantomdb.core.errors.statements import NotInThatState, UndefinedColumn, UndefinedTable
-from phantomdb.core.files.importing import Done, Import, Progress, rows_text
 from phantomdb.core.files.loading.load import load_batches
 from phantomdb.core.files.loading.replay import Rereading
 from phantomdb.core.files.names import Name, find_table
@@ -46,27 +42,32 @@ class _Target(NamedTuple):
 
 
 def fill(
-    session: Session, execute: Execute, job: Import, progress: Callable[[str, int], AbstractContextManager[Progress]]
-) -> Done:
-    """Runs an import of the mode "fill", which needs empty tables, or "refill", which empties them."""
-    started, size, notes = time.perf_counter(), Path(job.path).stat().st_size, list[str]()
-    with open(job.path, "rb") as file:
+    session: Session,
+    execute: Execute,
+    path: str,
+    only: str | None,
+    on_rows: Callable[[Name, int], None],
+    *,
+    may_replace: bool,
+    is_dry_run: bool,
+) -> list[str]:
+    """Fills all tables, or `only` one, and returns notes on those that it leaves out. `on_rows` is told the number of
+    each table's rows. Without `may_replace`, the tables must be empty."""
+    notes: list[str] = []
+    with open(path, "rb") as file:
         if file.read(len(files.MAGIC)) != files.MAGIC:
             raise InvalidArgument("--data-only goes with a SQLite database; other files take --append")
     session.begin()
     try:
         execute("SET CONSTRAINTS ALL DEFERRED; SET LOCAL TimeZone = UTC")
-        targets = _parents_first(list(_targets(session, job, notes)))
-        _empty(execute, targets, may_replace=job.mode == "refill")
-        with progress("importing", size) as shown:
-            for target in targets:
-                count = _load(session, job.path, target)
-                shown.set_rows(shown.rows + count)
-                notes.append(f"{target.name}: {rows_text(count)}")
+        targets = _parents_first(list(_targets(session, path, only, notes)))
+        _empty(execute, targets, may_replace=may_replace)
+        for target in targets:
+            on_rows(target.name, _load(session, path, target))
         execute("SET CONSTRAINTS ALL IMMEDIATE")
-        if not job.is_dry_run:
+        if not is_dry_run:
             for target in targets:
-                _advance_sequences(execute, job.path, target)
+                _advance_sequences(execute, path, target)
             session.commit()
     except PhantomError as error:
         detail = getattr(error, "detail", None)
@@ -75,20 +76,20 @@ def fill(
         raise
     finally:
         session.rollback()
-    return Done(shown.rows, size, time.perf_counter() - started, [], "", notes)
+    return notes
 
 
-def _targets(session: Session, job: Import, notes: list[str]) -> Iterator[_Target]:
+def _targets(session: Session, path: str, only: str | None, notes: list[str]) -> Iterator[_Target]:
     """Raises UndefinedTable or UndefinedColumn if some data of the file has no place."""
-    for theirs in [job.form.sheet] if job.form.sheet else files.tables_of(job.path):
+    for theirs in [only] if only else files.tables_of(path):
         if (match := find_table(session, Name("", theirs))) is None:
-            if job.form.sheet or list(files.rows_of(job.path, f"SELECT 1 FROM {files.quoted(theirs)} LIMIT 1")):
+            if only or list(files.rows_of(path, f"SELECT 1 FROM {files.quoted(theirs)} LIMIT 1")):
                 raise UndefinedTable(f'there is no table "{theirs}": run the application\'s migrations first')
             notes.append(f"{theirs} is left out: it is empty, and there is no such table here")
             continue
         name, table = match
         columns = {}
-        for (field,) in files.rows_of(job.path, "SELECT name FROM pragma_table_xinfo(?) WHERE hidden <> 1", theirs):
+        for (field,) in files.rows_of(path, "SELECT name FROM pragma_table_xinfo(?) WHERE hidden <> 1", theirs):
             if (column := table.column(field) or table.column(field.lower())) is None:
                 raise UndefinedColumn(f'table {name} has no column "{field}": give both databases the same migrations')
             if column.generated is None:

@@ -1,1 +1,1 @@
-"""Places: the type point, and the extensions cube and earthdistance. Each value is stored as its text."""
+"""Geometry: the type point, and the extensions cube and earthdistance. Each value is stored as its text."""

@@ -1,6 +1,6 @@
 """The extension earthdistance: distances along the surface of a spherical earth.
 
-A place is either a cube, with three coordinates in metres from the centre, or a point (longitude, latitude). The
+A location is either a cube, with three coordinates in metres from the centre, or a point (longitude, latitude). The
 distances of points are in statute miles.
 """
 
@@ -24,7 +24,7 @@ def _radians(*degrees: float) -> list[float]:
     return list(map(math.radians, degrees))
 
 
-def _place(latitude: float, longitude: float) -> str:
+def _location(latitude: float, longitude: float) -> str:
     north, east = _radians(latitude, longitude)
     corner = [
         RADIUS_M * math.cos(north) * math.cos(east),
@@ -34,12 +34,12 @@ def _place(latitude: float, longitude: float) -> str:
     return text_of(corner, corner)
 
 
-def _latitude(place: str) -> float:
-    return math.degrees(math.asin(min(max(lower_end(place, 3) / RADIUS_M, -1), 1)))
+def _latitude(location: str) -> float:
+    return math.degrees(math.asin(min(max(lower_end(location, 3) / RADIUS_M, -1), 1)))
 
 
-def _longitude(place: str) -> float:
-    return math.degrees(math.atan2(lower_end(place, 2), lower_end(place, 1)))
+def _longitude(location: str) -> float:
+    return math.degrees(math.atan2(lower_end(location, 2), lower_end(location, 1)))
 
 
 def _arc(chord: float) -> float:
@@ -61,9 +61,9 @@ def _define(name: str, arguments: tuple[Type, ...], result: Type, python: Callab
 
 
 _define("earth", (), DOUBLE, lambda: RADIUS_M, "the radius of the earth, in metres")
-_define("ll_to_earth", (DOUBLE, DOUBLE), CUBE, _place, "the place at a latitude and a longitude")
-_define("latitude", (CUBE,), DOUBLE, _latitude, "the latitude of a place")
-_define("longitude", (CUBE,), DOUBLE, _longitude, "the longitude of a place")
+_define("ll_to_earth", (DOUBLE, DOUBLE), CUBE, _location, "the location at a latitude and a longitude")
+_define("latitude", (CUBE,), DOUBLE, _latitude, "the latitude of a location")
+_define("longitude", (CUBE,), DOUBLE, _longitude, "the longitude of a location")
 _define("sec_to_gc", (DOUBLE,), DOUBLE, _arc, "the distance along the surface for one through the earth")
 _define("gc_to_sec", (DOUBLE,), DOUBLE, _chord, "the distance through the earth for one along the surface")
 _define("earth_distance", (CUBE, CUBE), DOUBLE, lambda a, b: _arc(distance(a, b)), "the metres between two points")
@@ -71,7 +71,7 @@ _define(
     "earth_box",
     (CUBE, DOUBLE),
     CUBE,
-    lambda place, metres: enlarged(place, _chord(metres), 3),
+    lambda location, metres: enlarged(location, _chord(metres), 3),
     "a cube around all points within so many metres, and some more",
 )
 for _name in ("<@>", "geo_distance"):

@@ -141,24 +141,23 @@ class Regconfig(_BuiltInName):
         return found[0]
 
     def name_of(self, number: int) -> str:
-        from phantomdb.core.catalog.objects import SearchConfiguration
-        from phantomdb.core.catalog.search_configurations import value_of
-        from phantomdb.core.catalog.system import lookup
+        from phantomdb.core.catalog.system.oids import id_of
 
-        item = context.current().catalog and lookup.catalog().get(lookup.local_id(number))
-        return value_of(lookup.catalog(), item) if isinstance(item, SearchConfiguration) else super().name_of(number)
+        now = context.current()
+        catalog: Any = now.catalog
+        own: str | None = catalog and catalog.regconfig(catalog.id_within(now.database, id_of(number)))
+        return own or super().name_of(number)
 
 
 def _own_named(text: str) -> tuple[int, str] | None:
     """Returns the oid and the value of the user's configuration with a name, as the running statement sees it."""
-    from phantomdb.core.catalog.search_configurations import configuration_named, value_of
     from phantomdb.core.catalog.system.oids import oid
 
     now = context.current()
     catalog: Any = now.catalog
     database = None if catalog is None else catalog.database(now.database)
-    item = None if database is None else configuration_named(catalog, database.id, now.search_path, text)
-    return None if item is None else (oid(item.id), value_of(catalog, item))
+    item = None if database is None else catalog.find_configuration(database.id, now.search_path, text)
+    return None if item is None else (oid(item.id), catalog.regconfig(item.id))
 
 
 @register

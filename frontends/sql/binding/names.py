@@ -214,10 +214,8 @@ class Names:
 
     def search_configuration(self, text: str) -> str | None:
         """Returns the regconfig of the user's configuration of text search that a constant names, if it names one."""
-        from phantomdb.core.catalog.search_configurations import configuration_named, value_of
-
-        item = configuration_named(self.catalog, self.database.id, self.search_path, text)
-        return None if item is None else value_of(self.catalog, item)
+        item = self.catalog.find_configuration(self.database.id, self.search_path, text)
+        return None if item is None else self.catalog.regconfig(item.id)
 
     def collation(self, name: list[pg.Node], position: int | None = None) -> Collation:
         """Returns the collation behind COLLATE. Raises UndefinedObject or UndefinedSchema if there is none."""

@@ -48,9 +48,7 @@ def object_named(
         relation = relation_named(catalog, database, search_path, text)
         return None if relation is None else (relation, "")
     if kind == "regconfig":
-        from phantomdb.core.catalog.search_configurations import configuration_named
-
-        own = configuration_named(catalog, database, search_path, text)
+        own = catalog.find_configuration(database, search_path, text)
         return None if own is None else (own, "")
     from phantomdb.core.catalog.system import lookup  # few definitions have such a constant
 

@@ -11,7 +11,6 @@ from phantomdb.core.catalog import names as catalog_names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import with_parts_replaced
 from phantomdb.core.catalog.objects import SearchConfiguration, Table
-from phantomdb.core.catalog.search_configurations import configuration_named, value_of
 from phantomdb.core.catalog.work import Change, RowWork
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
@@ -43,7 +42,7 @@ def _text(path: list[pg.Node]) -> str:
 
 
 def _own(ddl: DdlContext, text: str) -> SearchConfiguration | None:
-    return configuration_named(ddl.names.catalog, ddl.names.database.id, ddl.names.search_path, text)
+    return ddl.names.catalog.find_configuration(ddl.names.database.id, ddl.names.search_path, text)
 
 
 def bind_create_configuration(ddl: DdlContext, node: pg.DefineStmt) -> None:
@@ -103,9 +102,8 @@ def with_configurations_followed(before: Catalog, change: Change, notices: list[
     """Gives all stored plans the new names and mappings of configurations, and builds the indexes over them again."""
     catalog, builds, values = change.catalog, list[RowWork](), dict[object, str]()
     for old in [item for item in before.objects.values() if isinstance(item, SearchConfiguration)]:
-        new = catalog.get(old.id)
-        if isinstance(new, SearchConfiguration) and value_of(before, old) != value_of(catalog, new):
-            values[value_of(before, old)], database = value_of(catalog, new), catalog.database_of(new)
+        if (new := catalog.regconfig(old.id)) is not None and new != before.regconfig(old.id):
+            values[before.regconfig(old.id)], database = new, before.database_of(old)
 
     def replacement(part: Struct) -> plan.Literal | None:
         if isinstance(part, plan.Literal) and part.type.name == "regconfig" and part.value in values:
