@@ -167,6 +167,7 @@ hide(
     "begin_waiting",
     "core",
     "end_passing",
+    "exported",
     "has_read_for_good",
     "holder",
     "is_holding",

@@ -34,7 +34,7 @@ INSERT INTO orders (customer, state, total, weight, at, token, photo)
            '\x00ff'
     FROM generate_series(1, 500) n;
 ALTER TABLE customer OWNER TO app;
-CREATE TABLE branch (name text, place point);
+CREATE TABLE branch (name text, area polygon);
 CREATE RULE keep AS ON DELETE TO orders DO INSTEAD NOTHING
 """
 SQLITE = """

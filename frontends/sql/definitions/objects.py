@@ -19,6 +19,7 @@ from phantomdb.core.catalog.objects import (
     Operator,
     Owned,
     Schema,
+    SearchConfiguration,
     Table,
 )
 from phantomdb.core.catalog.partitions.tree import partition_of
@@ -91,6 +92,10 @@ def find_object(
         else:
             scopes = names.path(names.schema_in(path))
         if (item := names.catalog.find_object(classes, scopes, path[-1])) is None:
+            if classes[0] is SearchConfiguration and not if_exists:
+                from phantomdb.frontends.sql.definitions.search_configurations import refuse_built_in
+
+                refuse_built_in(".".join(path))
             raise kind.missing(f'{kind.word} "{".".join(path)}" does not exist')
     except (UndefinedFunction, UndefinedObject, UndefinedSchema) as error:
         if not if_exists:

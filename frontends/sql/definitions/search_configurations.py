@@ -45,6 +45,11 @@ def _own(ddl: DdlContext, text: str) -> SearchConfiguration | None:
     return ddl.names.catalog.find_configuration(ddl.names.database.id, ddl.names.search_path, text)
 
 
+def refuse_built_in(text: str) -> None:
+    if bare_name(text) in NAMES:
+        raise FeatureNotSupported(f'TEXT SEARCH CONFIGURATION "{text}" is built in, and stays as it is; make a COPY')
+
+
 def bind_create_configuration(ddl: DdlContext, node: pg.DefineStmt) -> None:
     only(ddl, node, "kind", "defnames", "definition")
     name, chosen = QualifiedName.joined(ddl.names, names_of(node["defnames"])), options(node.get("definition", []))
@@ -75,8 +80,7 @@ def _dictionary(ddl: DdlContext, path: list[pg.Node]) -> str:
 def bind_alter_configuration(ddl: DdlContext, node: pg.AlterTSConfigurationStmt) -> None:
     """Binds ADD, ALTER and DROP MAPPING."""
     if (item := _own(ddl, text := _text(node["cfgname"]))) is None:
-        if bare_name(text) in NAMES:
-            raise FeatureNotSupported(f'configuration "{text}" is built in, and cannot be altered; create a COPY of it')
+        refuse_built_in(text)
         raise UndefinedObject(f'text search configuration "{text}" does not exist')
     ddl.require_owner(item)
     named, mappings = names_of(node.get("tokentype", [])), dict(item.mappings)

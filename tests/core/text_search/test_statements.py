@@ -27,7 +27,6 @@ def db() -> Iterator[phantomdb.Database]:
     ("statement", "name"),
     [
         ("CREATE TEXT SEARCH DICTIONARY d (TEMPLATE = simple)", "TEXT SEARCH DICTIONARY"),
-        ("CREATE TEXT SEARCH CONFIGURATION c (COPY = english)", "TEXT SEARCH CONFIGURATION"),
         ("CREATE TEXT SEARCH TEMPLATE t (LEXIZE = dsimple_lexize)", "TEXT SEARCH TEMPLATE"),
         ("ALTER TEXT SEARCH CONFIGURATION english DROP MAPPING FOR url", "TEXT SEARCH CONFIGURATION"),
         ("ALTER TEXT SEARCH DICTIONARY english_stem (StopWords)", "TEXT SEARCH DICTIONARY"),

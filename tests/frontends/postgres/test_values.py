@@ -275,8 +275,8 @@ def test_one_text_keeps_similar_declared_types_apart(both: tuple[Wire, Wire], va
 
 
 def test_a_parameter_of_a_missing_type_is_refused_by_name(wire: Wire) -> None:
-    error = wire.ask(parse("SELECT $1", types=[600]), SYNC)[0].fields
-    assert (error["C"], error["M"]) == ("0A000", "parameters of the type point are not supported")
+    error = wire.ask(parse("SELECT $1", types=[604]), SYNC)[0].fields
+    assert (error["C"], error["M"]) == ("0A000", "parameters of the type polygon are not supported")
 
 
 @pytest.mark.parametrize("definition", ["TYPE pair AS", "TABLE pair"])

@@ -147,6 +147,8 @@ def _of_view(directory: Directory, view: View) -> Iterator[Dependency]:
     rule, catalog = address("rewrite", oid(view.id)), directory.catalog
     yield rule, _relation(view.id), "i"
     used = used_by(directory, view.query) | set(map(_relation, view.depends_on))
+    configurations = oids.SYSTEM_TABLES["pg_ts_config"]  # a plan has their values, and not their ids
+    used |= {other for other in used_by(directory, view.resolved) if other[0] == configurations}
     named = used_columns(view)
     for of in map(catalog.get, view.depends_on):
         if isinstance(of, Table) and (columns := [column for column in of.columns if (of.id, column.id) in named]):

@@ -200,7 +200,6 @@ def test_copy_and_graphql_refuse_rows_that_fit_no_partition(tmp_path: Path) -> N
         "ALTER TABLE reading_old ENABLE ROW LEVEL SECURITY",
         "CREATE TABLE x (a sparsevec(3))",
         "CREATE TABLE x (a public.sparsevec(3))",
-        "CREATE TEXT SEARCH CONFIGURATION c (COPY = english)",
     ],
 )
 def test_unsupported_operations_on_partitions_are_refused(text: str) -> None:
