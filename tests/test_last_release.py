@@ -83,6 +83,8 @@ INTERNAL = [
     "frontends/sql/syntax/test_nodes.py",
     "frontends/postgres/test_fast_calls.py",
     "frontends/postgres/test_known_locks.py",
+    "frontends/sql/definitions/test_objects.py::test_every_class_has_a_kind_and_a_sample",
+    "frontends/sql/definitions/test_templates.py::test_each_number_in_a_definition_is_renumbered_or_known_to_be_no_id",
     "frontends/sql/routines/test_call_attempts.py",
     "frontends/sql/test_compiled_state.py",
     "frontends/sql/test_context_queries.py",

@@ -21,7 +21,7 @@ from phantomdb.core.errors.statements import (
     UndefinedSchema,
 )
 from phantomdb.core.query.notices import warning
-from phantomdb.frontends.sql.definitions.nodes import only, option_text, options
+from phantomdb.frontends.sql.definitions.nodes import only, option_flag, option_text, options
 from phantomdb.frontends.sql.definitions.steps import DdlContext
 
 if TYPE_CHECKING:
@@ -56,8 +56,9 @@ def bind_create_extension(ddl: DdlContext, node: pg.CreateExtensionStmt) -> None
         _complain(ddl, name, DuplicateObject(f'extension "{name}" already exists'), "if_not_exists" in node)
         return
     _check_version(ddl, name, chosen)
+    cascades = "cascade" in chosen and option_flag(chosen["cascade"])
     if (required := EXTENSIONS[name].requires) and required not in ddl.names.extensions:
-        if "cascade" not in chosen:
+        if not cascades:
             raise UndefinedObject(f'required extension "{required}" is not installed; CASCADE installs it, too')
         ddl.notice(f'installing required extension "{required}"')
         ddl.add(partial(install_extension, database=database, name=required, schema=_schema(ddl, schema_name)))
