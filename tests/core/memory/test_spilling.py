@@ -53,7 +53,9 @@ def sql() -> Iterator[SqlSession]:
         session.execute("""CREATE FUNCTION parts() RETURNS SETOF part LANGUAGE sql AS 'SELECT * FROM part';
             CREATE FUNCTION numbers() RETURNS SETOF int LANGUAGE plpgsql
             AS 'BEGIN RETURN NEXT 0; RETURN QUERY SELECT many FROM part; RETURN NEXT -1; END'""")
-        session.execute("; ".join(f"CREATE EXTENSION {name}" for name in ("citext", "hstore", "ltree", "vector")))
+        session.execute(
+            "; ".join(f"CREATE EXTENSION {name}" for name in ("citext", "cube", "hstore", "ltree", "vector"))
+        )
         session.session.settings.only_executor = "row"
         yield session
 
