@@ -13,7 +13,7 @@ from phantomdb.core.plans.rewrite import transform
 from phantomdb.core.values import BYTES, Kind
 
 _ADDRESS_KINDS = (Kind.BYTES, Kind.TEXT)
-_BY_ORDER = ("<", "<=", ">", ">=")
+_BY_ORDER = (Operation.LESS, Operation.LESS_OR_EQUAL, Operation.GREATER, Operation.GREATER_OR_EQUAL)
 
 
 def refusing_addresses(operation: plan.Expression) -> plan.Expression:
@@ -21,7 +21,7 @@ def refusing_addresses(operation: plan.Expression) -> plan.Expression:
     FeatureNotSupported if it is such an address. Raises that at once if it compares a row's xmin by order."""
 
     def guarded(part: object) -> object:
-        if isinstance(part, plan.Call) and part.name in _BY_ORDER and any(map(_is_xmin, part.arguments)):
+        if isinstance(part, plan.Call) and any(map(_is_xmin, part.arguments)) and part.operation in _BY_ORDER:
             raise FeatureNotSupported("xmin has no order: it is a checksum of the row, so compare it with =")
         if not (isinstance(part, plan.Call) and any(map(_is_ctid, part.arguments))):
             return part
@@ -31,7 +31,7 @@ def refusing_addresses(operation: plan.Expression) -> plan.Expression:
 
 
 def _is_xmin(operand: plan.Expression) -> bool:
-    return isinstance(operand, plan.Call) and operand.name == "row checksum"
+    return isinstance(operand, plan.Call) and operand.type.name == "xid"
 
 
 def _is_ctid(operand: plan.Expression) -> bool:
