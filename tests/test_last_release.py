@@ -56,6 +56,19 @@ CORRECTED = {
     "the private port takes connect() with its password, where it hung up": [
         "client/test_url.py::test_nobody_gets_in_without_the_password"
     ],
+    "what was refused now works": [
+        "core/access/test_setups.py::test_what_holds_anyway_is_taken",
+        *[
+            f"frontends/sql/test_utility.py::test_unsupported_utility_statements_are_refused_with_a_position[{text}]"
+            for text in ("CLUSTER t", "SET TRANSACTION SNAPSHOT 'x'")
+        ],
+    ],
+    "LANGUAGE c is refused with the error that PostgreSQL gives to all but superusers": [
+        (
+            "frontends/sql/definitions/test_statements.py::test_unsupported_ddl_is_refused_and_leaves_the_catalog_"
+            "unchanged[create function f() returns int language c as 'x']"
+        )
+    ],
     "CASCADE drops the field, as in PostgreSQL": [
         (
             "frontends/sql/definitions/test_domains_of_parts.py::"
@@ -79,6 +92,8 @@ INTERNAL = [
     "frontends/sql/syntax/test_nodes.py",
     "frontends/postgres/test_fast_calls.py",
     "frontends/postgres/test_known_locks.py",
+    "frontends/sql/definitions/test_objects.py::test_every_class_has_a_kind_and_a_sample",
+    "frontends/sql/definitions/test_templates.py::test_each_number_in_a_definition_is_renumbered_or_known_to_be_no_id",
     "frontends/sql/routines/test_call_attempts.py",
     "frontends/sql/test_compiled_state.py",
     "frontends/sql/test_context_queries.py",

@@ -56,6 +56,7 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
 
 SHOWN_ROWS = 10  # of a dry run
+FILLING_MODES = "fill", "refill"  # --data-only, and with --replace: sqlite/filling.py
 _NO_ROW_AT_FAULT = (
     DatatypeMismatch,
     DuplicateColumn,
@@ -107,7 +108,7 @@ class Import(Struct):
     path: str  # of the file
     form: Dialect  # named as in released calls and in the clients' protocol
     name: Name
-    mode: str | None = None  # create, append, replace; None: create, unless the table exists
+    mode: str | None = None  # create, append, replace, FILLING_MODES; None: create, unless the table exists
     columns: Sequence[str] = ()  # of the table, in the order of the file's fields
     types: Sequence[str] = ()  # NAME=TYPE
     primary_key: Sequence[str] = ()
@@ -170,10 +171,27 @@ class Importer:
 
     def run(self) -> Done:
         job = self.job
+        if job.mode in FILLING_MODES:
+            return self.fill()
         name = job.file_name or job.path
         folder = self.session.engine.store.options.temporary_folder
         with opened_source(job.path, job.form, name=name, option=OPTIONS[job.caller], folder=folder) as self.source:
             return self.run_source()
+
+    def fill(self) -> Done:
+        """Runs --data-only."""
+        from phantomdb.core.files.sqlite.filling import fill
+
+        job, started, size = self.job, time.perf_counter(), Path(self.job.path).stat().st_size
+        with self.progress("importing", size) as shown:
+
+            def on_rows(table: Name, count: int) -> None:
+                shown.set_rows(shown.rows + count)
+                self.notes.append(f"{table}: {rows_text(count)}")
+
+            options = {"may_replace": job.mode == "refill", "is_dry_run": job.is_dry_run}
+            left_out = fill(self.session, self.sql.execute, job.path, job.form.sheet, on_rows, **options)
+        return Done(shown.rows, size, time.perf_counter() - started, [], "", [*left_out, *self.notes])
 
     def run_source(self) -> Done:
         job, source = self.job, self.source

@@ -114,6 +114,7 @@ class TableRules(RowRules):
             DEFAULT,
             self.serials,
             self._placed,
+            layouts.counts_of(catalog, self.table),
         )
 
     @cached_property

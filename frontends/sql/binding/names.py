@@ -212,6 +212,11 @@ class Names:
             raise WrongObjectType(f'"{name}" is not a table', position=position, table=name)
         return relation
 
+    def search_configuration(self, text: str) -> str | None:
+        """Returns the regconfig of the user's configuration of text search that a constant names, if it names one."""
+        item = self.catalog.find_configuration(self.database.id, self.search_path, text)
+        return None if item is None else self.catalog.regconfig(item.id)
+
     def collation(self, name: list[pg.Node], position: int | None = None) -> Collation:
         """Returns the collation behind COLLATE. Raises UndefinedObject or UndefinedSchema if there is none."""
         from phantomdb.core.catalog.collations import built_in_collation  # few statements need it
