@@ -1,8 +1,6 @@
 """Sessions, locks and statements of all nodes: implements Nodes of core/activity/messages.py.
 
-The root's leader reports its lock table, and each follower the locks that it has not had to tell the leader. Between
-this version and 0.2.0, the leader knows a follower's owner only by that follower's number for it, and the follower says
-in its own answer which session has that number.
+The root's leader reports its lock table, and each follower the locks that it has not had to tell the leader.
 """
 
 from __future__ import annotations
@@ -13,7 +11,6 @@ from typing import TYPE_CHECKING, TypeVar
 
 from msgspec import Struct
 
-from phantomdb.cluster.locks.older.remote_table import OlderRemoteTable
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core.activity import reports
@@ -22,7 +19,6 @@ from phantomdb.core.activity.messages import Report
 from phantomdb.core.errors import PhantomError
 
 if TYPE_CHECKING:
-    from phantomdb.cluster.locks.granting import LockServer
     from phantomdb.cluster.transactions.service import Transactions
     from phantomdb.core.query.engine import QueryEngine
 
@@ -32,12 +28,9 @@ TARGETS_MAX = 1 << 32  # each node counts the targets of its locks by itself
 
 
 class NodeReport(Struct):
-    """One node's answer. `owners` maps LockReport.owner to the owner's node and its number on that node. `pids` maps
-    this node's owner numbers to sessions."""
+    """One node's answer."""
 
     report: Report
-    owners: dict[int, tuple[int, int]] = {}
-    pids: dict[int, int] = {}
 
 
 # The request says whether statements are wanted.
@@ -50,8 +43,8 @@ class ClusterActivity:
     """Collects reports from all nodes, and passes signals on to them. Any thread but the node's loop may call the
     methods."""
 
-    def __init__(self, transactions: Transactions, granting: LockServer, engine: Callable[[], QueryEngine]) -> None:
-        self._transactions, self._granting, self._engine = transactions, granting, engine
+    def __init__(self, transactions: Transactions, engine: Callable[[], QueryEngine]) -> None:
+        self._transactions, self._engine = transactions, engine
         transactions.serve_blocking(REPORT, self._own_report)
         transactions.serve_blocking(SIGNAL, lambda _node, asked: reports.signal(engine(), asked[0], ends=asked[1]))
         transactions.serve_blocking(RESET, self._own_reset)
@@ -69,8 +62,6 @@ class ClusterActivity:
                 statement.node = node
             for lock in answer.report.locks:
                 lock.target += node * TARGETS_MAX
-                if (owner := answer.owners.get(lock.owner)) and (follower := answers.get(owner[0])):
-                    lock.pid = follower.pids.get(owner[1], 0)
             whole.sessions += answer.report.sessions
             whole.statements += answer.report.statements
             whole.locks += answer.report.locks
@@ -96,12 +87,7 @@ class ClusterActivity:
         return answers
 
     def _own_report(self, _node: int, of_statements: bool) -> NodeReport:
-        engine = self._engine()
-        report, term = reports.report(engine, of_statements=of_statements), engine.store.term
-        if of_statements:
-            return NodeReport(report)
-        pids = term.locks.pids() if isinstance(term.locks, OlderRemoteTable) else {}
-        return NodeReport(report, self._granting.older.owners(), pids)
+        return NodeReport(reports.report(self._engine(), of_statements=of_statements))
 
     def _own_reset(self, _node: int, _request: bool) -> bool:
         self._engine().shared(Backends).history.reset()

@@ -22,6 +22,11 @@ from phantomdb.core.storage.manifest import Manifest
 from phantomdb.core.storage.store_files import as_file_system
 from phantomdb.core.support import system
 
+UPGRADE_ADVICE = (
+    "a rolling upgrade to this release must start from 0.3.0. Upgrade all nodes to 0.3.0 first, or stop them all and "
+    "start them with this release"
+)
+
 
 class Location(Struct, frozen=True):
     """The addresses of a replica. Only its owner changes them, and increments `version`."""
@@ -35,6 +40,11 @@ class Location(Struct, frozen=True):
     format: int = 1  # the newest format that it reads: members.py
     zone: str = ""  # nodes of one zone may fail together
     flight: str = ""  # the URL of Flight SQL, if it is offered
+
+    @property
+    def is_too_old(self) -> bool:
+        """Whether the node runs a release that this one cannot work with."""
+        return self.format < members.OLDEST_PEER_FORMAT
 
 
 class Identity(Struct):
@@ -86,10 +96,7 @@ class Identity(Struct):
         before = dict(self.locations)
         for location in msgspec.msgpack.decode(data, type=list[Location]):
             stored = self.locations.get(location.replica)
-            # A node of an older release passes a location on without the fields that it does not know.
-            recency = location.version, location.zone, location.flight
-            is_newer = stored is None or (stored.version, stored.zone, stored.flight) < recency
-            if is_newer and location.replica != self.replica:
+            if (stored is None or stored.version < location.version) and location.replica != self.replica:
                 self.locations[location.replica] = location
         return self.locations != before
 

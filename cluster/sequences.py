@@ -16,7 +16,7 @@ from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.requests import Method, NoAnswer
 from phantomdb.core.catalog import codec
 from phantomdb.core.catalog.objects import Sequence
-from phantomdb.core.errors import InvalidArgument, NotLeader
+from phantomdb.core.errors import NotLeader
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.storage.sharding.router import WouldBlock
 from phantomdb.core.support.stopping import thread
@@ -51,12 +51,9 @@ class LeaderCounters:
 
     def __init__(self, transactions: Transactions, leader: int) -> None:
         self._transactions, self._leader = transactions, leader
-        self._is_understood = True
 
-    def __call__(self, step: Step, sequence: Sequence, value: int, count: int) -> tuple[int, int] | None:
-        """Return the leader's answer, or None if it runs release 0.2.0. Raises NotLeader if it does not answer."""
-        if not self._is_understood:
-            return None
+    def __call__(self, step: Step, sequence: Sequence, value: int, count: int) -> tuple[int, int]:
+        """Return the leader's answer. Raises NotLeader if it does not answer."""
         if not thread.may_wait:
             if step == "take back":  # the values are skipped
                 return 0, 0
@@ -67,9 +64,6 @@ class LeaderCounters:
             raise NotLeader("the leader has not given the value of a sequence") from None
         except QueryError as error:  # only its code and message have come
             raise type(error)(str(error)) from None
-        except InvalidArgument:
-            self._is_understood = False
-            return None
 
 
 def serve_counters(transactions: Transactions, sequences: Callable[[], SequenceStore]) -> None:

@@ -11,8 +11,7 @@ of requests has the sender's number, 4 bytes, and then whatever the node's servi
 So nothing small waits behind something large. Nothing depends on delivery either: a frame that does not fit into the
 queue is dropped, and consensus is told.
 
-A bulk connection begins with an empty frame, which the receiver answers with a receipt. A node of an older version
-does not, and gets its frames whole.
+A node of 0.3.0 begins a bulk connection with an empty frame, and sends pieces only once that has got a receipt.
 
 A node that cannot connect to another says so backwards on the other node's control connection, if that is up. So both
 know of a link that works one way only, and neither takes the other for busy.
@@ -53,8 +52,7 @@ GROUPS, GROUP_CHECKPOINTS, REPORTS, REQUESTS = b"g", b"h", b"s", b"r"
 UNREACHABLE = b"u"
 PIECE_OF = {kind: kind.upper() for kind in (CONSENSUS, CHECKPOINTS, GROUPS, GROUP_CHECKPOINTS, REQUESTS)}
 SHARED_BYTES = 1 << 20  # of entries of several groups in one frame
-HEAD_BYTES = len(VERSION) + CLUSTER_BYTES
-FRAME_BYTES_MAX = 64 << 20  # a node of an older version sends and takes whole frames up to this size
+FRAME_BYTES_MAX = 64 << 20
 CONTROL_FRAMES_MAX = 1000  # that wait for one connection
 BULK_FRAMES_MAX = 2 * WHOLE_BYTES_MAX // PIECE_BYTES
 FRAMES_A_TURN = 256  # received, or sent as pieces to one node
@@ -87,8 +85,6 @@ class _Link:
 
     def __init__(self, address: str, host: HostAddresses, control: Connection, bulk: Connection) -> None:
         self.address, self.host, self.control, self.bulk = address, host, control, bulk
-        self.takes_pieces = False
-        self.reads_backwards = False  # unlike takes_pieces, it outlasts the connection
         self.inbound = b""  # the ROUTER's name for the node's control connection
         self.arrived_bytes = 0  # of the frame on its way, by the last receipt
         self._backlog: deque[Iterator[bytes]] = deque()  # frames that ZeroMQ gets in later turns
@@ -99,7 +95,7 @@ class _Link:
         self.host.refresh(now, self.control.is_up)
         was_up = self.bulk.is_up
         if not self.bulk.tend(self.host.ips, keys, now) and was_up:
-            self.takes_pieces, self.arrived_bytes = False, 0  # another version may answer next
+            self.arrived_bytes = 0
             self._backlog.clear()
         self.read_receipts()
         self._send_backlog()
@@ -113,18 +109,12 @@ class _Link:
     def read_receipts(self) -> None:
         receipt = self.bulk.last_answer()
         if receipt is not None and len(receipt) == RECEIPT.size:
-            self.takes_pieces = self.reads_backwards = True
             [self.arrived_bytes] = RECEIPT.unpack(receipt)
 
     def send_bulk(self, head: bytes, kind: bytes, body: bytes) -> bool:
         if len(body) > PIECE_BYTES:
-            self.read_receipts()
-            if self.takes_pieces:
-                self._backlog.append(split(head + PIECE_OF[kind], body))
-                return len(self._backlog) > 1 or self._send_backlog()
-            self.bulk.send(b"")  # the receipt may have come between two connections
-            if len(body) + HEAD_BYTES >= FRAME_BYTES_MAX:
-                return False
+            self._backlog.append(split(head + PIECE_OF[kind], body))
+            return len(self._backlog) > 1 or self._send_backlog()
         frame = b"%b%b%b" % (head, kind, body)
         if self._backlog:
             self._backlog.append(iter((frame,)))
@@ -195,9 +185,7 @@ class Transport(Framing):
         return self._socket(zmq.DEALER, CONTROL_PING_MS, CONTROL_TIMEOUT_MS, CONTROL_FRAMES_MAX)
 
     def _bulk_socket(self) -> zmq.Socket[bytes]:
-        socket = self._socket(zmq.DEALER, BULK_PING_MS, BULK_TIMEOUT_MS, BULK_FRAMES_MAX)
-        socket.probe_router = True  # sends the empty frame
-        return socket
+        return self._socket(zmq.DEALER, BULK_PING_MS, BULK_TIMEOUT_MS, BULK_FRAMES_MAX)
 
     def _place(self, address: str) -> tuple[str, str]:
         host, port = host_and_port(address)
@@ -242,7 +230,7 @@ class Transport(Framing):
         self._assembly.expire(now)
         connected = {replica for replica, link in self._links.items() if link.tend(self._keys, now)}
         for link in self._links.values():
-            if not link.control.is_up and link.inbound and link.reads_backwards:
+            if not link.control.is_up and link.inbound:
                 self._receiver.send_multipart([link.inbound, UNREACHABLE])
                 self.may_have_input = True
         if len(connected) == len(self._links) and all(link.is_calm for link in self._links.values()):

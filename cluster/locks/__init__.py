@@ -9,6 +9,5 @@ The session ends with the leader's term or with the connection between the two, 
 it: all its clients then lose what they would lose at a leader that steps down. The leader frees the locks only when the
 session's lease has run out, and the follower renews that lease before it acts.
 
-Locks on rows are not here: they are intents, kept with their rows (core/storage/sharding/remote_intents.py). older/
-speaks to nodes of 0.2.0.
+Locks on rows are not here: they are intents, kept with their rows (core/storage/sharding/remote_intents.py).
 """

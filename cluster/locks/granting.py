@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 
 from phantomdb.cluster.locks import messages
 from phantomdb.cluster.locks.messages import Acquire, Begun, Enter, Release
-from phantomdb.cluster.locks.older.granting import OlderLockServer
 from phantomdb.cluster.locks.sessions import Sessions
 from phantomdb.cluster.locks.strong import WeakLockCollector
 
@@ -22,7 +21,6 @@ class LockServer:
     def __init__(self, transactions: Transactions, ended: Callable[[], object]) -> None:
         self._sessions = Sessions(transactions, ended)
         self._collecting = WeakLockCollector(transactions, self._sessions)
-        self.older = OlderLockServer(transactions, self._sessions)
         transactions.serve(messages.BEGIN, self._begin)
         transactions.serve(messages.ENTER, self._enter)
         transactions.serve(messages.ACQUIRE, self._acquire)

@@ -8,14 +8,12 @@ from typing import TYPE_CHECKING
 from phantomdb.cluster.locks import messages
 from phantomdb.cluster.locks.link import Link
 from phantomdb.cluster.locks.messages import Strong, Weak, Who
-from phantomdb.cluster.locks.older import messages as older
-from phantomdb.cluster.locks.older.remote_table import OlderRemoteTable
 from phantomdb.cluster.locks.remote_table import RemoteTable
 from phantomdb.cluster.members import node_of
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.sequences import LeaderCounters
 from phantomdb.cluster.transactions.requests import NoAnswer
-from phantomdb.core.errors import InvalidArgument, NotLeader
+from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.locks import Mode
 from phantomdb.core.storage.term import Term
 
@@ -96,13 +94,9 @@ class LockClient:
         if leader in (0, agent.host.number):
             raise NotLeader
         term = self._newest = RemoteTerm(self._transactions, leader)
-        try:
-            begun = await agent.requests.ask(leader, messages.BEGIN, term.link.session)
-            term.number = begun.term
-            term.table.count_strong(begun.strong, 1)
-        except InvalidArgument:
-            term.number = await agent.requests.ask(leader, older.OPEN, term.link.session)
-            term.locks = OlderRemoteTable(term.link)
+        begun = await agent.requests.ask(leader, messages.BEGIN, term.link.session)
+        term.number = begun.term
+        term.table.count_strong(begun.strong, 1)
         await agent.grants.take()  # no transaction of this term may miss an earlier term's
         if store is self._root.store and store.term.is_over and self._is_current(term):
             store.term = term

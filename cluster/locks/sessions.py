@@ -32,7 +32,6 @@ class StandIn(Owner):
         super().__init__(pid=pid)
         self.is_cancelled = self.is_waiting = False
         self.numbers: set[int] = set()
-        self.counts: Counter[tuple[Target, Mode, bool]] = Counter()  # for older/granting.py
 
     def check(self) -> None:
         if self.is_cancelled:
@@ -40,16 +39,16 @@ class StandIn(Owner):
 
 
 class Session:
-    """The locks of one follower. `is_older` says that its node runs version 0.2.0."""
+    """The locks of one follower."""
 
-    def __init__(self, transactions: Transactions, node: int, number: int, *, is_older: bool) -> None:
+    def __init__(self, transactions: Transactions, node: int, number: int) -> None:
         agent = transactions.agent
         self.consensus_term = agent.leaderships.of(ROOT).term
         self.term = agent.host.replicas[ROOT].store.term
         if not isinstance(self.term.locks, LeadingTable):
             raise NotLeader
         self.table, self._post = self.term.locks, transactions.post
-        self.node, self.number, self.is_older = node, number, is_older
+        self.node, self.number = node, number
         self.owners: dict[int, StandIn] = {}  # by the follower's key: the owners that hold or wait
         self._alive: WeakValueDictionary[int, StandIn] = WeakValueDictionary()  # these, and their sessions
         self.told: Counter[int] = Counter()  # the relations that the follower takes for strong
@@ -153,8 +152,8 @@ class Sessions:
         """Return the sessions that may hold locks. Thread-safe."""
         return [one for one in self._by_node.copy().values() if not (one.closed.is_done or one.term.is_over)]
 
-    def open(self, node: int, number: int, *, is_older: bool = False) -> Session:
-        session = Session(self._transactions, node, number, is_older=is_older)
+    def open(self, node: int, number: int) -> Session:
+        session = Session(self._transactions, node, number)
         if before := self._by_node.get(node):  # its node has given it up
             self._close(before)
         self._by_node[node] = session

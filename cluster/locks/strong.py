@@ -47,8 +47,7 @@ class WeakLockCollector:
         return dict(session.told)
 
     async def _collect(self, relation: int) -> None:
-        sessions = [session for session in self._sessions.all() if not session.is_older]
-        for answer in [self._agent.tasks.start(self._ask(session, relation)) for session in sessions]:
+        for answer in [self._agent.tasks.start(self._ask(session, relation)) for session in self._sessions.all()]:
             await answer
 
     async def _ask(self, session: Session, relation: int) -> None:

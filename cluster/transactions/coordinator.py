@@ -41,14 +41,13 @@ from phantomdb.cluster.transactions.timestamp_oracle import TimestampOracle
 from phantomdb.core.errors import (
     CommitUnknown,
     GroupUnavailable,
-    InvalidArgument,
     LimitExceeded,
     NotLeader,
     PhantomError,
     RetryableConflict,
 )
 from phantomdb.core.storage.sharding.messages import decode_part
-from phantomdb.core.storage.sharding.router import OlderLeader, Return, Step, WorkByGroup
+from phantomdb.core.storage.sharding.router import Return, Step, WorkByGroup
 
 T = TypeVar("T")
 ABORTED = Stamp(0, TimestampGrant())
@@ -84,7 +83,6 @@ class Coordinator:
         self._node, self._numbers = requests.node, numbers
         self._open: set[bytes] = set()  # attempts with prepares, whose outcome is not known
         self.tokens: dict[int, dict[int, int]] = {}  # of the transactions with intents: by holder, by group
-        self.bound: set[int] = set()  # the holders that cannot give intents back; any thread may read it
         requests.serve(messages.OPEN, self._still_open)
 
     async def _still_open(self, _node: int, asked: Open) -> Open:
@@ -127,10 +125,7 @@ class Coordinator:
         tokens, (first, *others) = self._renewed_tokens(work.holder), sorted(work.parts)
 
         async def lock_in(group: int) -> int:
-            try:
-                outcome = await self._take_intents(messages.LOCK, work, group, tokens, Step())
-            except InvalidArgument:
-                raise OlderLeader from None
+            outcome = await self._take_intents(messages.LOCK, work, group, tokens, Step())
             if outcome <= 0:
                 granted.add(group)
             return outcome
@@ -139,7 +134,7 @@ class Coordinator:
             return outcome
         answers = [self._tasks.start(lock_in(group)) for group in others]
         for answer in answers:
-            with suppress(PhantomError, OlderLeader):
+            with suppress(PhantomError):
                 await answer
         outcomes = [outcome, *(answer.result() for answer in answers)]
         if max(outcomes) > 0:
@@ -160,8 +155,6 @@ class Coordinator:
         request = LockRequest(group, work.parts[group], Intents(work.holder, tokens.get(group, 0)), step)
         answer = await self._leaders.ask(group, method, request)
         tokens[group] = answer.token
-        if not answer.can_give_back and work.holder in self.tokens:
-            self.bound.add(work.holder)
         return answer.outcome
 
     async def give_back(self, given: Return, groups: Iterable[int]) -> None:
@@ -197,7 +190,6 @@ class Coordinator:
     def forget(self, holder: int) -> None:
         """Stop vouching for a transaction's intents."""
         self.tokens.pop(holder, None)
-        self.bound.discard(holder)
 
     def _intents(self, work: WorkByGroup, group: int) -> Intents | None:
         return Intents(work.holder, self.tokens.get(work.holder, {}).get(group, 0)) if work.holder else None

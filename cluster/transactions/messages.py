@@ -79,7 +79,7 @@ class LockRequest(_Message, frozen=True):
 class LockAnswer(_Message, frozen=True):
     outcome: int  # the result of TransactionCore.validate_and_lock()
     token: Number  # differs each time that a group begins to hold intents for the transaction
-    can_give_back: bool = False  # not so in version 0.2.0
+    can_give_back: bool = True  # for nodes of 0.3.0, which keep their intents to the end without it
 
 
 class GiveBack(_Message, frozen=True):

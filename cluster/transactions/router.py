@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from typing import TypeVar
 
@@ -32,15 +32,14 @@ RELEASE_S = 5.0  # for the groups to answer that they have released something
 class ClusterRouter:
     """Implements core.storage.sharding.router.Router."""
 
-    def __init__(self, transactions: Transactions, groups: GroupManager, has_older_nodes: Callable[[], bool]) -> None:
-        self.has_older_nodes = has_older_nodes
+    def __init__(self, transactions: Transactions, groups: GroupManager) -> None:
         self._transactions, self._root, agent = transactions, groups.node.root, transactions.agent
         self._grants, self._groups, self._caller = agent.grants, groups, transactions.caller
         self._owners: tuple[GroupMap | None, bytes] = None, b""  # the last map with groups, and its owners
         self._coordinator, self._leaderships = agent.coordinator, agent.leaderships.by_group
         self._local_intents = agent.local_intents
         self.local = agent.local_intents.participant
-        agent.serving.on_met, agent.oracle.has_older_nodes = self._announce, has_older_nodes
+        agent.serving.on_met = self._announce
         self._attaching = threading.Lock()
 
     def attach(self, root: LocalStore) -> bool:
@@ -112,9 +111,6 @@ class ClusterRouter:
         transaction's intents waits for that number there."""
         if isinstance(term := self._root.store.term, RemoteTerm):
             term.table.announce(holder)
-
-    def can_give_back(self, holder: int) -> bool:
-        return holder not in self._coordinator.bound
 
     def give_back(self, given: Return, groups: Sequence[int]) -> None:
         self._announce(given.successor)

@@ -244,7 +244,7 @@ class ParticipantServer:
         def step(may_block: bool) -> LockAnswer:
             _require_intents(leadership, request.intents, request.part)
             _, token = leadership.intents.setdefault(request.intents.holder, (node, next(self._tokens)))
-            return LockAnswer(take(may_block), token, can_give_back=True)
+            return LockAnswer(take(may_block), token)
 
         try:
             answer = await self.attempt(leadership, step)

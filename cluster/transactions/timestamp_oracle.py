@@ -10,7 +10,6 @@ clocks show. While nothing is sharded there are neither ranges nor a bound, and 
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from functools import partial
 
 from phantomdb.cluster.replica import ROOT
@@ -32,13 +31,12 @@ MOST_AHEAD = 4000 << LOGICAL_BITS  # ... while the root's commits are slow
 
 class TimestampOracle:
     """Answers the requests for timestamp grants while this node leads the root. Once there are groups, each answer
-    also renews the follower's lease on the root, unless `has_older_nodes`: their versions would ignore leases."""
+    also renews the follower's lease on the root."""
 
     def __init__(self, tasks: Tasks, requests: Requests, leaderships: Leaderships, grants: TimestampGrants) -> None:
         self._tasks, self._leaderships, self._grants = tasks, leaderships, grants
         self._found = 0  # the bound when this node was last elected
         self._term: _OracleTerm | None = None
-        self.has_older_nodes: Callable[[], bool] = bool
         requests.serve(GRANT, self._answer)
         leaderships.on_begin.append(self._begin)
 
@@ -69,7 +67,7 @@ class TimestampOracle:
         if not (needs_range or term.bound):
             return GrantAnswer(0, leadership.replica.visible, leadership.term)
         # The lease comes first, so that the grant names every entry that may be committed without the follower.
-        lease_s = 0.0 if self.has_older_nodes() else leadership.lease_to(node)
+        lease_s = leadership.lease_to(node)
         grant = await term.next_grant()
         return GrantAnswer(grant.ts, grant.index, grant.term, lease_s)
 

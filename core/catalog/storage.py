@@ -404,11 +404,7 @@ class CatalogCache:
             return cached[item.id][1]
 
         self._require_format(before, catalog, encoded)
-        if (
-            transaction.holder.locks_tables
-            and transaction.is_pessimistic
-            and not (transaction.is_holding or transaction.holder.has_older_nodes)
-        ):
+        if transaction.holder.locks_tables and transaction.is_pessimistic and not transaction.is_holding:
             if transaction.is_passing:  # a draft relies on locks alone
                 raise RetryableConflict("end this thread's other transaction, whose lock is in the way of a definition")
             if transaction.isolation == "snapshot":

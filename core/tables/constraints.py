@@ -269,7 +269,7 @@ class Reference(ReferenceRule):
         which the statement's end then notices."""
         transaction = rows.transaction
         holder, engine = transaction.holder, transaction.core.engine
-        if not transaction.is_pessimistic or transaction.is_holding or holder.has_older_nodes or self._has_intervals:
+        if not transaction.is_pessimistic or transaction.is_holding or self._has_intervals:
             return False
         if self.parent.table.shard_prefix is not None:  # a child may lock the parent's row, and not its entry
             return False

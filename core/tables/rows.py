@@ -300,8 +300,6 @@ class RowTransaction(RowsFields):
             if not holder.lock_row(key, mode, timeout_s, in_all_groups=in_all_groups):
                 holder.unlock(new)
                 return False
-        if holder.has_older_nodes:
-            self.validate_row(locks)
         return True
 
     def lock_unchanged(self, layout: TableLayout, row_key: bytes) -> None:

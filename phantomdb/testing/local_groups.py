@@ -132,9 +132,6 @@ class LocalGroups:
     def owners(self) -> bytes:
         return self._owners
 
-    def has_older_nodes(self) -> bool:
-        return False
-
     def now(self) -> int:
         return self._now
 
@@ -178,9 +175,6 @@ class LocalGroups:
             granted.add(group)
             outcome = outcome or found
         return outcome
-
-    def can_give_back(self, _holder: int) -> bool:
-        return True
 
     def give_back(self, given: Return, groups: Sequence[int]) -> None:
         for group in groups:

@@ -35,7 +35,7 @@ cdef class LocalStatements:
         """Returns the outcome, or None if the statement needs the router. So it does if the transaction has intents in
         the root: it may have changed where keys lie."""
         intents = core.routed
-        if self.routing.router.has_older_nodes() if intents is None else ROOT in intents.asked:
+        if intents is not None and ROOT in intents.asked:
             return None
         if not self.placer.small_statement(core, self.owners(), statement):
             return None

@@ -614,14 +614,12 @@ class _Ingest:
             parent = self.rows.layout(key.target)
             ranges += [parent.range(), *((index.keys.start, index.keys.stop) for index in parent.indexes)]
             fences.append(fence_key(key.target))
-        # an open transaction that has claimed rows of a table holds a lock on it, or beside older nodes its fence
+        # an open transaction that has claimed rows of a table holds a lock on it
         holder = self.rows.transaction.holder
         locks = [(key.target, Mode.EXCLUSIVE) for key in self.table.foreign_keys] + [
             (self.table.id, Mode.SHARE_ROW_EXCLUSIVE)
         ]
-        is_in_use = not holder.has_older_nodes and not all(
-            holder.table.try_acquire(holder, ("relation", table), mode) for table, mode in locks
-        )
+        is_in_use = not all(holder.table.try_acquire(holder, ("relation", table), mode) for table, mode in locks)
         if (
             is_in_use
             or any(rows.changed_since(self.snapshot, start, stop) for start, stop in ranges)

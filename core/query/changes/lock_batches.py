@@ -51,10 +51,8 @@ class BatchLocker(RowLocker):
         """Whether the locks go through the router, and nothing else has to come before them."""
         holder, tables = rows.transaction.holder, [lock.table for lock, *_ in self._tables]
         return (
-            (rows.transaction.term.is_remote or any(map(rows.is_sharded, tables)) or self._is_for_all_groups(rows))
-            and not holder.has_older_nodes
-            and all((("relation", table), Mode.ROW_SHARE) in holder.held for table in tables)
-        )
+            rows.transaction.term.is_remote or any(map(rows.is_sharded, tables)) or self._is_for_all_groups(rows)
+        ) and all((("relation", table), Mode.ROW_SHARE) in holder.held for table in tables)
 
     def _is_for_all_groups(self, rows: RowTransaction) -> bool:
         return any(mode is RowMode.UPDATE and rows.has_sharded_children(lock.table) for lock, mode, *_ in self._tables)

@@ -121,7 +121,7 @@ class DistributedQuery(Generic[P]):
         run the whole query. `is_exact`: it needs the row executor's digits."""
         core = rows.transaction.core
         routing = core.engine.routing
-        if routing is None or routing.router.has_older_nodes() or (core.write_count and routing.rules.written_by(core)):
+        if routing is None or (core.write_count and routing.rules.written_by(core)):
             return None
         ranges = [found for one in self.fragments if (found := ShardedRanges.of(core.engine, core, 0, one.ids))]
         if len(ranges) < len(self.fragments):

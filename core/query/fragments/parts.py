@@ -35,7 +35,7 @@ def _fragment(query: plan.Query, catalog: Catalog, engine: QueryEngine) -> Prepa
 def groups_with_parts(query: plan.Query, catalog: Catalog, engine: QueryEngine) -> dict[int, int]:
     """Returns the hash slots of each group if the optimized query can be read in their parts, and otherwise nothing."""
     routing = engine.store.engine.routing
-    if routing is None or routing.router.has_older_nodes():
+    if routing is None:
         return {}
     fragment = _fragment(query, catalog, engine)
     return {} if fragment is None or fragment.value_count == 1 else groups_of(ALL_HASH_SLOTS, routing.router.owners())

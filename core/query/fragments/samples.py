@@ -50,7 +50,7 @@ def sample_in_groups(
 ) -> tuple[float, Rows] | None:
     """Returns what statistics.sample_of() does, or None if this node has to read the rows. Raises GroupUnavailable."""
     routing = engine.routing
-    if routing is None or routing.router.has_older_nodes() or (core is not None and routing.rules.written_by(core)):
+    if routing is None or (core is not None and routing.rules.written_by(core)):
         return None
     if (ranges := ShardedRanges.of(engine, core, routing.present() if core is None else 0, [table.id])) is None:
         return None

@@ -340,7 +340,7 @@ class Session(SessionState):
             rows.now = self._tables.clock()
             rows.awaits_snapshot = not transaction.renews
         if holder.locks_tables:  # no lock keeps a role's rights
-            rows.trusts_locks = self.identity.role is _ADMIN and not holder.has_older_nodes
+            rows.trusts_locks = self.identity.role is _ADMIN
 
     def _start(self, transaction: KeyTransaction) -> RowTransaction:
         """Makes this transaction the open one."""
@@ -650,10 +650,8 @@ class Session(SessionState):
     def may_run_inline(self) -> bool:
         """Whether a statement needs no other process for its locks and its commit, and leaves no further work."""
         state, store = self.transaction_state, self.engine.store
-        return (
-            (state.transaction or store).term.leads
-            and not (state.is_failed or self.temporary.are_used or store.is_attached or store.engine.has_rules)
-            and ((routing := store.engine.routing) is None or not routing.router.has_older_nodes())
+        return (state.transaction or store).term.leads and not (
+            state.is_failed or self.temporary.are_used or store.is_attached or store.engine.has_rules
         )
 
     def run_inline(self, statement: Callable[[], T]) -> T:

@@ -99,10 +99,6 @@ def _stop_writers(session: SessionState, rows: RowTransaction, table: int) -> No
     start, stop = id_range(table)
     rows.transaction.holder.lock_range(bytes([ROWS_PREFIX]) + start, bytes([ROWS_PREFIX]) + stop)
     await_visible(rows.transaction.core, start, stop)
-    if rows.transaction.holder.has_older_nodes:
-        session.transaction_state.refresh(rows)
-        rows.fence(table)
-        cover_validated(rows.space, start, stop)
 
 
 def lock_for_definition(session: SessionState, rows: RowTransaction, locks: Sequence[tuple[Target, Mode]]) -> None:

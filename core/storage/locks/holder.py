@@ -92,8 +92,6 @@ class LockHolder(HolderFields):
         if self.holds_row(key, mode):
             return True
         self.refused_by = 0
-        if self.has_older_nodes and not self._lock_in_table(key, mode, timeout_s):
-            return False
         if not self._lock_in_engine(key, mode, timeout_s, in_all_groups):
             return False
         if self.rows is None:
@@ -142,21 +140,10 @@ class LockHolder(HolderFields):
         found: int = _intents_side(self.core).lock_key(self.core, self.number, key, mode)
         return found
 
-    def _lock_in_table(self, key: bytes, mode: RowMode, timeout_s: float) -> bool:
-        while mode >= RowMode.NO_KEY_UPDATE and (number := self.core.engine.holder(key, self.number)):
-            if not timeout_s:
-                return False
-            self.wait_for_end(number, timeout_s)
-        if not timeout_s:
-            return self.table.try_acquire(self, ("row", key), Mode(mode))
-        self.table.acquire(self, ("row", key), Mode(mode), timeout_s)
-        return True
-
     def unlock(self, locks: Collection[HeldLock]) -> None:
         """Gives back locks of lock_row() and lock()."""
         rows = [(key, RowMode(mode)) for key, mode in locks if isinstance(key, bytes)]
-        if self.core.routed is None or self.core.routed.can_give_back:
-            self._give_back([lock for lock in rows if self.rows and self.rows.pop(lock, 0)])
+        self._give_back([lock for lock in rows if self.rows and self.rows.pop(lock, 0)])
         if entries := [(target, Mode(mode)) for target, mode in locks if isinstance(target, tuple)]:
             self.table.release(self, entries)
 
@@ -419,8 +406,7 @@ class LockHolder(HolderFields):
         return LockMark(next(serials), frozenset(self.reads), frozenset(self.writes), intents, step)
 
     def _may_give_back(self) -> bool:
-        remote = self.core.routed
-        return not _engine_side().locks_reads(self.core) and (remote is None or remote.can_give_back)
+        return not _engine_side().locks_reads(self.core)
 
     def release_since(self, mark: LockMark) -> None:
         """Releases the locks taken since mark(), once the writes since then are undone."""

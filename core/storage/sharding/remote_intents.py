@@ -128,10 +128,6 @@ class RemoteIntents:
     def has_intents_since(self, step: int) -> bool:
         return self.step > step or self.is_partial
 
-    @property
-    def can_give_back(self) -> bool:
-        return self._router.can_give_back(self._holder)
-
     def give_back(
         self, successor: int, step: int | None, keys: Sequence[tuple[bytes, int]], ranges: Iterable[tuple[bytes, bytes]]
     ) -> None:

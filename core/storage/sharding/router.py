@@ -104,9 +104,6 @@ class Router(Protocol):
         """Returns the group of each hash slot, by the map in this node's replica of the root; empty while there are no
         groups."""
 
-    def has_older_nodes(self) -> bool:
-        """Returns whether a node of the cluster may run version 0.2.0, which has no locks on rows in its engines."""
-
     def now(self) -> int:
         """Returns the timestamp for a new snapshot.
 
@@ -139,11 +136,7 @@ class Router(Protocol):
         to `granted`.
 
         Returns the greatest number of a holder that is in the way; else -1 if a row has changed since the snapshot, and
-        now() then includes the change; else 0. Raises OlderLeader if a leader has no locks on rows."""
-
-    def can_give_back(self, holder: int) -> bool:
-        """Returns False if a leader of an older version has some of the transaction's intents, and keeps them to the
-        end."""
+        now() then includes the change; else 0."""
 
     def give_back(self, given: Return, groups: Sequence[int]) -> None:
         """Calls Participant.give_back() in these groups. It does not raise: intents that it cannot reach are lost."""
@@ -182,10 +175,6 @@ class NeedsGrant(NotNow):
 class HashSlotsMoved(NotNow):
     """The group does not have these hash slots. The Router raises it once owners() is newer; the work is divided
     again."""
-
-
-class OlderLeader(NotNow):
-    """The group's leader is of a version that has no locks on rows."""
 
 
 class IntentsLost(NotNow):

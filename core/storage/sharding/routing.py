@@ -39,7 +39,6 @@ from phantomdb.core.storage.sharding.router import (
     NOT_HERE,
     ROOT,
     HashSlotsMoved,
-    OlderLeader,
     Router,
     WorkByGroup,
     WouldBlock,
@@ -201,12 +200,7 @@ class Routing:
         work = transaction.locks(batch, in_all_groups=in_all_groups)
         if transaction.is_for_engine(work):
             return None
-        try:
-            return self.remote_intents(core, number).lock(work)
-        except OlderLeader:
-            if not self.router.has_older_nodes():  # so the caller has not locked it in their way
-                raise RetryableConflict("a node of an older version has come back; run it again") from None
-            return -1
+        return self.remote_intents(core, number).lock(work)
 
     def remote_intents(self, core: TransactionCore, number: int) -> RemoteIntents:
         if core.routed is None:

@@ -30,7 +30,7 @@ class Reading(NamedTuple):
 
     earliest_ns: int
     latest_ns: int
-    agreed_ns: int | None  # about the epoch that the node uses; None: it has none yet, or is of an older version
+    agreed_ns: int | None  # about the epoch that the node uses; None: it has none yet
     answered_ns: int
 
     def nearest(self, epoch_ns: int, slack_ns: int = 0) -> int:
@@ -60,11 +60,6 @@ class ClusterTime:
     def ahead_s(self) -> float:
         """How far this machine's clock is ahead of the cluster's time."""
         return 0.0 if self.epoch_ns is None else (self._own_ns - self.epoch_ns) / SECOND_NS
-
-    def ahead_s_of(self, node: int) -> float:
-        """The least by which another node's clock is ahead of the cluster's time; 0 if either is not known."""
-        reading, epoch_ns = self._readings.get(node), self.epoch_ns
-        return 0.0 if reading is None or epoch_ns is None else (reading.nearest(epoch_ns) - epoch_ns) / SECOND_NS
 
     def machine_s(self) -> float:
         return (time.monotonic_ns() + self.machine_epoch()) / SECOND_NS

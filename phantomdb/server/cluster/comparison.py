@@ -4,8 +4,7 @@
     a node      that is outvoted twice on one slice --> stops serving, and leading --> fetches the leader's tables
 
 Consensus makes the logs equal; this finds what a bug or the hardware did to the tables afterwards. A node that cannot
-read a slice differs, too. Where no digest has a majority nobody is stopped, since nobody knows who is right. Nodes of
-older versions are not asked.
+read a slice differs, too. Where no digest has a majority nobody is stopped, since nobody knows who is right.
 """
 
 from __future__ import annotations
@@ -76,11 +75,11 @@ class Comparison:
     # ---------------------------------------------------------------- the leader
 
     def _compare(self) -> None:
-        own, conditions, members = self._identity.replica, self._gossip.conditions, self._node.raft.members
+        own, members = self._identity.replica, self._node.raft.members
         others = {
             replica: self._gossip.others().get(replica, "")
             for replica in self._node.call(_answering)
-            if conditions.is_current(replica) and replica not in self._differing()
+            if replica not in self._differing()
         }
         point = sync_point_of(self._served.database.store, is_root=True)
         if not others or point is None or not point.timestamp:
@@ -191,7 +190,7 @@ class Comparison:
         change, or come to need this node's acknowledgements."""
         raft, others, differing = self._node.raft, self._gossip.others(), self._differing()
         leader = raft.leader
-        if leader in others and leader not in differing and self._gossip.conditions.is_current(leader):
+        if leader in others and leader not in differing:
             try:
                 self._gossip.ask(others[leader], "offer", self._identity.replica, *self._node.root.freeze())
             except (PhantomError, OSError):
@@ -203,7 +202,7 @@ class Comparison:
         self._node.root.thaw()
         fit = [one for one in self._node.call(_answering) if one in raft.members.voters and one not in differing]
         if fit:  # it leads
-            self._node.call(lambda raft, now: raft.transfer(max(fit, key=self._gossip.conditions.is_current), now))
+            self._node.call(lambda raft, now: raft.transfer(fit[0], now))
 
     def replaced(self) -> None:
         """Clear the mark of condemn(): another node's tables have replaced this node's."""

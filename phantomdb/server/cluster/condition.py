@@ -27,13 +27,13 @@ class Condition(msgspec.Struct, frozen=True):
     free_bytes: int
     keys_ns: int = 0  # mtime and content of its key file
     keys: bytes = b""
-    committed: int = 0  # the timestamp of its newest visible commit; 0 from older versions
-    differs: bool | None = None  # see comparison.py; None from older versions, which do not compare
-    fault: str | None = None  # a Fault, or empty; None from older versions, which do not look for one
+    committed: int = 0  # the timestamp of its newest visible commit
+    differs: bool = False  # see comparison.py
+    fault: str = ""  # a Fault, or empty
     agreed_clock: float | None = None  # the cluster's time of day, if the node knows it
-    has_lock_table: bool = False  # False from versions up to 0.2.0
-    contact_s: float = inf  # RootContact.lasted_s; older versions do not tell, and are taken to have contact
-    is_full: bool = False  # only the reserve of its disk is left; older versions have none
+    has_lock_table: bool = True  # for nodes of 0.3.0
+    contact_s: float = inf  # RootContact.lasted_s; 0.3.0 does not tell, and is taken to have contact
+    is_full: bool = False  # only the reserve of its disk is left; 0.3.0 has none
 
 
 class Conditions:
@@ -47,7 +47,6 @@ class Conditions:
         self.contact = RootContact()
         self.free_bytes, self.is_full = reserve_bytes, False
         self._others: dict[int, tuple[float, Condition]] = {}  # with the time at which it was heard
-        self.with_lock_table = {replica}  # the nodes whose versions are known to have locks on tables, and on rows
 
     def own(self, committed: int, differs: bool) -> Condition:
         file = self._secrets / keys.FILE_NAME
@@ -66,22 +65,17 @@ class Conditions:
         if was_cut_off and not (condition.fault or condition.contact_s):  # it has restarted, and not found out yet
             condition = msgspec.structs.replace(condition, fault="cut_off")
         self._others[replica] = time.monotonic(), condition
-        (self.with_lock_table.add if condition.has_lock_table else self.with_lock_table.discard)(replica)
         if asked_ns is not None:
             self.time.note(replica, condition.clock, condition.agreed_clock, asked_ns)
         if keys.adopt(self._secrets, condition.keys, condition.keys_ns):
             log.info("keys", extra={"facts": {"from_node": replica}})
         return condition
 
-    def is_current(self, replica: int) -> bool:
-        """Whether a node is known to run a version that compares data, and checks the term of forwarded requests."""
-        return replica == self._replica or (replica in self._others and self._others[replica][1].differs is not None)
-
     def note_differs(self, replica: int) -> None:
-        """Record that a node's data differs, until its next report. The node must have reported its condition
-        before."""
-        heard, condition = self._others[replica]
-        self._others[replica] = heard, msgspec.structs.replace(condition, differs=True)
+        """Record that a node's data differs, until its next report."""
+        if replica in self._others:
+            heard, condition = self._others[replica]
+            self._others[replica] = heard, msgspec.structs.replace(condition, differs=True)
 
     def differing(self) -> set[int]:
         """The other nodes that last said that their data differs."""
@@ -101,21 +95,15 @@ class Conditions:
         """Return the fault of each node that has one, this node included."""
         since = time.monotonic() - KNOWN_S
         found = {
-            replica: self._fault_of(replica, condition)
-            for replica, (heard, condition) in list(self._others.items())
-            if heard > since
+            replica: _fault_of(condition) for replica, (heard, condition) in list(self._others.items()) if heard > since
         }
         found[self._replica] = self.fault
         return {replica: fault for replica, fault in found.items() if fault is not None}
 
-    def _fault_of(self, replica: int, condition: Condition) -> Fault | None:
-        if condition.differs:
-            return "differs"
-        if condition.fault is not None:  # a newer version may name a fault that this one does not know
-            return next((fault for fault in FAULTS if fault == condition.fault), None)
-        if condition.free_bytes < self.reserve_bytes:
-            return "disk_full"
-        return "clock" if abs(self.time.ahead_s_of(replica)) >= WRONG_CLOCK_S else None
+
+def _fault_of(condition: Condition) -> Fault | None:
+    """A newer version may name a fault that this one does not know."""
+    return "differs" if condition.differs else next((fault for fault in FAULTS if fault == condition.fault), None)
 
 
 def packed(condition: Condition) -> bytes:

@@ -13,8 +13,8 @@ import time
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.cluster.identity import packed
-from phantomdb.core.errors import PhantomError
+from phantomdb.cluster.identity import UPGRADE_ADVICE, packed
+from phantomdb.core.errors import InvalidArgument, PhantomError
 from phantomdb.protocol.errors import NodeRemoved, Unauthorized
 from phantomdb.protocol.questions import ask_once, nodes_at
 from phantomdb.server.cluster import outdated
@@ -54,6 +54,7 @@ class Gossip:
         self._is_closed = False
         self._running: dict[str, threading.Thread] = {}  # by address
         self._refusing: set[str] = set()  # addresses that have refused the password
+        self._too_old: set[int] = set()  # the nodes that were last heard with a release that is too old
         self._turn, self._next_s = 0, 0.0
         self._was_member = False  # for another node, since this process began
 
@@ -70,11 +71,6 @@ class Gossip:
             for location in list(self._identity.locations.values())
             if location.replica != self._identity.replica and not members.is_gone(location.replica)
         }
-
-    def has_older_nodes(self) -> bool:
-        """Whether a member runs version 0.2.0 or an earlier one, or has not been heard since this node's start."""
-        members = self._node.raft.members
-        return not self.conditions.with_lock_table.issuperset(members.voters + members.learners + members.outgoing)
 
     def ask(self, address: str, what: str, *arguments: object) -> Any:
         """Ask another node as one of the cluster. All nodes share one key for encrypted connections."""
@@ -173,6 +169,10 @@ class Gossip:
             return
         self._was_member = True
         self.learn(locations)
+        if self._identity.locations[replica].is_too_old:
+            self._refuse(replica)
+            return
+        self._too_old.discard(replica)
         faults, is_awaited = self.conditions.faults(), asked_ns is not None and self.conditions.time.unread([replica])
         condition, members = self.conditions.learn(replica, data, asked_ns), self._node.raft.members
         if is_awaited or faults != self.conditions.faults():
@@ -181,6 +181,15 @@ class Gossip:
         if members.voting == (self._identity.replica,) and condition.committed > self._node.log.last:
             other = self._identity.locations[replica].client
             self._served.fail(outdated.mark(self._served.directory, self._identity.replica, other, has_writes=True))
+
+    def _refuse(self, replica: int) -> None:
+        """Say why this node does not connect to another. If such nodes are a majority, this one ends instead."""
+        message = f"node {replica} runs a release before 0.3.0, and {UPGRADE_ADVICE}"
+        if replica not in self._too_old:
+            self._too_old.add(replica)
+            log.error("cluster", extra={"facts": {"node": self._identity.replica, "refuses": message}})
+        if self._node.raft.members.has_majority(self._too_old):
+            self._served.fail(InvalidArgument(message))
 
     def save_keys(self, keys: KeySet) -> None:
         """Store the keys between nodes. Raises OSError, and nothing has changed then."""

@@ -7,8 +7,7 @@ the leader of a group does for its own (cluster/transactions/draining.py):
                     ^                                                     |
                     '------------ some are still open: newcomers go on ---'
 
-A pause ends by itself, so a leader that dies in the middle holds up nobody for long. Nodes of older versions neither
-pause nor report their transactions.
+A pause ends by itself, so a leader that dies in the middle holds up nobody for long.
 """
 
 from __future__ import annotations
@@ -145,7 +144,7 @@ class Handover:
                     found |= {(node, one) for one in await answer}
                 except NoAnswer:  # it is busy, perhaps with a transaction
                     found.add((node, UNNAMED))
-                except PhantomError:  # it is of an older version, or runs no statements until `cluster finalize`
+                except PhantomError:  # it runs no statements until `cluster finalize`
                     pass
             return found
 

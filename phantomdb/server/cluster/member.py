@@ -22,7 +22,7 @@ from phantomdb.cluster.activity import ClusterActivity
 from phantomdb.cluster.faults import PASSING, REASONS
 from phantomdb.cluster.groups.folders import Folders
 from phantomdb.cluster.groups.manager import GroupManager
-from phantomdb.cluster.identity import Identity, packed
+from phantomdb.cluster.identity import UPGRADE_ADVICE, Identity, packed
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.locks.granting import LockServer
 from phantomdb.cluster.locks.remote import LockClient
@@ -112,7 +112,7 @@ class Member:
         self._is_ending = threading.Event()
         self.transactions = Transactions(self.groups)
         self.transactions.agent.serving.fragments = fragments_of(lambda: served.database.queries)
-        self.router = ClusterRouter(self.transactions, self.groups, self.gossip.has_older_nodes)
+        self.router = ClusterRouter(self.transactions, self.groups)
         self.router.attach(served.database.store)
         served.database.store.allowed_format = self._allowed_format
         self._following = LockClient(self.transactions, self.node.root)
@@ -122,9 +122,8 @@ class Member:
         self.node.watch(self._note_leadership)
         self._has_lost_follower = False
         serve_counters(self.transactions, lambda: served.database.queries.tables.sequences)
-        ClusterActivity(
-            self.transactions, LockServer(self.transactions, self._note_lost_follower), lambda: served.database.queries
-        )
+        LockServer(self.transactions, self._note_lost_follower)
+        ClusterActivity(self.transactions, lambda: served.database.queries)
         self.comparison = Comparison(served, identity, self.node, self.gossip)
         self.group_comparison = GroupComparison(self.groups, self.transactions)
         self.handover = Handover(self.node, self.transactions, lambda: served.database.queries.shared(Backends))
@@ -151,7 +150,8 @@ class Member:
         """Raises NodeOutdated or NodeRemoved if the others say so at once."""
         joined = [] if self._contacts is None else map(shown, self._contacts.servers.addresses)
         # The only voter elects itself at once. It asks first, or it would disturb nodes that are ahead of its folder.
-        self.gossip.exchange([*joined, *self.gossip.others().values()], LOOK_S if self.needs_no_vote else 0)
+        must_ask = self.needs_no_vote or any(location.is_too_old for location in self.identity.locations.values())
+        self.gossip.exchange([*joined, *self.gossip.others().values()], LOOK_S if must_ask else 0)
         try:
             if self._served.failure is not None:
                 raise self._served.failure
@@ -338,10 +338,10 @@ class Member:
 
     def witness(self) -> int | None:
         """An entry after which the current leader commits whatever is sent to it from now on, for has_ended_at(). None
-        if this node has none yet, or the leader's version might run a forwarded request in a later term."""
+        if this node has none yet."""
         raft = self.node.raft
         newest = raft.term_index.newest
-        return newest.last if newest.term == raft.term and self.gossip.conditions.is_current(raft.leader) else None
+        return newest.last if newest.term == raft.term else None
 
     def has_ended_at(self, term: int, entry: int) -> bool:
         """Whether this term of consensus has certainly ended without an entry after this one. Waits for an election."""
@@ -408,7 +408,7 @@ class Member:
 
         def connect(raft: Raft, _now: float) -> None:
             for location in locations:
-                if raft.has_removed(location.replica):
+                if raft.has_removed(location.replica) or location.is_too_old:
                     transport.forget(location.replica)
                 else:
                     transport.connect(location.replica, location.peer)
@@ -583,6 +583,8 @@ class Member:
         newcomer = Identity(cluster, 0, "")
         newcomer.learn(locations)
         for location in newcomer.locations.values():
+            if location.is_too_old:
+                raise InvalidArgument(f"that release is too old for this cluster: {UPGRADE_ADVICE}")
             if location.format < self.node.raft.members.format:
                 raise InvalidArgument(
                     f"this cluster uses format {self.node.raft.members.format}, which that version "

@@ -45,7 +45,7 @@ class SharedOptions:
         while True:
             store = self._served.database.store
             before = store.stored
-            # No leader, one of an older release, or a database that is being replaced: the next turn tries again.
+            # No leader, or a database that is being replaced: the next turn tries again.
             with suppress(PhantomError, OSError):
                 store.follow_options()
                 if named:

@@ -54,7 +54,7 @@ READABLE = ("/sql", "/pages", "/collections", "/catalog")
 STATEMENTS = ("/sql", "/graphql", "/collections")
 PAGE = re.compile(r"/pages/(\d{1,9})\.")  # a token begins with the number of its node
 PASSED_ON = b"phantomdb-passed-on"  # the header of a forwarded request
-TO_ROWS = b"rows"  # its value on the way to the leader of a group; older versions refuse that
+TO_ROWS = b"rows"  # its value on the way to the leader of a group
 TRANSFER = "/cluster/transfer"  # it ends the term itself, and leaves no trace in it
 IDEMPOTENT = re.compile(r"/transactions(/[^/]+/(commit|rollback))?")  # of the requests by POST; a commit has a receipt
 SEARCH_S = 2.5  # how long a request tries to reach a leader that is known
@@ -153,7 +153,7 @@ class Relay:
             and b"phantom-transaction" not in headers
         ):
             await self._answer_in_any_term(member, scope, receive, send)
-        elif term.leads and passed_on in (None, b"1", _mark(member.node.raft.term)):  # older versions send 1
+        elif term.leads and passed_on in (None, _mark(member.node.raft.term)):
             await self._answer_here(term, scope, receive, send)
         else:
             await self._forward(member, scope, receive, send)
@@ -301,7 +301,6 @@ class Relay:
             while has_more and status in (NotMe.status, CONFLICT, UNAVAILABLE):
                 more, has_more = await upstream.read()
                 part += more
-            # Older versions say not_leader even after a part of the request has taken effect.
             is_declined = status == NotMe.status or (attempt.after is not None and _NOT_LEADER.match(part))
             if is_declined or (attempt.follows_commit and _BUSY.match(part)):
                 attempt.delivery = Delivery.NOT_SENT

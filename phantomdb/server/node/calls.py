@@ -324,8 +324,7 @@ class Calls(SessionCalls):
                 about["leader"] = getattr(member.identity.locations.get(member.node.raft.leader), "client", None)
             if member.is_sharded:
                 about["is_spread"] = True
-            if not member.gossip.has_older_nodes():  # those could not read the receipts of borrowed sessions
-                about["can_lend"] = True
+            about["can_lend"] = True
             if self._version > 1 and identity is None:  # it may be asking about a silent node
                 about["down"] = member.down()
         return Done(about)

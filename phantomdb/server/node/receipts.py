@@ -249,9 +249,7 @@ class Receipts:
         in_group = self._key_in_group(core)
         if self._row_of_another(in_group, core) is not None:
             raise CommitUnknown("another node has run this write meanwhile")
-        if in_group is None or (routing := self._session.engine.store.engine.routing) is None:
-            return [root]
-        return [in_group, root] if routing.router.has_older_nodes() else [in_group]  # they look only in the root
+        return [in_group or root]
 
     def _key_in_group(self, core: TransactionCore | None = None) -> bytes | None:
         """The key in the hash slot that the call names by its note, if any. With `core`, the note is validated in that

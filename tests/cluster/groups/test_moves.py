@@ -16,7 +16,7 @@ from typer.testing import CliRunner
 from phantomdb.cli.app import app
 from phantomdb.cli.cluster import _stopped_without
 from phantomdb.cluster import checkpoints
-from phantomdb.cluster.identity import Identity, Location, packed
+from phantomdb.cluster.identity import Identity, packed
 from phantomdb.cluster.members import node_of
 from phantomdb.cluster.replica import LocalReplica
 from phantomdb.core.errors import InvalidArgument
@@ -224,14 +224,12 @@ def test_a_node_that_is_dead_for_long_is_replaced(three: Cluster, monkeypatch: p
     eventually(three.is_whole)
 
 
-def test_a_zone_survives_a_move_and_being_relayed_by_an_older_node() -> None:
+def test_a_zone_survives_a_move() -> None:
     own, other = Identity("", 1, "a"), Identity("", 2, "b")
     own.move("peer", "client", "http", "east")
     location = own.move("peer", "client", "http")
     assert (location.zone, location.version) == ("east", 1)
-    without = Location(1, "a", "peer", "client", "http", 1, location.format)
-    for heard in (without, location, without):
-        other.learn(packed([heard]))
+    other.learn(packed([location]))
     assert other.zones() == {1: "east"}
     other.learn(packed([own.move("peer", "client", "http", "")]))
     assert other.zones() == {}

@@ -12,7 +12,7 @@ import phantomdb
 from phantomdb.client.database import RemoteDatabase
 from phantomdb.server.cluster.member import Member
 from tests.support.cluster.lock_clients import AT_THEIR_ROWS, Clients, NodeClient, lead_root
-from tests.support.cluster.servers import eventually, spread
+from tests.support.cluster.servers import spread
 from tests.support.cluster.sharded_nodes import Cluster
 from tests.support.lock_schedules import SETUP
 
@@ -46,7 +46,6 @@ def cluster(way: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Clus
             spread(made.any)
         if way == AT_THEIR_ROWS:
             made.lead_all_groups(2)
-        eventually(lambda: not any(node.host.member.router.has_older_nodes() for node in made.nodes.values()))
         yield made
 
 

@@ -14,7 +14,7 @@ import zmq
 from phantomdb.cluster import connection, names, pieces
 from phantomdb.cluster.checkpoints import Piece
 from phantomdb.cluster.keys import Keys
-from phantomdb.cluster.messages import AnyMessage, Append, Heartbeat, encode
+from phantomdb.cluster.messages import AnyMessage, Append, Heartbeat
 from phantomdb.cluster.transport import Transport
 from tests.support.cluster.servers import eventually
 from tests.support.waiting import PATIENCE_S
@@ -42,7 +42,7 @@ def connected(source: Transport, target: Transport, seconds: float, address: str
     link, deadline = source._links[2], time.monotonic() + seconds
     while time.monotonic() < deadline:
         assert list(target.receive()) == []
-        if 2 in source.connected() and link.bulk.is_up and (link.takes_pieces or source._head != target._head):
+        if 2 in source.connected() and link.bulk.is_up:
             return True
         time.sleep(0.002)
     return False
@@ -187,16 +187,13 @@ def test_the_sender_learns_how_much_has_arrived(make: Make, monkeypatch: pytest.
         eventually(lambda expected=expected: source.connected() and source.arriving() == expected)
 
 
-def test_a_node_that_sends_no_receipt_gets_whole_frames(make: Make) -> None:
-    """As an older version does."""
-    source, message = make(), append(1 << 20)
-    with zmq.Context() as context, context.socket(zmq.ROUTER) as old:
-        old.rcvtimeo = 20_000
-        source.connect(2, f"127.0.0.1:{old.bind_to_random_port('tcp://127.0.0.1')}")
-        eventually(lambda: not source.send([message]))
-        while not (frame := old.recv_multipart()[-1]):
-            pass
-        assert frame == b"\x01" + CLUSTER + b"c" + encode([message])
+def test_an_empty_frame_gets_the_receipt_that_the_previous_release_waits_for(make: Make) -> None:
+    target = make()
+    with zmq.Context() as context, context.socket(zmq.DEALER) as old:
+        old.probe_router = True
+        old.connect(f"tcp://{target.address}")
+        eventually(lambda: target.receive() or old.poll(0))
+        assert old.recv() == pieces.RECEIPT.pack(0)
 
 
 def test_pieces_that_do_not_fit_are_refused() -> None:

@@ -1,10 +1,11 @@
-"""A cluster of a released version is upgraded node by node, while its programs go on."""
+"""A cluster of the previous release is upgraded node by node while its programs go on, an older one all at once."""
 
 from __future__ import annotations
 
 import itertools
 import os
 import subprocess
+import sys
 from collections.abc import Iterator
 from contextlib import ExitStack
 from datetime import datetime
@@ -51,6 +52,14 @@ def let_lead(url: str, server: Server, number: int) -> None:
     eventually(lambda: status(server)["leader"] == number or ask(nodes_at(url), "transfer", number) == number)
 
 
+def upgrade_all(servers: dict[int, Server]) -> None:
+    for server in servers.values():
+        assert server.stop() == 0
+    for server in servers.values():
+        server.start()
+    eventually(lambda: status(servers[1])["survives"] == 1)
+
+
 def assert_equal_groups(url: str) -> None:
     digests = compared_groups(url)
     assert len(digests) == 4
@@ -60,11 +69,11 @@ def assert_equal_groups(url: str) -> None:
 
 @pytest.mark.parametrize("order", [(3, 2, 1), (1, 2, 3)], ids=["the leader last", "the leader first"])
 def test_a_rolling_upgrade_loses_no_acknowledged_write(
-    released: Release, tmp_path: Path, stack: ExitStack, order: tuple[int, ...]
+    tmp_path: Path, stack: ExitStack, order: tuple[int, ...]
 ) -> None:
+    released = built(NEWEST)
     servers, url = three_nodes(released, tmp_path, stack)
-    # The first release with clusters can lose an update at READ COMMITTED when its leader changes.
-    workload = Workload(url, tmp_path / "history", ["serializable", "snapshot", "statement"], released.python)
+    workload = Workload(url, tmp_path / "history", python=released.python)
     stack.callback(workload.close)
     large: dict[bytes, bytes] = {}
 
@@ -103,12 +112,8 @@ def test_an_upgraded_cluster_shards_tables_after_finalize(tmp_path: Path, stack:
     servers, url = three_nodes(released, tmp_path, stack)
     workload = Workload(url, tmp_path / "history", ["serializable", "snapshot", "statement"], released.python)
     stack.callback(workload.close)
-    for number, server in servers.items():
-        assert ask(nodes_at(url), "finalize") == 1
-        assert server.stop() == 0
-        workload.goes_on()
-        server.start()
-        eventually(lambda number=number: status(servers[number])["survives"] == 1)
+    workload.goes_on()
+    upgrade_all(servers)
     with pytest.raises(InvalidArgument, match="cluster finalize"):
         ask(nodes_at(url), "spread", None)
     eventually(lambda: ask(nodes_at(url), "finalize") == members.FORMAT)
@@ -133,10 +138,9 @@ def test_an_upgraded_cluster_shards_tables_after_finalize(tmp_path: Path, stack:
     assert_equal_groups(url)
 
 
-@pytest.mark.parametrize("commit", [WITH_GROUPS, NEWEST])
-def test_a_rolling_upgrade_keeps_sharded_tables_whole(commit: str, tmp_path: Path, stack: ExitStack) -> None:
+def test_a_rolling_upgrade_keeps_sharded_tables_whole(tmp_path: Path, stack: ExitStack) -> None:
     """Old and new nodes coordinate commits over each other's groups, at all levels, under a root of either version."""
-    released = built(commit)
+    released = built(NEWEST)
     servers, url = three_nodes(released, tmp_path, stack)
     spread(servers[1])
     workload = Workload(url, tmp_path / "history", python=released.python, is_sharded=True)
@@ -169,8 +173,20 @@ def test_a_rolling_upgrade_keeps_sharded_tables_whole(commit: str, tmp_path: Pat
     assert_equal_groups(url)
 
 
+@pytest.mark.parametrize("commit", [BEFORE_GROUPS, WITH_GROUPS])
+def test_a_rolling_upgrade_from_an_older_release_is_refused(commit: str, tmp_path: Path, stack: ExitStack) -> None:
+    released = built(commit)
+    servers, _ = three_nodes(released, tmp_path, stack)
+    assert servers[3].stop() == 0
+    command = [sys.executable, "-m", "phantomdb.cli", "serve", str(tmp_path / "3"), "--port=0", *servers[3].more]
+    refused = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+    assert refused.returncode and "0.3.0" in refused.stderr
+    servers[3].start(python=released.python)
+    eventually(lambda: are_equal(servers[1], 3))
+
+
 def test_nodes_of_both_versions_see_each_others_locks(tmp_path: Path, stack: ExitStack) -> None:
-    servers, url = three_nodes(built(WITH_GROUPS), tmp_path, stack)
+    servers, url = three_nodes(built(NEWEST), tmp_path, stack)
     spread(servers[1])
     assert servers[3].stop() == 0
     servers[3].start()
@@ -216,10 +232,9 @@ def test_outdated_indexes_are_built_again_after_finalize(tmp_path: Path, stack: 
         "SELECT host(ip) FROM host WHERE ip BETWEEN '1.1.1.9' AND '1.1.1.10' ORDER BY ip": ["1.1.1.9", "1.1.1.10"],
         "SELECT host(ip) FROM host WHERE doc @> '7'": ["1.1.1.7"],
     }
+    upgrade_all(servers)
+    eventually(lambda: groups_are_whole(servers[1]))
     for number, server in servers.items():
-        assert server.stop() == 0
-        server.start()
-        eventually(lambda number=number: status(servers[number])["survives"] == 1 and groups_are_whole(servers[number]))
         with phantomdb.connect(f"phantomdb://{server.address}") as db:
             db.sql(f"CREATE ROLE role{number}; INSERT INTO host VALUES ('2.2.2.{number}')")  # format 3 stays in use
             assert {query: column(db, query) for query in queries} == queries

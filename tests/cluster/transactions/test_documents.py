@@ -39,7 +39,6 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         spread(nodes.begin(3).any)
         lead_root(nodes, PRIMARY)
         nodes.lead_all_groups(GROUPS)
-        eventually(lambda: not any(node.host.member.router.has_older_nodes() for node in nodes.nodes.values()))
         yield nodes
 
 
@@ -251,12 +250,6 @@ class TestReceipts:
                 answers = list(threads.map(lambda copy, number=number: copy.send(insert, number), copies))
                 assert {"n": 1, "ok": 1.0} in answers
                 assert events.count_documents({"tenant": 30}) == number + 1
-
-    def test_an_older_node_finds_the_receipt_in_the_root(
-        self, cluster: Cluster, events: Any, trips: Trips, monkeypatch: pytest.MonkeyPatch
-    ) -> None:
-        monkeypatch.setattr(cluster.nodes[GROUPS].host.member.router, "has_older_nodes", lambda: True)
-        assert "commit in the root" in trips(lambda: events.update_one(TENANT, ADD))
 
 
 def update(filter_: dict[str, Any]) -> dict[str, Any]:

@@ -56,7 +56,6 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         spread(nodes.begin(3).any)
         ask(nodes_at(nodes.any.address), "balance", True, None)
         eventually(nodes.leaders_are_as_mapped)
-        eventually(lambda: not any(node.host.member.router.has_older_nodes() for node in nodes.nodes.values()))
         yield nodes
 
 

@@ -11,7 +11,6 @@ import pytest
 
 import phantomdb
 from phantomdb.cluster import sequences
-from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.errors.statements import SequenceLimit, UniqueViolation
 from tests.support.cluster.servers import Nearby, eventually, spread
@@ -95,9 +94,7 @@ def test_concurrent_callers_get_no_value_twice(cluster: Cluster) -> None:
     assert sorted(taken) == [*range(1, 301)]
 
 
-def test_values_ascend_when_the_leader_is_gone_and_beside_an_older_one(
-    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_values_ascend_when_the_leader_is_gone(cluster: Cluster) -> None:
     def next_value(node: Nearby) -> int | None:
         try:
             return inside(node).sql("SELECT nextval('lasting')").fetchone()[0]
@@ -109,5 +106,3 @@ def test_values_ascend_when_the_leader_is_gone_and_beside_an_older_one(
     cluster.stop(next(number for number, node in cluster.nodes.items() if node.host.member.leads))
     values += [eventually(lambda node=node: next_value(node)) for node in [*cluster.nodes.values()] * 3]
     assert values == sorted(set(values))
-    monkeypatch.setattr(sequences, "COUNT", Method("unknown", sequences.Counting, tuple[int, int]))
-    assert next_value(follower(cluster)) > values[-1]

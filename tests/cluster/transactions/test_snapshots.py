@@ -14,7 +14,7 @@ from phantomdb.cluster.transactions.messages import TimestampGrant
 from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.cluster.transactions.timestamp_grants import TimestampGrants
 from tests.support.cluster.lock_clients import lead_root
-from tests.support.cluster.servers import eventually, spread
+from tests.support.cluster.servers import spread
 from tests.support.cluster.sharded_nodes import Cluster
 from tests.support.cluster.tenants import http_of
 
@@ -32,7 +32,6 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         spread(nodes.begin(3).any)
         lead_root(nodes, LEADER)
         nodes.lead_all_groups(HOME)
-        eventually(lambda: not any(node.host.member.router.has_older_nodes() for node in nodes.nodes.values()))
         with nodes.connect() as db:
             db.sql("CREATE TABLE tally (id int PRIMARY KEY, n int) PARTITION BY HASH (id)")
             db.sql("INSERT INTO tally SELECT generate_series(1, 20), 0")

@@ -39,10 +39,6 @@ class HolderFields(Owner):
     turn: bytes | None  # the key whose turn its running statement has, but not the row
     obstacle: Obstacle | None  # of its last statement, in a thread that must not wait
     refused_by: int  # the transaction for which lock_row() has last returned False
-    @property
-    def has_older_nodes(self) -> bool:
-        """Whether its cluster may have nodes of version 0.2.0. They lock a row by an entry of the table, and by a read
-        that locks the row when the statement ends; this transaction then does both as well."""
     def enter(self) -> int:
         """Returns the transaction's number, by which others can wait for its end from now on."""
     @property

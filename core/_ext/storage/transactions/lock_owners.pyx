@@ -39,10 +39,6 @@ cdef class HolderFields(Owner):
         return self.number
 
     @property
-    def has_older_nodes(self):
-        return (routing := self.core.engine.routing) is not None and routing.router.has_older_nodes()
-
-    @property
     def ends_without_request(self):
         remote = self.core.routed
         if remote is not None and not (remote.is_local and (self.core.write_count or not (self.rows or self.ranges))):

@@ -122,15 +122,13 @@ def test_the_estimates_of_a_transaction_count_its_own_rows() -> None:
             assert own.kinds == {Read.FRAGMENT}
 
 
-@pytest.mark.parametrize("cause", ["older leader", "older node", "split", "large answer", "wide rows"])
+@pytest.mark.parametrize("cause", ["older leader", "split", "large answer", "wide rows"])
 def test_the_statements_node_reads_the_rows_if_the_groups_cannot_sample(
     twins: Twins, cause: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     match cause:
         case "older leader":
             monkeypatch.setattr(answering, "_decode_request", msgpack.Decoder(Request).decode)
-        case "older node":
-            monkeypatch.setattr(twins.groups, "has_older_nodes", lambda: True)
         case "split":
             refuse(twins, monkeypatch, HashSlotsMoved(), list(twins.groups.stores), Read.FRAGMENT)
         case "large answer":
