@@ -1,4 +1,4 @@
-"""Why a node cannot do its share. Each node finds its own fault, and tells the others (server/cluster/health.py).
+"""Why a node cannot do its share. Each node finds its own fault, and tells the others (control/health.py).
 
 A node with a fault hands over all that it leads, and campaigns only as a last resort. The map gives it no new replica.
 No promise rests on any of this: it decides who should lead, never who may.

@@ -1,8 +1,8 @@
-"""A running node: one thread drives Raft for the root and for all groups that the node holds, over one transport.
+"""A running node: its host's loop drives Raft for the root and for all groups that it holds, over one transport.
 
-    commits of any thread --eventfd--+                              +--> a frame for each other node
-    messages ----------ZeroMQ--------+--> step, tick, turn of each -+--> what is committed becomes visible
-    a disk has synced ----eventfd----+    replica that is due       +--> a sync, when something was written
+    commits of any thread ---+                              +--> a frame for each other node
+    messages ----------------+--> step, tick, turn of each -+--> what is committed becomes visible
+    a disk has synced -------+    replica that is due       +--> a sync, when something was written
 
 The loop never waits for a disk, so heartbeats do not either. While nothing is under way it sleeps through its ticks:
 on a busy machine each waking costs far more than its work.
@@ -10,37 +10,37 @@ on a busy machine each waking costs far more than its work.
 
 from __future__ import annotations
 
-import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Future
-from contextlib import closing, suppress
+from contextlib import suppress
 from functools import partial
 from math import floor, inf
 from typing import Protocol, TypeVar
 
+from msgspec.structs import replace as changed
+
 from phantomdb.cluster import members
 from phantomdb.cluster.checkpoints import CheckpointMessage
-from phantomdb.cluster.frames import GroupCheckpointMessage, GroupMessage, Report, Request
+from phantomdb.cluster.frames import GroupCheckpointMessage, GroupMessage, Received, Report, Request
+from phantomdb.cluster.host import Host
 from phantomdb.cluster.key_renewal import KeyRenewal
-from phantomdb.cluster.keys import KeyMessage, KeySet
+from phantomdb.cluster.keys import KeyMessage
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import Message
+from phantomdb.cluster.messaging import CALM_S, Messaging
 from phantomdb.cluster.raft import Raft, Turn
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.replica import ROOT, LocalReplica, Replace
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.cluster.transport import CALM_S, Transport
-from phantomdb.cluster.work import WorkQueue
-from phantomdb.core.support.events import READABLE
 
 T = TypeVar("T")
 TICK_S = 0.05
 IDLE_PASSES = 3  # more passes than this between two ticks mean that the node is under load
 HELD_UP_S = 5.0  # how long to wait for a silent but connected node: a long query may hold its GIL
-GROUP_HEARTBEAT_S = 0.2  # of a group under load; its lease outlasts two
 QUIET_S = 2.0  # between the heartbeats of an idle group
+SETTINGS = Settings(held_up_s=HELD_UP_S)
 
 
 class Service(Protocol):
@@ -76,15 +76,22 @@ def begin_group(log: StoreLog, *voters: int) -> None:
 class Node:
     """The loop of one node, which runs from start() to stop().
 
-    When consensus or the root's store fails, the node stops by itself, and `failure` says why. When a group's store
-    fails, only that replica ends, and is passed to `on_failed`.
+    When consensus or the root's store fails, the node stops by itself, and `failure` says why; it is passed to
+    `on_failure`. When a group's store fails, only that replica ends, and is passed to `on_failed`.
 
     `number`, `log` and `replace` are those of the node's replica of the root (replica.py), and so are `raft`, call()
     and catch_up()."""
 
     def __init__(
-        self, number: int, log: StoreLog, transport: Transport, replace: Replace, *, lease_reads: bool = True
+        self,
+        number: int,
+        log: StoreLog,
+        transport: Messaging,
+        host: Host,
+        replace: Replace,
+        settings: Settings = SETTINGS,
     ) -> None:
+        self.host, self._now, self.settings = host, host.now, settings
         self.number, self.transport = number, transport
         transport.node = number
         self.failure: BaseException | None = None
@@ -92,66 +99,43 @@ class Node:
         self.connected: set[int] = set()  # the other nodes that were connected at the last tick
         self.on_report: Callable[[Report], object] = lambda _report: None
         self.on_failed: Callable[[LocalReplica], object] = lambda _replica: None
+        self.on_failure: Callable[[BaseException], object] = lambda _error: None
         self.on_store_error: Callable[[], object] = lambda: None
         self.unfit: frozenset[int] = frozenset()  # see note_unfit()
         self._preferred: Mapping[int, frozenset[int]] = {}  # see prefer_followers()
         self._store_error: tuple[float, Exception | None] = -inf, None
-        self._work = WorkQueue(self._fail)
-        self.post, self.wake = self._work.post, self._work.wake
-        self._lease_reads = lease_reads
-        self.root = LocalReplica(
-            ROOT,
-            number,
-            log,
-            Settings(held_up_s=HELD_UP_S, lease_reads=lease_reads),
-            replace,
-            self._work,
-            transport.send_checkpoint_message,
-        )
+        self.post, self.wake = host.post, host.wake
+        self.root = LocalReplica(ROOT, number, log, settings, replace, host, transport.send_checkpoint_message)
         self.raft, self.log = self.root.raft, log
         self.replicas = {ROOT: self.root}  # by group; replaced as a whole, so any thread may read it
         self._service: Service | None = None
         self._watchers: list[Callable[[LocalReplica], object]] = []
-        self._poller = transport.news.poller
-        self._by_waker: dict[int, LocalReplica] = {}
         self._is_ending = False
-        self._thread = threading.Thread(target=self._drive, name="phantomdb-raft", daemon=True)
-
-    def keep_keys(self, keys: KeySet, save: Callable[[KeySet], None]) -> None:
-        """Take part in renewals of the keys; call it before start(). `save` stores them durably, or raises OSError."""
-
-        def adopt(new: KeySet) -> None:
-            save(new)
-            self.transport.use_keys(new.all)
-
-        self.transport.use_keys(keys.all)
-        self.key_renewal = KeyRenewal(self.raft, keys, adopt, self.transport.send_key_message)
+        self._next_tick, self._service_alarm = 0.0, inf
+        self._passes, self._is_loaded = 0, False  # since the last tick, and whether those before it were many
 
     def attach(self, service: Service) -> None:
         self._service = service
 
-    def watch(self, changed: Callable[[LocalReplica], object]) -> None:
-        """Have the loop call `changed` with each replica whose `is_leading` has changed. The callback must neither
+    def watch(self, watcher: Callable[[LocalReplica], object]) -> None:
+        """Have the loop call `watcher` with each replica whose `is_leading` has changed. The callback must neither
         block nor raise."""
-        self._watchers.append(changed)
+        self._watchers.append(watcher)
 
     def start(self) -> None:
         self._begin(self.root)
-        self._thread.start()
+        self.host.start(self.run_pass, self._fail)
 
     def stop(self) -> None:
         """Stop the loop and all replicas. Their stores stay open."""
         self._is_ending = True
-        self.wake()
-        if self._thread.ident is not None:
-            self._thread.join()
+        self.host.stop()
         for replica in self.replicas.values():
             replica.syncs.stop()
-        self._work.join()
+        self.host.close()
         for replica in self.replicas.values():
             replica.stop()
             replica.close()
-        self.transport.close()
 
     def call(self, function: Callable[[Raft, float], T], timeout_s: float | None = 10) -> T:
         return self.root.call(function, timeout_s)
@@ -180,49 +164,42 @@ class Node:
     def note_store_error(self, error: Exception) -> None:
         """Record that a store of this node could not write, or has found damage. Thread-safe."""
         is_news = self.store_error(TICK_S) is None
-        self._store_error = time.monotonic(), error
+        self._store_error = self._now(), error
         if is_news:
             self.on_store_error()
 
     def store_error(self, within_s: float) -> Exception | None:
         """Return the last error of a store, if it occurred within that many seconds."""
         noted_at, error = self._store_error
-        return error if time.monotonic() < noted_at + within_s else None
+        return error if self._now() < noted_at + within_s else None
 
     def hand_over(self, timeout_s: float = 2) -> bool:
         """Hand all leadership over at once, so that the others need not wait for an election timeout.
         Return whether this node has stopped leading."""
-        deadline = time.monotonic() + timeout_s
+        deadline = self._now() + timeout_s
         leaving = []
         for replica in self.replicas.values():
             with suppress(ChangeRefused):  # it is alone, or has just stepped down
                 if replica.raft.leading:
                     replica.call(lambda raft, now: raft.transfer(0, now), timeout_s)
                     leaving.append(replica)
-        while any(replica.raft.leading for replica in leaving) and time.monotonic() < deadline:
+        while any(replica.raft.leading for replica in leaving) and self._now() < deadline:
             time.sleep(TICK_S / 3)
         return not any(replica.raft.leading for replica in self.replicas.values())
 
     # ---- replicas of groups ----------------------------------------------------------------------
 
+    @property
+    def quiet_settings(self) -> Settings:
+        """The settings with fewer heartbeats, for a node with many replicas. A lease still outlasts two of them."""
+        settings = self.settings
+        return changed(settings, heartbeat_s=2 * settings.heartbeat_s, quiet_s=min(QUIET_S, settings.held_up_s / 2))
+
     def add(self, group: int, number: int, log: StoreLog, replace: Replace) -> LocalReplica:
         """Start a replica of a group that has no replica on this node."""
-        settings = Settings(
-            heartbeat_s=GROUP_HEARTBEAT_S,
-            held_up_s=HELD_UP_S,
-            lease_reads=self._lease_reads,
-            quiet_s=QUIET_S,
-            is_thrifty=True,  # unlike the root's, a group's followers serve no reads
-        )
-        replica = LocalReplica(
-            group,
-            number,
-            log,
-            settings,
-            replace,
-            self._work,
-            partial(self.transport.send_group_checkpoint_message, group),
-        )
+        settings = changed(self.quiet_settings, is_thrifty=True)  # unlike the root's, its followers serve no reads
+        send = partial(self.transport.send_group_checkpoint_message, group)
+        replica = LocalReplica(group, number, log, settings, replace, self.host, send)
         self._in_loop(partial(self._begin, replica))
         return replica
 
@@ -236,11 +213,11 @@ class Node:
     def _in_loop(self, call: Callable[[], object]) -> None:
         """Have the loop run `call`, and wait for that. If the loop is not running, the calling thread runs it."""
         future: Future[object] = Future()
-        if self._thread.is_alive():
+        if self.host.is_running:
             self.post(lambda: future.set_result(call()))
-        while self._thread.is_alive():
+        while self.host.is_running:
             with suppress(TimeoutError):
-                future.result(TICK_S)
+                self.host.wait(future, TICK_S)
                 return
         if not future.done():
             call()
@@ -254,15 +231,11 @@ class Node:
         replica.log.on_refusal = refused
         replica.start()
         self.replicas = self.replicas | {replica.group: replica}
-        self._by_waker[replica.waker.read_fd] = replica
-        replica.waker.watch(self._poller)
 
     def _end(self, replica: LocalReplica) -> None:
         if replica.is_stopped:  # its store has failed before
             return
         self.replicas = {group: other for group, other in self.replicas.items() if other is not replica}
-        del self._by_waker[replica.waker.read_fd]
-        self._poller.unregister(replica.waker.read_fd)
         was_leading = replica.is_leading
         replica.stop()
         if was_leading:
@@ -275,61 +248,35 @@ class Node:
         self._is_ending = True
         for replica in self.replicas.values():
             replica.log.follow()
-        self.wake()
+        self.on_failure(self.failure)
 
-    def _drive(self) -> None:
-        try:
-            with closing(self.transport):  # so that the others do not wait for a stopped node
-                self._work.waker.watch(self._poller)
-                for socket in self.transport.sockets():
-                    self._poller.register(socket.fileno(), READABLE)
-                self._run_passes()
-        except BaseException as error:  # noqa: BLE001    nobody else would see it
-            self._fail(error)
-
-    def _run_passes(self) -> None:
-        """Wait, receive, take the turns that are due, and send, until the node ends."""
-        next_tick = wakes_at = time.monotonic()
-        service_alarm = inf
-        passes, is_loaded = 0, False  # since the last tick, and whether those before it were many
-        transport, waker, calls = self.transport, self._work.waker, self._work.calls
-        poll, news, woken = self._poller.poll, transport.news.descriptors, waker.read_fd
-        while not self._is_ending:
-            has_messages, serves = transport.may_have_input, False
-            for source, _ in poll(0.0 if has_messages else max(0.0, wakes_at - time.monotonic())):
-                if source == woken:
-                    waker.rearm()
-                    serves = True
-                elif (replica := self._by_waker.get(source)) is not None:
-                    replica.waker.rearm()
-                    replica.is_due = True
-                elif source in news:
-                    next_tick = 0.0
-                else:
-                    has_messages = True
-            while calls:
-                calls.popleft()()
-                serves = True
-            now = time.monotonic()
-            is_tick = now >= next_tick
-            if has_messages or is_tick:  # after a stall, read messages before timing out the leader
-                serves |= self._receive()
-            if is_tick:
-                next_tick = (floor(time.monotonic() / TICK_S) + 1) * TICK_S  # in step with groups' heartbeats
-                self._tick()
-            serves = serves or is_tick or now >= service_alarm
-            if serves and self._service is not None:
-                self._service.work()
-            serves |= self._turn()
-            if serves and self._service is not None:
-                service_alarm = self._service.turn()
-            passes += 1
-            if is_tick:
-                passes, is_loaded = 0, passes > IDLE_PASSES
-            wakes_at = next_tick  # under load it is cheaper to tick than to ask
-            if not is_loaded and passes < IDLE_PASSES:
-                wakes_at = max(next_tick, self._due(next_tick - TICK_S))
-            wakes_at = min(wakes_at, service_alarm, self._next_turn())
+    def run_pass(self, has_messages: bool, has_news: bool, is_woken: bool) -> float:
+        """Receive, take the turns that are due, and send. Return when the next pass is due at the latest. `has_news`:
+        a connection has been made or lost."""
+        serves, calls, service = is_woken, self.host.calls, self._service
+        while calls:
+            calls.popleft()()
+            serves = True
+        now = self._now()
+        is_tick = has_news or now >= self._next_tick
+        if has_messages or is_tick:  # after a stall, read messages before timing out the leader
+            serves |= self._receive(self.transport.receive())
+        if is_tick:
+            self._next_tick = (floor(self._now() / TICK_S) + 1) * TICK_S  # in step with groups' heartbeats
+            self._tick()
+        serves = serves or is_tick or now >= self._service_alarm
+        if serves and service is not None:
+            service.work()
+        serves |= self._turn()
+        if serves and service is not None:
+            self._service_alarm = service.turn()
+        self._passes += 1
+        if is_tick:
+            self._passes, self._is_loaded = 0, self._passes > IDLE_PASSES
+        wakes_at = self._next_tick  # under load it is cheaper to tick than to ask
+        if not self._is_loaded and self._passes < IDLE_PASSES:
+            wakes_at = max(wakes_at, self._due(wakes_at - TICK_S))
+        return min(wakes_at, self._service_alarm, self._next_turn())
 
     def _next_turn(self) -> float:
         """Return when a replica needs a turn: at once, if the service has just given it work."""
@@ -341,10 +288,10 @@ class Node:
                 first = replica.alarm
         return first
 
-    def _receive(self) -> bool:
+    def _receive(self, messages: Iterable[Received]) -> bool:
         """Hand all messages to their recipients. Return whether any was for the service."""
         has_requests = False
-        for message in self.transport.receive():
+        for message in messages:
             if isinstance(message, GroupMessage):
                 replica = self.replicas.get(message.group)
                 if replica is not None and replica.raft.replica == message.message.to:
@@ -364,7 +311,7 @@ class Node:
         of a group does not."""
         turns: list[tuple[LocalReplica, Turn]] = []
         of_groups: list[GroupMessage] = []
-        now, concerns_service = time.monotonic(), False
+        now, concerns_service = self._now(), False
         for replica in self.replicas.values():
             if (replica.is_due or replica.alarm <= now) and not replica.is_installing:
                 turn = replica.turn()
@@ -410,7 +357,7 @@ class Node:
 
     def _tick(self) -> None:
         self.connected = connected = self.transport.connected()
-        arriving, now = self.transport.arriving(), time.monotonic()
+        arriving, now = self.transport.arriving(), self._now()
         for replica in self.replicas.values():
             replica.tick(connected, arriving, now)
         if self.key_renewal:
@@ -426,5 +373,5 @@ class Node:
         self.on_failed(replica)
 
     def _tell_watchers(self, replica: LocalReplica) -> None:
-        for changed in self._watchers:
-            changed(replica)
+        for watcher in self._watchers:
+            watcher(replica)

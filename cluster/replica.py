@@ -9,7 +9,6 @@ takes no part in consensus, but then it is far behind and nobody relies on it.
 from __future__ import annotations
 
 import logging
-import os
 import time
 from collections.abc import Callable
 from concurrent.futures import Future
@@ -21,6 +20,7 @@ from phantomdb.cluster.checkpoints import Checkpoint, CheckpointMessage
 from phantomdb.cluster.commit_times import CommitTimes
 from phantomdb.cluster.copying import CheckpointTransfer
 from phantomdb.cluster.faults import STORE_ERRORS
+from phantomdb.cluster.host import Host
 from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.members import node_of
 from phantomdb.cluster.messages import AnyMessage, Append
@@ -28,11 +28,9 @@ from phantomdb.cluster.raft import Raft, Turn
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint, OutgoingCheckpoints
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.cluster.syncs import LogSyncs
-from phantomdb.cluster.work import Call, WorkQueue
+from phantomdb.cluster.work import Call
 from phantomdb.core.errors import NotLeader, PhantomError, StorageError
 from phantomdb.core.storage.store import LocalStore
-from phantomdb.core.support.events import Waker
 
 T = TypeVar("T")
 ROOT = -1  # in place of a group's number
@@ -61,14 +59,15 @@ class LocalReplica:
         log: StoreLog,
         settings: Settings,
         replace: Replace,
-        work: WorkQueue,
+        host: Host,
         send_checkpoint_message: Callable[[CheckpointMessage], None],
     ) -> None:
-        self.group = group
-        self.raft = Raft(number, log, time.monotonic(), settings)
+        self.group, self._host, self._now = group, host, host.now
+        self.raft = Raft(number, log, self._now(), settings)
         self.log = log
         self.visible = 0  # readers of the store see all entries up to this one
         self.is_leading = False  # it leads, and all that earlier leaders have committed is visible
+        self.is_accepting = True  # else its store makes commits wait
         self.is_due = True  # it needs a turn
         self.alarm = inf  # when it needs one, even between two ticks
         self.is_installing = self.is_frozen = self.is_recovering = False
@@ -76,27 +75,27 @@ class LocalReplica:
         self.requests = 0  # counted by whoever serves them; they keep the lease alive
         self.commit_times = CommitTimes()
         self.is_stopped = False
+        self.had_leader_at, self.led_term = self._now(), -1  # as of its ticks; the second: the last term that it led
         self.paused_at = -inf  # see pause()
         self._paused_term, self._paused_until = 0, -inf
         self._lease_until = 0.0  # as of the running turn; 0: the store gets no lease
         self._held_back_at = -inf
-        self.waker = Waker()  # signalled by commits and syncs, from start() to close()
-        self.syncs = LogSyncs(log, work, self.waker.write_fd, self._note_synced)
-        self._work, self._replace = work, replace
+        self.syncs = host.open_log(log, self._note_synced)
+        self._replace = replace
         self._deferred: list[Call] = []  # calls that wait for the end of an installation
         self._reads: dict[int, tuple[float, Confirmed]] = {}  # by number: (deadline, callback)
         self._ready: list[tuple[int, int]] = []  # reads: (entry that must be visible, number)
-        self._read_number = int.from_bytes(os.urandom(7), "little")  # random, so that a restart reuses no number
+        self._read_number = host.random(56)  # random, so that a restart reuses no number
         self._uses = 0  # of its lease, at the last tick
         self._led_at = -inf
-        self._prolonged = time.monotonic()
+        self._prolonged = self._now()
         self._arrived: Checkpoint | None = None  # waits to replace the store
         self._arrival = IncomingCheckpoint(log.store.file_system, log.store.directory)
         self.copying = CheckpointTransfer(
             number,
             OutgoingCheckpoints(log),
             self._arrival,
-            lambda message: work.post(partial(send_checkpoint_message, message)),
+            lambda message: host.post(partial(send_checkpoint_message, message)),
             lambda checkpoint: self.post(partial(self._note_arrival, checkpoint)),
             log.store.options.compaction_bytes_per_second,
         )
@@ -112,18 +111,18 @@ class LocalReplica:
     def is_held_back(self) -> bool:
         """Whether the replica cannot follow its leader at present: its disk refuses entries, or it needs a
         checkpoint."""
-        return self.is_installing or time.monotonic() < self._held_back_at + HELD_BACK_S
+        return self.is_installing or self._now() < self._held_back_at + HELD_BACK_S
 
     @property
     def is_paused(self) -> bool:
-        return self._paused_term == self.raft.term and time.monotonic() < self._paused_until
+        return self._paused_term == self.raft.term and self._now() < self._paused_until
 
     def note_held_back(self) -> None:
-        self._held_back_at = time.monotonic()
+        self._held_back_at = self._now()
 
     def post(self, call: Call) -> None:
         """Have the loop run `call` before the replica's next turn."""
-        self._work.post(partial(self._run, call))
+        self._host.post(partial(self._run, call))
 
     def call(self, function: Callable[[Raft, float], T], timeout_s: float | None = 10) -> T:
         """Have the loop call `function` with Raft and the current time, between two turns."""
@@ -133,23 +132,23 @@ class LocalReplica:
             try:
                 if self.is_stopped:
                     raise NotLeader("this node no longer holds the group")
-                future.set_result(function(self.raft, time.monotonic()))
+                future.set_result(function(self.raft, self._now()))
             except Exception as error:  # noqa: BLE001    passed to the caller
                 future.set_exception(error)
 
         self.post(run)
-        return future.result(timeout_s)
+        return self._host.wait(future, timeout_s)
 
     def catch_up(self, timeout_s: float = 10) -> None:
         """Return when this replica's readers see all that was committed anywhere before the call. Raises NotLeader if
         no leader answers in time, and TimeoutError if the loop does not."""
-        deadline = time.monotonic() + timeout_s
+        deadline = self._now() + timeout_s
         while not self.log.replica.strict_ts():
             future: Future[bool] = Future()
             self.post(partial(self.confirm, future.set_result))
             if future.result(timeout_s + 2 * ANSWER_S):
                 return
-            if time.monotonic() > deadline:
+            if self._now() > deadline:
                 raise NotLeader("no leader has answered")
             time.sleep(PAUSE_S)
 
@@ -181,15 +180,18 @@ class LocalReplica:
         """Free the replica's resources. Call it after stop(), once the replica neither syncs nor installs. The store
         stays open."""
         self.copying.stop()
-        self.log.replica.set_wake_fd(-1)
-        self.waker.close()
+        self._host.close_log(self.log)
 
     # ---- for the loop ----------------------------------------------------------------------------
 
     def start(self) -> None:
-        self.log.replica.set_wake_fd(self.waker.write_fd)
+        self._host.watch_log(self.log, self._wake)
+
+    def _wake(self) -> None:
+        self.is_due = True
 
     def stop(self) -> None:
+        self._host.watch_log(self.log, None)
         self.is_stopped, self.is_leading = True, False
         self.syncs.stop()
         self.log.follow()
@@ -201,8 +203,8 @@ class LocalReplica:
         """Make `is_paused` true until that time, or until the next term. A leader's store has no lease meanwhile, so
         that every call of a client takes the path on which it can be made to wait."""
         if not self.is_paused:
-            self.paused_at = time.monotonic()
-        self._paused_term, self._paused_until = self.raft.term, until
+            self.paused_at = self._now()
+        self._paused_term, self._paused_until, self.is_due = self.raft.term, until, True
 
     def confirm(self, confirmed: Confirmed) -> None:
         """Have `confirmed` called with True once all that was committed before this call is visible here, or with False
@@ -210,20 +212,23 @@ class LocalReplica:
         if self.is_stopped or self.is_installing:
             confirmed(False)
             return
-        now = time.monotonic()
+        now = self._now()
         self._read_number += 1
         self._reads[self._read_number] = now + ANSWER_S, confirmed
         self.raft.read(self._read_number, now)
         if not self.is_due:
             self.is_due = True
-            self._work.wake()
+            self._host.wake()
 
     def tick(self, connected: set[int], arriving: dict[int, int], now: float) -> None:
         """Advance the timers. `connected` and `arriving` come from the transport, and are by node."""
         if self.is_installing or self.failure:
             return
         raft = self.raft
+        if raft.leader:
+            self.had_leader_at = now
         if raft.leading:
+            self.led_term = raft.term
             for replica in raft.leading.peers:
                 node = node_of(replica)
                 if node not in connected:
@@ -259,7 +264,7 @@ class LocalReplica:
             return
         try:
             # Read the clock after receiving: the leader lease must not start before the leader sent the message.
-            self.raft.step(message, time.monotonic())
+            self.raft.step(message, self._now())
         except STORE_ERRORS as error:
             self.failure = error
         self.is_due = True
@@ -272,15 +277,16 @@ class LocalReplica:
                 return self._take_turn()
         except STORE_ERRORS as error:
             self.failure = error
-        return Turn(self.raft.resign(time.monotonic()), self.visible, [], 0, [])
+        return Turn(self.raft.resign(self._now()), self.visible, [], 0, [])
 
     def _take_turn(self) -> Turn:
         raft, log, replica = self.raft, self.log, self.log.replica
         self.is_due, self._lease_until = False, 0.0
         replica.rearm_wake_fd()  # commits from now on wake the loop again
+        self.is_accepting = raft.leading is None or raft.accepts
         if raft.leading is not None:
-            replica.set_paused(not raft.accepts)  # before a transferee is told that it has all
-        turn = raft.turn(time.monotonic())
+            replica.set_paused(not self.is_accepting)  # before a transferee is told that it has all
+        turn = raft.turn(self._now())
         committed = turn.committed
         awaits_disk = raft.awaits_disk  # perhaps for a sync that has ended during the turn
         if awaits_disk or log.written > log.synced:
@@ -382,7 +388,7 @@ class LocalReplica:
         if (self.is_frozen and has_all and not self.raft.leading) or self.raft.needs(section):
             self.is_frozen, self.is_installing = False, True
             self._refuse_reads(inf)
-            self._work.in_thread(self._replace_store, self._note_installed)
+            self._host.in_thread(self._replace_store, self._note_installed)
         else:
             self.copying.resume()
 
@@ -400,9 +406,9 @@ class LocalReplica:
         if self.failure is not None:
             self.is_installing, self.is_due = False, True
             return
-        self.log.replica.set_wake_fd(self.waker.write_fd)
+        self.start()
         self._held_back_at = -inf
-        self.raft.restored(time.monotonic())
+        self.raft.restored(self._now())
         self.copying.resume()
         self.is_installing, self.is_due = False, True
         while self._deferred:

@@ -5,9 +5,6 @@
 
     frame := version, 1 byte | cluster, 16 bytes | kind, 1 byte | MessagePack array of messages, or a piece of one
 
-The groups of sharded tables share these connections, and their messages of one turn share a frame (frames.py). A frame
-of requests has the sender's number, 4 bytes, and then whatever the node's service has given.
-
 So nothing small waits behind something large. Nothing depends on delivery either: a frame that does not fit into the
 queue is dropped, and consensus is told.
 
@@ -23,35 +20,37 @@ key is refused before any of its messages is read.
 from __future__ import annotations
 
 import errno
-import struct
 import time
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
-from functools import partial
+from collections.abc import Iterable, Iterator, Sequence
 from typing import get_args
 
-import msgspec
 import zmq
 from zmq.utils import z85
 
 from phantomdb.cluster._ext import sockets
-from phantomdb.cluster._ext.framing import Framing, decode_request
-from phantomdb.cluster.checkpoints import CheckpointMessage
+from phantomdb.cluster._ext.framing import Framing
 from phantomdb.cluster.connection import Connection, ConnectionEvents, endpoint
-from phantomdb.cluster.frames import GroupCheckpointMessage, GroupMessage, Received, Report, Request
-from phantomdb.cluster.keys import KeyMessage, Keys
-from phantomdb.cluster.members import node_of
-from phantomdb.cluster.messages import AnyMessage, Append, encode
+from phantomdb.cluster.frames import Received, Report
+from phantomdb.cluster.keys import Keys
+from phantomdb.cluster.messages import AnyMessage, Append
+from phantomdb.cluster.messaging import (
+    CALM_S,
+    CHECKPOINTS,
+    CONSENSUS,
+    DECODERS,
+    GROUP_CHECKPOINTS,
+    GROUPS,
+    REQUESTS,
+    Messaging,
+)
 from phantomdb.cluster.names import HostAddresses, host_and_port, is_loopback, resolve
 from phantomdb.cluster.pieces import PIECE_BYTES, RECEIPT, WHOLE_BYTES_MAX, Assembly, split
 
 VERSION = b"\x01"
 CLUSTER_BYTES = 16
-CONSENSUS, CHECKPOINTS, KEYS = b"c", b"p", b"k"
-GROUPS, GROUP_CHECKPOINTS, REPORTS, REQUESTS = b"g", b"h", b"s", b"r"
 UNREACHABLE = b"u"
 PIECE_OF = {kind: kind.upper() for kind in (CONSENSUS, CHECKPOINTS, GROUPS, GROUP_CHECKPOINTS, REQUESTS)}
-SHARED_BYTES = 1 << 20  # of entries of several groups in one frame
 FRAME_BYTES_MAX = 64 << 20
 CONTROL_FRAMES_MAX = 1000  # that wait for one connection
 BULK_FRAMES_MAX = 2 * WHOLE_BYTES_MAX // PIECE_BYTES
@@ -62,19 +61,8 @@ CONTROL_TIMEOUT_MS = 800  # after that, a node counts as lost
 BULK_TIMEOUT_MS = 4000  # longer, since the end of this connection loses a frame that is half sent
 RECEIVER_TIMEOUT_MS = 30_000  # only frees what a vanished sender has left
 REBIND_S = 10.0
-CALM_S = 0.5  # between looks at the connections, while all are up and have nothing to send
 _ZAP_DOMAIN = b"phantomdb"
-_SENDER = struct.Struct("<I")
 
-_decode: dict[bytes, Callable[[memoryview | bytearray], Sequence[Received]]] = {
-    CONSENSUS: msgspec.msgpack.Decoder(list[AnyMessage]).decode,
-    CHECKPOINTS: msgspec.msgpack.Decoder(list[CheckpointMessage]).decode,
-    KEYS: msgspec.msgpack.Decoder(list[KeyMessage]).decode,
-    GROUPS: msgspec.msgpack.Decoder(list[GroupMessage]).decode,
-    GROUP_CHECKPOINTS: msgspec.msgpack.Decoder(list[GroupCheckpointMessage]).decode,
-    REPORTS: msgspec.msgpack.Decoder(list[Report]).decode,
-    REQUESTS: partial(decode_request, Request),
-}
 # The root's messages and reports name their node, and all but entries come on its control connection.
 _NAMING_THEIR_NODE = frozenset((*get_args(AnyMessage), Report)) - {Append}
 _WHOLE_OF = {piece: whole for whole, piece in PIECE_OF.items()}
@@ -134,15 +122,14 @@ class _Link:
         return True
 
 
-class Transport(Framing):
+class Transport(Framing, Messaging):
     """A node's connections to all others. For one thread. `address` is host:port; with port 0 the system picks a port,
     which `address` then has."""
 
     def __init__(self, cluster: bytes, address: str, keys: Keys | None = None) -> None:
         if len(cluster) != CLUSTER_BYTES:
             raise ValueError(f"a cluster is named by {CLUSTER_BYTES} bytes")
-        self._head, self._decoders, self._naming_their_node = VERSION + cluster, _decode, _NAMING_THEIR_NODE
-        self.node = 0  # the sender that requests name; the node sets it
+        self._head, self._decoders, self._naming_their_node = VERSION + cluster, DECODERS, _NAMING_THEIR_NODE
         self._keys: tuple[Keys, ...] = (keys,) if keys else ()  # see use_keys()
         host, port = self._place(address)
         ip = resolve(host)[0]
@@ -206,6 +193,7 @@ class Transport(Framing):
             return
         host, port = self._place(address)
         self.forget(replica)
+        self._calm_until = 0.0
         link = self._links[replica] = _Link(
             address,
             HostAddresses(host),
@@ -215,8 +203,8 @@ class Transport(Framing):
         link.tend(self._keys, time.monotonic())
 
     def forget(self, replica: int) -> None:
-        self._calm_until = 0.0
         if link := self._links.pop(replica, None):
+            self._calm_until = 0.0
             link.control.close()
             link.bulk.close()
 
@@ -267,71 +255,8 @@ class Transport(Framing):
 
     # ---- sending ---------------------------------------------------------------------------------
 
-    def send(self, messages: list[AnyMessage]) -> list[int]:
-        """Send each message to its recipient. Return the replicas for which entries were dropped."""
-        control: dict[int, list[AnyMessage]] = {}
-        entries = []
-        for message in messages:
-            if type(message) is Append:
-                entries.append(message)
-            else:
-                control.setdefault(message.to, []).append(message)
-        for replica, batch in control.items():
-            self._send_control(replica, CONSENSUS, encode(batch))
-        return [message.to for message in entries if not self._send_bulk(message.to, CONSENSUS, encode([message]))]
-
-    def send_checkpoint_message(self, message: CheckpointMessage) -> None:
-        """The message may be dropped; the receiver of the checkpoint then asks again."""
-        self._send_bulk(message.to, CHECKPOINTS, encode([message]))
-
-    def send_key_message(self, message: KeyMessage) -> None:
-        self._send_control(message.to, KEYS, encode([message]))
-
-    def send_of_groups(self, messages: list[GroupMessage]) -> list[GroupMessage]:
-        """Send each message to the node of its recipient. Return the entries that were dropped."""
-        if len(messages) == 1:  # the usual case, as most groups have nothing to say in most passes
-            message = messages[0].message
-            if type(message) is Append:
-                return [] if self._send_bulk(node_of(message.to), GROUPS, encode(messages)) else messages
-            self._send_control(node_of(message.to), GROUPS, encode(messages))
-            return []
-        control: dict[int, list[GroupMessage]] = {}
-        bulk: list[tuple[int, list[GroupMessage]]] = []
-        last_of: dict[int, tuple[list[GroupMessage], int]] = {}  # by node: its last frame of entries, and the size
-        for wrapped in messages:
-            message = wrapped.message
-            node = node_of(message.to)
-            if type(message) is Append:
-                batch, size = last_of.get(node) or ([], 0)
-                if not batch or size + len(message.data) > SHARED_BYTES:
-                    batch, size = [], 0
-                    bulk.append((node, batch))
-                batch.append(wrapped)
-                last_of[node] = batch, size + len(message.data)
-            else:
-                control.setdefault(node, []).append(wrapped)
-        for node, batch in control.items():
-            self._send_control(node, GROUPS, encode(batch))
-        return [
-            wrapped for node, batch in bulk if not self._send_bulk(node, GROUPS, encode(batch)) for wrapped in batch
-        ]
-
-    def send_group_checkpoint_message(self, group: int, message: CheckpointMessage) -> None:
-        self._send_bulk(node_of(message.to), GROUP_CHECKPOINTS, encode([GroupCheckpointMessage(group, message)]))
-
-    def send_report(self, report: Report) -> None:
-        """Send this node's report to all other nodes."""
-        body = encode([report])
-        for node in self._links:
-            self._send_control(node, REPORTS, body)
-
-    def send_request(self, node: int, body: bytes) -> bool:
-        """Send a frame to another node's service. Return False if the frame was certainly dropped; True promises
-        nothing."""
-        body = _SENDER.pack(self.node) + body
-        if len(body) <= PIECE_BYTES:
-            return self._send_control(node, REQUESTS, body)
-        return len(body) <= WHOLE_BYTES_MAX and self._send_bulk(node, REQUESTS, body)
+    def _nodes(self) -> Iterable[int]:
+        return self._links
 
     def _send_bulk(self, replica: int, kind: bytes, body: bytes) -> bool:
         link = self._links.get(replica)
@@ -352,7 +277,7 @@ class Transport(Framing):
             raise ValueError("of an unknown kind")
         arrived, is_whole = self._assembly.add(connection, body, time.monotonic())
         self._send_receipt(connection, 0 if is_whole else len(arrived))
-        return _decode[_WHOLE_OF[kind]](arrived) if is_whole else []
+        return DECODERS[_WHOLE_OF[kind]](arrived) if is_whole else []
 
     def _send_receipt(self, connection: bytes, arrived_bytes: int) -> None:
         self._receiver.send_multipart([connection, RECEIPT.pack(arrived_bytes)])  # a ROUTER never waits

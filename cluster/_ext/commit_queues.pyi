@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import final
 
-from phantomdb.cluster.transactions.host import Replica
+from phantomdb.cluster.replica import LocalReplica
 from phantomdb.cluster.transactions.leadership import Leadership
 from phantomdb.core._ext.sharding.placer import SmallCommit
 from phantomdb.core._ext.storage.engine import Engine
@@ -51,12 +51,12 @@ class CommitQueue:
 class CommitQueues:
     """The base of LocalCommits. Its methods are for one thread beside the node's loop."""
 
-    _root: Replica
+    _root: LocalReplica
     _leaderships: dict[int, Leadership]
     _queues: dict[int, CommitQueue]
     _unserved: list[int]  # the groups whose queues wait for hand_over()
 
-    def __init__(self, root: Replica, leaderships: dict[int, Leadership]) -> None: ...
+    def __init__(self, root: LocalReplica, leaderships: dict[int, Leadership]) -> None: ...
     def leads(self, group: int) -> bool: ...
     def add(self, commit: SmallCommit, done: Callable[[PhantomError | None], object], needs_grant: bool) -> bool:
         """Queues a commit, and returns True; returns False if this node does not lead the group.

@@ -3,8 +3,8 @@
 from collections.abc import Callable
 from typing import Protocol, Self, final
 
+from phantomdb.cluster.replica import LocalReplica
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.cluster.transactions.host import Replica
 from phantomdb.core.storage.term import Term
 
 class _Served(Protocol):
@@ -26,7 +26,7 @@ class RootLease:
     is_behind: bool  # the node's snapshots lack something that a caller here knows of, until the next grant
     log: StoreLog  # that of `root`
 
-    def __new__(cls, root: Replica, clock: Callable[[], float]) -> Self: ...
+    def __new__(cls, root: LocalReplica, clock: Callable[[], float]) -> Self: ...
     def renew(self, term: int, until: float) -> None: ...
     def holds(self, has_grant: bool = False) -> bool:
         """Returns whether a snapshot that begins now has all acknowledged commits of the root, and of the groups that

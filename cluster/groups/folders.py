@@ -18,7 +18,8 @@ import msgspec
 from msgspec import Struct
 
 from phantomdb.cluster.frames import GroupNumber
-from phantomdb.core.errors import CorruptionError, InvalidArgument
+from phantomdb.core.errors import CorruptionError, FileMissing, InvalidArgument
+from phantomdb.core.filesystems import FileSystemLike
 from phantomdb.core.storage.file_names import CURRENT, GROUP_FOLDERS, GROUPS, REPLACE
 from phantomdb.core.storage.store_files import as_file_system
 
@@ -44,12 +45,12 @@ class Folders:
     Raises CorruptionError if the list is missing or damaged, and InvalidArgument if the groups belong to another
     node."""
 
-    def __init__(self, directory: str, owner: str) -> None:
+    def __init__(self, directory: str, owner: str, file_system: FileSystemLike | None = None) -> None:
         self._file, self._folder = Path(directory, GROUPS), Path(directory, GROUP_FOLDERS)
-        self._files, self._owner = as_file_system(None), owner
+        self.file_system, self._files, self._owner = file_system, as_file_system(file_system), owner
         try:
-            record = msgspec.json.decode(self._file.read_bytes(), type=_Record)
-        except FileNotFoundError:
+            record = msgspec.json.decode(self._files.read_file(self._file), type=_Record)
+        except FileMissing:
             if self._names():
                 raise CorruptionError(f"{GROUPS} is not there, but groups are", path=str(self._file)) from None
             record = _Record(owner, {})
@@ -67,14 +68,14 @@ class Folders:
         return {
             group: made
             for group, made in self.made.items()
-            if any(Path(self.path(group, made.replica), name).exists() for name in (CURRENT, REPLACE))
+            if any(self._files.exists(Path(self.path(group, made.replica), name)) for name in (CURRENT, REPLACE))
         }
 
     def prepare(self, group: int, replica: int) -> str:
         """Return a free path for a new replica's store. Call note() once the store is on disk."""
-        if not self._folder.exists():
+        if not self._files.exists(self._folder):
             self._write(self.made)
-            self._folder.mkdir()
+            self._files.make_dir(self._folder)
             self._files.sync_dir(str(self._folder.parent))
         self.remove(group, replica)
         return self.path(group, replica)
@@ -86,19 +87,24 @@ class Folders:
     def remove(self, group: int, replica: int) -> None:
         """Delete a replica's folder. It is renamed first, so that a crash leaves the whole store or none of it."""
         path = self.path(group, replica)
-        if os.path.exists(path):
-            shutil.rmtree(path + REMOVED, ignore_errors=True)
-            os.rename(path, path + REMOVED)
+        if self._files.exists(path):
+            self._delete(path + REMOVED)
+            self._files.rename(path, path + REMOVED)
             self._files.sync_dir(str(self._folder))
-            shutil.rmtree(path + REMOVED, ignore_errors=True)
+            self._delete(path + REMOVED)
 
     def remove_leftovers(self) -> None:
         named = {os.path.basename(self.path(group, made.replica)) for group, made in self.made.items()}
-        for name in {*self._names()} - named:
-            shutil.rmtree(self._folder / name, ignore_errors=True)
+        for name in sorted({*self._names()} - named):
+            self._delete(str(self._folder / name))
+
+    def _delete(self, path: str) -> None:
+        shutil.rmtree(path, ignore_errors=True)
 
     def _names(self) -> list[str]:
-        return [*filter(_NAME.fullmatch, os.listdir(self._folder))] if self._folder.exists() else []
+        return (
+            [*filter(_NAME.fullmatch, self._files.list_dir(self._folder))] if self._files.exists(self._folder) else []
+        )
 
     def _write(self, replicas: dict[int, ReplicaRecord]) -> None:
         self._files.write_file_atomically(str(self._file), msgspec.json.encode(_Record(self._owner, replicas)))

@@ -1,11 +1,10 @@
-"""Manages the groups of one node. A thread makes and removes replicas as the map says, reconciles the groups that the
-node leads with the map, and reports to the other nodes."""
+"""Manages the groups of one node. Each turn makes and removes replicas as the map says, reconciles the groups that
+the node leads with the map, and reports to the other nodes."""
 
 from __future__ import annotations
 
 import logging
 import threading
-import time
 from collections import Counter
 from collections.abc import Callable, Mapping
 from contextlib import suppress
@@ -29,21 +28,19 @@ from phantomdb.cluster.groups.view import GroupState, View
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.members import node_of
-from phantomdb.cluster.node import GROUP_HEARTBEAT_S, QUIET_S, Node, begin_group
-from phantomdb.cluster.raft_state import Settings
+from phantomdb.cluster.node import QUIET_S, Node, begin_group
 from phantomdb.cluster.replica import ROOT, LocalReplica
 from phantomdb.cluster.store_log import StoreLog
+from phantomdb.cluster.supervisor import Trigger, until_multiple
 from phantomdb.core.errors import CorruptionError, FileMissing, NotLeader, PhantomError
 
 if TYPE_CHECKING:
     from phantomdb.cluster.raft import Raft
     from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
-    from phantomdb.cluster.transactions.draining import Leave
     from phantomdb.core.storage.store import LocalStore
 
 BUSY_S = 0.2  # between turns while something is under way
 HURRY_S = 3.0  # after a new map with a split, whose rows wait for each turn
-PAUSE_S = 0.02  # at least, between two turns
 STAY_S = 3.0  # a leader keeps a group so long: its predecessor may be about to stop
 RETRY_S = 2.0  # between two attempts of an unfit leader to hand over; commits wait during each
 REOPEN_S = 5.0  # between two attempts to open a store that has failed
@@ -53,20 +50,14 @@ log = logging.getLogger("phantomdb.cluster")
 class GroupManager:
     """The replicas of groups on one node.
 
-    Call in this order: open(), the node's start(), start(), stop(), the node's stop(), close(). `failed` is called with
-    an error after which the node cannot go on. `zones` returns the zone of each node."""
+    Call open() before the node starts, and close() after it has stopped. In between a thread calls turn() whenever
+    `is_due` or its pause is over. `zones` returns the zone of each node."""
 
-    def __init__(
-        self,
-        node: Node,
-        folders: Folders,
-        failed: Callable[[BaseException], object],
-        zones: Callable[[], Mapping[int, str]],
-    ) -> None:
-        self.node, self.folders, self._failed, self._zones = node, folders, failed, zones
+    def __init__(self, node: Node, folders: Folders, zones: Callable[[], Mapping[int, str]]) -> None:
+        self.node, self.folders, self._zones, self._now = node, folders, zones, node.host.now
         self.reports = Reports(node)
-        self._stores = GroupStores(lambda: node.log.store)
-        self._log_truncation = LogTruncation()
+        self._stores = GroupStores(lambda: node.log.store, folders.file_system)
+        self.log_truncation = LogTruncation()
         self.map = GroupMap()
         self.undecided: set[int] = set()  # groups led here whose replicas differ without a majority
         self.rebuilds = 0
@@ -77,20 +68,20 @@ class GroupManager:
         self._announced = 0  # the newest version of the map that any node has named
         self._stays_until: dict[int, float] = {}  # by group: until when this node keeps the leadership
         self._leaving_since: dict[int, float] = {}  # by group: since when it has tried to give that up
-        self.leave: Callable[[int, Leave], object] = lambda *_: None  # see Drainer.leave()
+        self.leave: Callable[[int, reconciler.Leave], object] = lambda *_: None  # see Drainer.leave()
+        self.commit_map: Callable[[GroupMap], object] = lambda _: None  # see Transactions.write_map()
         self._missing: dict[int, ReplicaRecord] = {}  # replicas that the map names, and whose folders are gone
         self._faults: Mapping[int, Fault] = {}  # by node
         self._tried_at: dict[int, float] = {}  # by group: the last attempt to hand over
         self._ended: list[LocalReplica] = []  # replicas whose stores have failed, and are still open
         self._broken: dict[int, float] = {}  # by group: when its store last failed, or could not be opened
         self._bytes: dict[int, int] = {}
-        self._problem = ""  # of the last turn
+        self.problem = ""  # of the last turn
         self._root_changed_at = -inf  # when this node began or stopped leading the root
         self._counted: dict[int, tuple[float, int, float]] = {}  # by group: (when, requests, their rate before)
-        self._is_due, self._is_ending = threading.Event(), threading.Event()
-        self.splits = Splits(node, folders, self.reports, self._is_due.set)
+        self.is_due = Trigger(node.host)
+        self.splits = Splits(node, folders, self.reports, self.is_due.set)
         self._hurry_until = -inf
-        self._thread = threading.Thread(target=self._manage, name="phantomdb-groups", daemon=True)
         self.on_report: Callable[[Report], object] = lambda _report: None  # called in the loop
         node.on_report, node.on_failed = self._hear, self._note_failed
         node.watch(self._leadership_changed)
@@ -100,15 +91,6 @@ class GroupManager:
         self.folders.remove_leftovers()
         for group, made in self.folders.present().items():
             self._open(group, made)
-
-    def start(self) -> None:
-        self._thread.start()
-
-    def stop(self) -> None:
-        self._is_ending.set()
-        self._is_due.set()
-        if self._thread.ident is not None:
-            self._thread.join()
 
     def close(self) -> None:
         for replica in self._ended:
@@ -129,28 +111,28 @@ class GroupManager:
                     if found.version > self.map.version:
                         self.map, self._stored = found, data
                         if any(group.is_splitting or group.is_new for group in found.groups):
-                            self._hurry_until = time.monotonic() + HURRY_S
-                self._is_due.set()
+                            self._hurry_until = self._now() + HURRY_S
+                self.is_due.set()
         return self.map
 
     def change(self, changed: GroupMap) -> GroupMap:
         """Commit a map that was made from the newest one, and return the result. Only for the root's leader. Raises the
-        errors of map.write()."""
-        maps.write(self.node.log.store, changed)
+        errors of Transactions.write_map()."""
+        self.commit_map(changed)
         return self.refresh()
 
     def give_up(self, replica: LocalReplica) -> None:
         """Remove a replica whose data is wrong, as if its disk were lost. The other replicas must be a majority."""
         self.rebuilds += 1
         self._given_up.add((replica.group, replica.raft.replica))
-        self._is_due.set()
+        self.is_due.set()
 
     def note_faults(self, faults: Mapping[int, Fault]) -> None:
         """Record the faults of all nodes, this one included."""
         if faults != self._faults:
             self._faults = faults
             self.node.note_unfit(unfit_nodes(faults))
-            self._is_due.set()
+            self.is_due.set()
 
     def note_error(self, replica: LocalReplica, error: Exception) -> bool:
         """Record that a replica's store could not read or write. Return whether another replica will lead in its place.
@@ -161,7 +143,7 @@ class GroupManager:
         if replica.group != ROOT and _is_damage_in(replica.store, error) and which not in self._damaged:
             self._log_failure(replica.group, error)
             self._damaged.add(which)
-            self._is_due.set()
+            self.is_due.set()
         return bool(reconciler.fit_followers(replica.raft))
 
     def _log_failure(self, group: int, error: Exception) -> None:
@@ -193,7 +175,7 @@ class GroupManager:
         """Return what this node knows of all nodes and groups, for the balancer."""
         reports, recent = self.reports, self.reports.recent()
         # A new leader may have been cut off itself, so it first listens to all.
-        led_s = time.monotonic() - self._root_changed_at
+        led_s = self._now() - self._root_changed_at
         silent_s = {
             node: 0.0 if node in recent else min(reports.silent_s(node), led_s if led_s < KNOWN_S else inf)
             for node in self.node.raft.members.all
@@ -218,19 +200,19 @@ class GroupManager:
         self.on_report(report)
         if report.map_version > self.map.version:
             self._announced = max(self._announced, report.map_version)
-            self._is_due.set()
+            self.is_due.set()
 
     def _note_failed(self, replica: LocalReplica) -> None:
         self._ended.append(replica)
-        self._is_due.set()
+        self.is_due.set()
 
     def _leadership_changed(self, replica: LocalReplica) -> None:
         if replica.group != ROOT:
-            self._stays_until[replica.group] = time.monotonic() + STAY_S
+            self._stays_until[replica.group] = self._now() + STAY_S
             self.node.post(self._report)
         else:
-            self._root_changed_at = time.monotonic()
-        self._is_due.set()
+            self._root_changed_at = self._now()
+        self.is_due.set()
 
     def _take_step(self, group: Group, raft: Raft, now: float) -> bool:
         """Take the next step that brings a group's members and leader in line with the map.
@@ -271,10 +253,7 @@ class GroupManager:
     def _let_root_be_quiet(self) -> None:
         """Let the root slow down its heartbeats: to those of a group while it commits nothing, and further while it is
         idle. The first call after a pause then waits for a round trip, as most calls to sharded tables do anyway."""
-        raft = self.node.raft
-        raft.settings = replace(
-            raft.settings, heartbeat_s=GROUP_HEARTBEAT_S, announce_s=Settings().heartbeat_s, quiet_s=QUIET_S
-        )
+        self.node.raft.settings = replace(self.node.quiet_settings, announce_s=self.node.settings.heartbeat_s)
 
     def _report(self) -> None:
         held = {replica.group: replica for replica in self.held()}
@@ -283,12 +262,12 @@ class GroupManager:
         replicas += [
             ReplicaReport(group, made.replica, is_lost=True) for group, made in lost.items() if group not in held
         ]
-        report = Report(self.node.number, self.map.version, tuple(replicas), self._bytes.get(ROOT, 0), self._problem)
+        report = Report(self.node.number, self.map.version, tuple(replicas), self._bytes.get(ROOT, 0), self.problem)
         self.reports.note(report)
         self.node.transport.send_report(report)
 
     def _report_of(self, replica: LocalReplica) -> ReplicaReport:
-        raft, now = replica.raft, time.monotonic()
+        raft, now = replica.raft, self._now()
         counted, requests, rate = self._counted.get(replica.group) or (now - QUIET_S, replica.requests, 0.0)
         if now - counted >= QUIET_S / 2:
             rate = max(0, replica.requests - requests) / (now - counted)
@@ -310,19 +289,19 @@ class GroupManager:
             is_hand_over_held_up=now > self._leaving_since.get(replica.group, inf) + HELD_UP_S,
         )
 
-    # ---- the thread ------------------------------------------------------------------------------
+    # ---- in a thread -----------------------------------------------------------------------------
 
-    def _manage(self) -> None:
-        try:
-            while not self._is_ending.wait(PAUSE_S if self._is_due.is_set() else 0):
-                self._is_due.clear()
-                is_busy = self._turn()
-                if time.monotonic() < self._hurry_until and self._awaits_split():
-                    self._is_due.set()
-                # In step with the heartbeats of quiet groups, so that an idle node wakes once for both.
-                self._is_due.wait(BUSY_S if is_busy else QUIET_S - time.monotonic() % QUIET_S)
-        except BaseException as error:  # noqa: BLE001    nobody else would see it
-            self._failed(error)
+    def turn(self) -> float:
+        """Do all that is due for each group, and return the pause before the next turn."""
+        is_busy = self._turn()
+        if self._now() < self._hurry_until and self._awaits_split():
+            self.is_due.set()
+        return BUSY_S if is_busy else until_multiple(self._now(), QUIET_S)  # with the heartbeats of quiet groups
+
+    @property
+    def retry_s(self) -> float:
+        """The least pause after a turn that had a `problem`."""
+        return BUSY_S if self._is_leaving() else QUIET_S
 
     def _awaits_split(self) -> bool:
         """Return whether a split is under way, or another node has announced a newer map."""
@@ -330,8 +309,7 @@ class GroupManager:
         return is_splitting or self._announced > self.map.version
 
     def _turn(self) -> bool:
-        """Do all that is due for each group. Return whether a change is still under way, so that the next turn comes
-        soon."""
+        """Return whether a change is still under way."""
         group_map, problem = self.refresh(), ""
         self._close_ended()
         self.node.prefer_followers(placement.even_followers(group_map.groups, self.leader(ROOT)))
@@ -347,19 +325,14 @@ class GroupManager:
                 problem = str(error)
                 if isinstance(error, STORE_ERRORS):
                     self.node.note_store_error(error)
-        self._problem = problem
+        self.problem = problem
         self._leave_unmapped(group_map)
         if group_map.groups and not self.node.raft.settings.quiet_s:
             self.node.post(self._let_root_be_quiet)
         if group_map.groups or self.held():
             self._look_after_stores()
-            self._log_truncation.look(self.node.replicas.values(), time.monotonic())
+            self.log_truncation.look(self.node.replicas.values(), self._now())
             self.node.post(self._report)
-        if group_map.groups and self.node.root.is_leading:
-            with suppress(PhantomError):
-                self._repair_map(group_map)
-        if problem:
-            self._is_ending.wait(BUSY_S if self._is_leaving() else QUIET_S)
         return (
             self._announced > group_map.version
             or self._is_leaving()
@@ -373,7 +346,7 @@ class GroupManager:
         leader since its start may have an old map, or none."""
         for replica in self.held() if self._is_leaving() else ():
             number = replica.group
-            is_due = replica.is_leading and time.monotonic() > self._tried_at.get(number, -inf) + RETRY_S
+            is_due = replica.is_leading and self._now() > self._tried_at.get(number, -inf) + RETRY_S
             if is_due and number not in group_map.by_number:
                 self.leave(number, partial(self._end_term, number))
 
@@ -387,7 +360,7 @@ class GroupManager:
         except STORE_ERRORS as error:
             if group not in self._broken:
                 self._log_failure(group, error)
-            self._broken[group] = time.monotonic()
+            self._broken[group] = self._now()
             self.node.note_store_error(error)
         else:
             self._broken.pop(group, None)
@@ -398,7 +371,7 @@ class GroupManager:
             replica = self._ended.pop()
             assert replica.failure is not None
             self._log_failure(replica.group, replica.failure)
-            self._broken[replica.group] = time.monotonic()
+            self._broken[replica.group] = self._now()
             self.node.remove(replica)
             replica.store.close()
 
@@ -422,7 +395,7 @@ class GroupManager:
         if is_dropped or self._is_replaced(group, made.replica):
             self._remove_folder(group.number, made.replica)
             del self._broken[group.number]
-        elif not self.leader(group.number) and time.monotonic() > self._broken[group.number] + REOPEN_S:
+        elif not self.leader(group.number) and self._now() > self._broken[group.number] + REOPEN_S:
             self._open(group.number, made)
 
     def _remove_folder(self, group: int, replica: int) -> None:
@@ -477,7 +450,7 @@ class GroupManager:
             store.close()
             arrival.install(store)
             store = self._stores.open(store.directory)
-            self._is_due.set()
+            self.is_due.set()
             log.info(
                 "cluster",
                 extra={
@@ -499,7 +472,7 @@ class GroupManager:
         ):
             is_leaving = replica.call(partial(self._take_step, group))
         if is_leaving:
-            self._leaving_since.setdefault(group.number, time.monotonic())
+            self._leaving_since.setdefault(group.number, self._now())
         else:
             self._leaving_since.pop(group.number, None)
 
@@ -514,10 +487,10 @@ class GroupManager:
             {store: self._bytes.get(group, 0) for group, store in stores.items()},
         )
 
-    def _repair_map(self, group_map: GroupMap) -> None:
-        """Commit the next change of the map, at the root's leader: a repair if one is needed, or else a step of the
+    def next_map(self) -> GroupMap | None:
+        """Return the next change of the map, at the root's leader: a repair if one is needed, or else a step of the
         balancer."""
-        raft, lost, view = self.node.raft, self.reports.lost(), self.view()
+        group_map, raft, lost, view = self.refresh(), self.node.raft, self.reports.lost(), self.view()
         members = {group: led.members for group, led in view.led.items()}
         repaired = placement.repaired(
             group_map,
@@ -531,16 +504,17 @@ class GroupManager:
             draining=tuple(node for node in group_map.draining if not raft.has_removed(node)),
         )
         if repaired != group_map:
-            self.change(repaired)
-        elif step := balancer.next_step(group_map, view):
-            self.change(step.after)
-            for group in {*step.after.groups} - {*group_map.groups}:
-                facts = (
-                    {"is": "being split"}
-                    if step.reason == "split"
-                    else {"goes_to": [*map(node_of, group.replicas)], "leader": group.leader, "reason": step.reason}
-                )
-                log.info("cluster", extra={"facts": {"group": group.number, **facts}})
+            return repaired
+        if (step := balancer.next_step(group_map, view)) is None:
+            return None
+        for group in {*step.after.groups} - {*group_map.groups}:
+            facts = (
+                {"is": "being split"}
+                if step.reason == "split"
+                else {"goes_to": [*map(node_of, group.replicas)], "leader": group.leader, "reason": step.reason}
+            )
+            log.info("cluster", extra={"facts": {"group": group.number, **facts}})
+        return step.after
 
 
 def _is_damage_in(store: LocalStore, error: Exception) -> bool:

@@ -13,10 +13,10 @@ from msgspec.structs import replace
 from phantomdb.cluster.frames import HASH_SLOT_COUNT, GroupNumber
 from phantomdb.cluster.members import SERIAL_STEP, node_of
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.errors import CorruptionError, RetryableConflict
 
 if TYPE_CHECKING:
+    from phantomdb.core.storage.sharding.participant import Participant
     from phantomdb.core.storage.store import LocalStore
 
 PREFIX, KEY = 0x6D, b"map"  # b"m"
@@ -137,15 +137,10 @@ def stored(root: LocalStore) -> bytes | None:
         return snapshot.get(KEY)
 
 
-def write(root: LocalStore, changed: GroupMap) -> None:
-    """Commit a changed map as the next version. Raises RetryableConflict if it was not made from the newest version,
-    and the errors of a commit."""
-    transaction = TransactionCore(root.engine, True, 0, root.transaction_bytes)
-    try:
-        keys = TransactionKeySpace(transaction, PREFIX)
-        if decode(keys.get(KEY)).version != changed.version:
-            raise RetryableConflict("the map of the groups has changed meanwhile")
-        keys.put(KEY, msgspec.json.encode(replace(changed, version=changed.version + 1)))
-        transaction.commit()
-    finally:
-        transaction.rollback()
+def write(root: Participant, changed: GroupMap, may_block: bool) -> int:
+    """Append a changed map as the next version, and return its entry. Raises RetryableConflict if it was not made from
+    the newest version. One call at a time."""
+    key = bytes((PREFIX,)) + KEY
+    if decode(root.get(key, may_block)).version != changed.version:
+        raise RetryableConflict("the map of the groups has changed meanwhile")
+    return root.write([(key, msgspec.json.encode(replace(changed, version=changed.version + 1)))], 0, may_block)

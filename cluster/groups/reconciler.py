@@ -8,15 +8,14 @@ The functions run in the node's loop: see LocalReplica.call().
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from phantomdb.cluster.groups.map import Group, serial_of
 from phantomdb.cluster.members import Members, node_of
+from phantomdb.cluster.raft import Raft
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 
-if TYPE_CHECKING:
-    from phantomdb.cluster.raft import Raft
-
+Leave = Callable[[Raft, float], bool]  # begins to end the term; False: that is no longer due
 LAG_MS_MAX = 1000  # the lag up to which a replica may take over a duty
 
 

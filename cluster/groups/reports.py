@@ -3,7 +3,6 @@ depends on them. Any thread may read them."""
 
 from __future__ import annotations
 
-import time
 from typing import TYPE_CHECKING
 
 from phantomdb.cluster.members import node_of
@@ -17,12 +16,12 @@ KNOWN_S = 7.0  # a report expires after this
 
 class Reports:
     def __init__(self, node: Node) -> None:
-        self._node, self._began = node, time.monotonic()
+        self._node, self._began = node, node.host.now()
         self._last: dict[int, tuple[float, Report]] = {}  # by node: (heard at, report); replaced as a whole
 
     def note(self, report: Report) -> None:
         """Record a report that has arrived. Only for the node's loop."""
-        self._last = self._last | {report.sender: (time.monotonic(), report)}
+        self._last = self._last | {report.sender: (self._node.host.now(), report)}
 
     def last(self) -> dict[int, Report]:
         """Return the last report of each node, however old it is."""
@@ -30,12 +29,12 @@ class Reports:
 
     def recent(self) -> dict[int, Report]:
         """Return the reports of the nodes that are connected and keep reporting, this node included."""
-        since, connected = time.monotonic() - KNOWN_S, {*self._node.connected, self._node.number}
+        since, connected = self._node.host.now() - KNOWN_S, {*self._node.connected, self._node.number}
         return {node: report for node, (heard, report) in self._last.items() if heard > since and node in connected}
 
     def silent_s(self, node: int) -> float:
         """Return the time since the node's last report, or since this node's start if it has sent none."""
-        return time.monotonic() - (self._last[node][0] if node in self._last else self._began)
+        return self._node.host.now() - (self._last[node][0] if node in self._last else self._began)
 
     def of_replica(self, group: int, replica: int) -> ReplicaReport | None:
         _, report = self._last.get(node_of(replica), (0.0, None))

@@ -11,7 +11,6 @@ A replica that comes too late for the second step begins empty, and gets a check
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from contextlib import suppress
 from math import inf
@@ -56,7 +55,7 @@ class Splits:
 
     def is_held_up(self, group: int) -> bool:
         """Return whether open transactions have long delayed the group's split. Thread-safe."""
-        return time.monotonic() > self._tried_since.get(group, inf) + HELD_UP_S
+        return self._node.host.now() > self._tried_since.get(group, inf) + HELD_UP_S
 
     def hash_slot_count(self, group: int) -> int:
         """Return how many hash slots this node's replica of the group owns."""
@@ -88,7 +87,7 @@ class Splits:
             replica.store.flush()
             self._flushed.add((group.number, group.hash_slot_count))
         if replica.is_leading:
-            self._tried_since.setdefault(group.number, time.monotonic())
+            self._tried_since.setdefault(group.number, self._node.host.now())
             self.take_step(group, False, self._wake)
 
     def _finish(self, group_map: GroupMap, group: Group, replica: LocalReplica, split: Split) -> None:

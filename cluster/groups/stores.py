@@ -19,6 +19,7 @@ from phantomdb.core.storage.shared_threads import SharedThreads
 from phantomdb.core.storage.store import LocalStore
 
 if TYPE_CHECKING:
+    from phantomdb.core.filesystems import FileSystemLike
     from phantomdb.core.options import StoredValue
 
 USUAL_GROUPS = 4  # on one node; divides what cannot change while a store is open
@@ -53,8 +54,8 @@ class GroupStores:
     `root` returns the root's store, which a checkpoint may replace. The caller closes each store that it has opened
     before close()."""
 
-    def __init__(self, root: Callable[[], LocalStore]) -> None:
-        self._root = root
+    def __init__(self, root: Callable[[], LocalStore], file_system: FileSystemLike | None = None) -> None:
+        self._root, self._file_system = root, file_system
         self._threads: SharedThreads | None = None  # a cluster that shards nothing starts none
 
     def open(self, path: str, *, create: bool = False) -> LocalStore:
@@ -66,6 +67,7 @@ class GroupStores:
         options = root.options
         own = Options(
             create=create,
+            file_system=self._file_system,
             replicated=True,
             partitions=HASH_SLOT_COUNT,
             block_cache_bytes=options.block_cache_bytes // 8,

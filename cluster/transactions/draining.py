@@ -12,16 +12,15 @@ from contextlib import suppress
 from functools import partial
 from typing import TypeVar
 
+from phantomdb.cluster.groups.reconciler import Leave
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.log import LogFull
-from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.transactions.host import AgentHost
 from phantomdb.cluster.transactions.leadership import READY_S, Leadership, Leaderships
 from phantomdb.cluster.transactions.tasks import Coro, Tasks
 from phantomdb.core.errors import PhantomError
 
 T = TypeVar("T")
-Leave = Callable[[Raft, float], bool]  # begins to end the term; False: that is no longer due
 DRAIN_S = 0.5  # how long newcomers wait at most for the others, and then for the next leader
 LONGEST_DRAIN_S = 2.0  # the same in later attempts, when a node has to leave
 LOOK_S = 0.1

@@ -8,7 +8,8 @@ from itertools import count
 from typing import TypeVar
 
 from phantomdb.cluster.members import node_of
-from phantomdb.cluster.transactions.host import AgentHost, Replica
+from phantomdb.cluster.replica import LocalReplica
+from phantomdb.cluster.transactions.host import AgentHost
 from phantomdb.cluster.transactions.requests import Elsewhere, NoAnswer
 from phantomdb.cluster.transactions.tasks import Future, Tasks
 from phantomdb.core.storage.sharding.participant import Participant
@@ -20,7 +21,7 @@ READY_S = 1.0  # how long a request waits for a new leader to get ready
 class Leadership:
     """One term of one replica, from the commit of its first entry on."""
 
-    def __init__(self, replica: Replica, host: AgentHost, tasks: Tasks) -> None:
+    def __init__(self, replica: LocalReplica, host: AgentHost, tasks: Tasks) -> None:
         self.on_commit: Callable[[int], object] = lambda _visible: None  # called before anybody hears of the entries
         self.replica, self.group, self.term = replica, replica.group, replica.raft.term
         self._leader, self._host, self._tasks = replica.raft.leading, host, tasks
@@ -71,7 +72,7 @@ class Leadership:
         return self.ready.result()
 
     def in_store(self, work: Callable[[bool], T], is_large: bool = False) -> Future[T]:
-        """Run work(may_block) for this replica's store; see AgentHost.in_store()."""
+        """Run work(may_block) for this replica's store; see Host.in_store()."""
         self.replica.is_due = True
         return self._host.in_store(self.replica, work, is_large)
 

@@ -2,83 +2,31 @@
 
 from __future__ import annotations
 
-import os
 import threading
 import time
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable
 from functools import partial
 from math import inf
 from typing import Any, TypeVar
 
 from phantomdb.cluster.frames import Report
+from phantomdb.cluster.groups import map as maps
 from phantomdb.cluster.groups.manager import GroupManager
-from phantomdb.cluster.groups.map import Group
-from phantomdb.cluster.members import FORMAT_OF_GROUPS
-from phantomdb.cluster.replica import LocalReplica
+from phantomdb.cluster.groups.map import Group, GroupMap
+from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.agent import Agent
-from phantomdb.cluster.transactions.host import Replica
+from phantomdb.cluster.transactions.host import AgentHost
 from phantomdb.cluster.transactions.requests import Handler, Method, NoAnswer, report
 from phantomdb.cluster.transactions.tasks import Coro, Future
 from phantomdb.cluster.transactions.timestamp_grants import CATCH_UP_S
-from phantomdb.core.errors import NotLeader, PhantomError
-from phantomdb.core.storage.sharding.router import WouldBlock
+from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
 from phantomdb.core.support import stopping
 
 Q = TypeVar("Q")
 A = TypeVar("A")
 T = TypeVar("T")
 CHECK_S = 0.05  # between the checks of a waiting thread whether it should stop
-THREADS_MAX = 32  # for work that waits for a disk; more of it waits in line
-
-
-class _NodeHost:
-    """Implements AgentHost."""
-
-    def __init__(self, groups: GroupManager) -> None:
-        self._node, self._groups, self.number = groups.node, groups, groups.node.number
-        self.threads = ThreadPoolExecutor(THREADS_MAX, "phantomdb-requests")
-        self.now, self.nodes, self.leader = time.monotonic, groups.nodes, groups.leader
-
-    @property
-    def replicas(self) -> Mapping[int, LocalReplica]:
-        return self._node.replicas
-
-    def groups(self) -> Sequence[int]:
-        return list(self._groups.refresh().by_number)
-
-    def hash_slot_count(self, group: int) -> int:
-        return self._groups.folders.made[group].hash_slot_count
-
-    def has_requests(self) -> bool:
-        return self._node.raft.members.format >= FORMAT_OF_GROUPS
-
-    def send(self, node: int, frame: bytes) -> bool:
-        return self.has_requests() and self._node.transport.send_request(node, frame)
-
-    def in_store(self, _replica: Replica, work: Callable[[bool], T], is_large: bool = False) -> Future[T]:
-        if not is_large:
-            future: Future[T] = Future()
-            try:
-                future.set(work(False))
-                return future
-            except WouldBlock:
-                pass
-        return self.in_thread(partial(work, True))
-
-    def in_thread(self, work: Callable[[], T]) -> Future[T]:
-        future: Future[T] = Future()
-
-        def run() -> None:
-            try:
-                value = work()
-                self._node.post(lambda: future.set(value))
-            except Exception as error:  # noqa: BLE001    passed to the task that waits
-                self._node.post(lambda error=error: future.fail(error))  # type: ignore[misc]
-
-        self.threads.submit(run)
-        return future
 
 
 def _note_error(groups: GroupManager, group: int, error: Exception) -> bool:
@@ -100,8 +48,8 @@ class Transactions:
 
     def __init__(self, groups: GroupManager) -> None:
         self._node = node = groups.node
-        self._host = _NodeHost(groups)
-        self.agent = Agent(self._host, int.from_bytes(os.urandom(7)))
+        self._groups, self._map_mutex = groups, threading.Lock()
+        self.agent = Agent(AgentHost(groups), node.host.random(56))
         self._submitted: deque[tuple[Coro[object], Callable[[Future[Any]], object]]] = deque()
         self._is_awake = self._is_closed = False
         self._loop = 0  # its thread
@@ -112,10 +60,14 @@ class Transactions:
         self.agent.serving.on_error = partial(_note_error, groups)
         groups.splits.take_step = self._take_split_step
         groups.leave = lambda group, begin: self.submit(self.agent.draining.leave(group, begin))
+        groups.commit_map = lambda changed: self.wait(self.write_map(changed))
+
+    def stop(self) -> None:
+        """End the waits of other threads. Call it before the node stops, which waits for some of these."""
+        self._is_closed = True
 
     def close(self) -> None:
-        self._is_closed = True
-        self._host.threads.shutdown(cancel_futures=True)
+        self.stop()
         while self._submitted:
             self._submitted.popleft()[0].close()
         self.agent.tasks.close()
@@ -133,6 +85,23 @@ class Transactions:
 
         self.submit(step())
 
+    async def write_map(self, changed: GroupMap) -> None:
+        """Commit a map that was made from the newest one. Raises RetryableConflict if it was not, NotLeader unless this
+        node leads the root, and CommitUnknown."""
+        leadership = self.agent.leaderships.of(ROOT, is_upkeep=True)
+        participant = await leadership.participant()
+
+        def write(may_block: bool) -> int:
+            with self._map_mutex:
+                leadership.require()
+                return maps.write(participant, changed, may_block)
+
+        try:
+            await leadership.committed(await leadership.in_store(write, is_large=True))
+        except NoAnswer as error:
+            raise CommitUnknown(str(error)) from None
+        self._groups.is_due.set()
+
     # ---- for any thread --------------------------------------------------------------------------
 
     def serve(self, method: Method[Q, A], handler: Handler[Q, A]) -> None:
@@ -144,7 +113,7 @@ class Transactions:
         """Register a handler that runs in one of a few threads. It may wait for a disk, but not for other clients."""
 
         async def in_thread(node: int, request: Q) -> A:
-            return await self._host.in_thread(lambda: handler(node, request))
+            return await self._node.host.in_pool(lambda: handler(node, request))
 
         self.serve(method, in_thread)
 

@@ -1,7 +1,7 @@
 """The time of day: the machine's, or in the process of a node the time of its cluster.
 
 A node counts the cluster's time on the monotonic clock, from an *epoch*: the time of day at which the monotonic clock
-showed zero. So setting the machine's clock changes nothing until the nodes agree (server/cluster/cluster_time.py).
+showed zero. So setting the machine's clock changes nothing until the nodes agree (cluster/control/cluster_time.py).
 """
 
 from __future__ import annotations

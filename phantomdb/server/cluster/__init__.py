@@ -1,15 +1,14 @@
 """A server as one of several that hold the same database: docs/operations/cluster.md.
 
-database_host.py opens the server's database, standalone or as a node
-served.py        closes and reopens it while the server runs
-outdated.py      stops a server whose folder lacks what its cluster has
-member.py        its consensus, who may read and write here, and the questions of nodes and administrators
-membership.py    which nodes vote, and who leaves
-gossip.py        addresses and conditions (condition.py), which the nodes tell each other
-options.py       the options that belong to the data, the same on all nodes
-comparison.py    finds a node whose data differs, by digests (digest.py), and has it rebuilt
-status.py        the cluster as one node sees it; metrics.py and operations.py show that over HTTP
-relay.py         forwards HTTP to the leader, and waits for none that has a successor (succession.py)
-request_term.py  ends an HTTP request's statements with the term
-groups/          its part in the groups that hold sharded tables
+database_host.py  opens the server's database, standalone or as a node
+served.py         closes and reopens it while the server runs
+outdated.py       stops a server whose folder lacks what its cluster has
+member.py         its consensus, who may read and write here, and the questions of nodes and administrators
+server_of_node.py what the node's control (cluster/control/) needs of the server
+options.py        the options that belong to the data, the same on all nodes
+comparison.py     finds a node whose data differs, by digests (digest.py), and has it rebuilt
+status.py         the cluster as one node sees it; metrics.py and operations.py show that over HTTP
+relay.py          forwards HTTP to the leader, and waits for none that has a successor (succession.py)
+request_term.py   ends an HTTP request's statements with the term
+groups/           its part in the groups that hold sharded tables
 """

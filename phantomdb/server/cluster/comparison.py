@@ -21,11 +21,12 @@ from phantomdb.server.cluster.digest import slice_digest, sync_point_of
 from phantomdb.server.node.receipt_store import PREFIX as RECEIPTS_PREFIX
 
 if TYPE_CHECKING:
+    from phantomdb.cluster.control.gossip import Gossip
     from phantomdb.cluster.identity import Identity
     from phantomdb.cluster.node import Node
     from phantomdb.cluster.raft import Raft
-    from phantomdb.server.cluster.gossip import Gossip
     from phantomdb.server.cluster.served import ServedDatabase
+    from phantomdb.server.cluster.server_of_node import ServerOfNode
     from phantomdb.server.cluster.status import Problem
 
 SLICE_BYTES = 2 << 20
@@ -42,7 +43,10 @@ DAMAGED: Result = b"", b""
 class Comparison:
     """One thread calls turn(), `pause_s` after the previous one. The other nodes' questions come in any thread."""
 
-    def __init__(self, served: ServedDatabase, identity: Identity, node: Node, gossip: Gossip) -> None:
+    def __init__(
+        self, served: ServedDatabase, identity: Identity, node: Node, gossip: Gossip, server: ServerOfNode
+    ) -> None:
+        self._ask = server.ask
         self._served, self._identity, self._node, self._gossip = served, identity, node, gossip
         self.pause_s = PAUSE_S
         self.compared_at: dict[int, float] = {}  # when each node last came through a whole pass
@@ -90,7 +94,7 @@ class Comparison:
         self.pause_s = max(PAUSE_S, (time.thread_time() - began) / SHARE)
         for replica, address in others.items():
             with suppress(PhantomError, OSError):  # it misses this pass
-                results[replica] = tuple(self._gossip.ask(address, "compare", timestamp, start, SLICE_BYTES))
+                results[replica] = tuple(self._ask(address, "compare", timestamp, start, SLICE_BYTES))
         usual, count = next(iter(Counter(one for one in results.values() if one != DAMAGED).most_common()), (None, 0))
         odd = {replica for replica, result in results.items() if result != usual}
         if odd and odd != self._suspects:  # once more, at a later timestamp
@@ -112,7 +116,7 @@ class Comparison:
                 self.condemn()
                 self._rebuild()
             else:
-                self._gossip.ask(others[replica], "differs")
+                self._ask(others[replica], "differs")
                 self._gossip.conditions.note_differs(replica)
         self._position = b"" if usual is None else usual[1]
         if not self._position and not self._identity.differs:
@@ -192,7 +196,7 @@ class Comparison:
         leader = raft.leader
         if leader in others and leader not in differing:
             try:
-                self._gossip.ask(others[leader], "offer", self._identity.replica, *self._node.root.freeze())
+                self._ask(others[leader], "offer", self._identity.replica, *self._node.root.freeze())
             except (PhantomError, OSError):
                 self._node.root.thaw()
                 self.pause_s = PASS_PAUSE_S

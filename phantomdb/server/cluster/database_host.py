@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import msgspec
 
 from phantomdb.attached.sharing import SharingDatabase
+from phantomdb.cluster.control.condition import Condition
 from phantomdb.core.errors import InvalidArgument, NotLeader
 from phantomdb.core.storage.file_names import CURRENT, NODE
 from phantomdb.core.support import system
 from phantomdb.server.callers import is_loopback
 from phantomdb.server.cluster import outdated
-from phantomdb.server.cluster.condition import Condition
 from phantomdb.server.cluster.served import ServedDatabase, advice_for_damage
 from phantomdb.server.keys import FILE_NAME, Key
 from phantomdb.server.keys import read as read_keys
@@ -193,7 +193,7 @@ class DatabaseHost(ServedDatabase):
     def leave(self, deadline: float) -> None:
         """Called before a planned stop, while clients are still served; see Health.leave()."""
         if self.member is not None and self.failure is None:
-            self.member.health.leave(deadline)
+            self.member.leave(deadline)
 
     def close(self) -> None:
         if self.member is not None:

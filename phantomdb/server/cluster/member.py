@@ -10,33 +10,42 @@ import logging
 import threading
 import time
 from collections.abc import Callable, Collection, Mapping
+from concurrent import futures
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from math import inf
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import msgspec
 
 from phantomdb.cluster import members as formats
 from phantomdb.cluster._ext.leases import FollowerLeases
 from phantomdb.cluster.activity import ClusterActivity
+from phantomdb.cluster.control.controller import CALM_TICK_S, Controller
+from phantomdb.cluster.control.handover import QUICK_LOOK_S
+from phantomdb.cluster.control.membership import CHANGE_S
+from phantomdb.cluster.control.server import Side
 from phantomdb.cluster.faults import PASSING, REASONS
 from phantomdb.cluster.groups.folders import Folders
 from phantomdb.cluster.groups.manager import GroupManager
 from phantomdb.cluster.identity import UPGRADE_ADVICE, Identity, packed
-from phantomdb.cluster.leader import ChangeRefused
+from phantomdb.cluster.key_renewal import KeyRenewal
+from phantomdb.cluster.keys import KeySet
 from phantomdb.cluster.locks.granting import LockServer
 from phantomdb.cluster.locks.remote import LockClient
-from phantomdb.cluster.log import LogFull
-from phantomdb.cluster.node import Node
+from phantomdb.cluster.node import SETTINGS, Node
 from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.raft_state import Impossible
 from phantomdb.cluster.sequences import serve_counters
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
 from phantomdb.cluster.store_log import StoreLog
+from phantomdb.cluster.supervisor import until_multiple
+from phantomdb.cluster.system_host import SystemHost
+from phantomdb.cluster.transactions.requests import NoAnswer
 from phantomdb.cluster.transactions.router import ClusterRouter
 from phantomdb.cluster.transactions.service import Transactions
+from phantomdb.cluster.transactions.tasks import Coro
 from phantomdb.cluster.transport import Transport
-from phantomdb.core.activity.backends import Backends
 from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.database import Database
 from phantomdb.core.errors import CorruptionError, InvalidArgument, NewerFormat, NotLeader, PhantomError
@@ -45,23 +54,21 @@ from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS, FORMAT_OF_ROLES
 from phantomdb.core.storage.permissions import restrict
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.term import Term
-from phantomdb.core.support import clock
-from phantomdb.protocol.errors import NumberTaken
+from phantomdb.core.support import clock, stopping
+from phantomdb.protocol.errors import NodeRemoved, NumberTaken
 from phantomdb.protocol.questions import ask_once
 from phantomdb.protocol.servers import host_of
 from phantomdb.protocol.sockets import shown
-from phantomdb.server.cluster import membership, status
+from phantomdb.server.cluster import status
 from phantomdb.server.cluster.comparison import Comparison
 from phantomdb.server.cluster.digest import digest, sync_point_of
-from phantomdb.server.cluster.gossip import Gossip
 from phantomdb.server.cluster.groups import moves
 from phantomdb.server.cluster.groups import status as groups_status
 from phantomdb.server.cluster.groups.comparison import GroupComparison
 from phantomdb.server.cluster.groups.restoring import Restoring
 from phantomdb.server.cluster.groups.sharding import Sharding
-from phantomdb.server.cluster.handover import Handover
-from phantomdb.server.cluster.health import Health
 from phantomdb.server.cluster.options import SharedOptions
+from phantomdb.server.cluster.server_of_node import ServerOfNode
 from phantomdb.server.keys import FILE_NAME
 from phantomdb.server.node.gate import SECRET_FILE
 
@@ -70,14 +77,12 @@ if TYPE_CHECKING:
     from phantomdb.protocol.servers import Target
     from phantomdb.server.cluster.served import ServedDatabase
 
-TICK_S, CALM_TICK_S = 0.1, 0.34  # the second while there is a leader, and no node is lost
-LOOK_S = 1.0  # between checks of the voters
+T = TypeVar("T")
+FIRST_ANSWERS_S = 1.0  # how long a start waits for the other nodes, if it has to
 ELECTION_S = 1.8  # after the loss of a leader, calls wait so long for the next one
 CATCH_UP_S = 4.0  # how long a call waits until this node has all commits
 ATTEMPT_S = 0.4  # between checks meanwhile whether there still is a leader
 PAUSE_S = 0.02
-CHANGE_S = 8.0  # for a change of members or leader; the client waits 10 s
-HAND_OVERS = 3  # attempts; commits wait during each
 GOODBYE_S = 1.0  # for the hand-over of what a node still leads when it closes
 # The questions for which a node needs no key, since it knows the cluster's password.
 OF_NODES = frozenset(("places", "options", "compare", "differs", "offer", "restrict"))
@@ -101,16 +106,20 @@ class Member:
             )
         folders = Folders(served.directory, identity.owner)
         transport = Transport(bytes.fromhex(identity.cluster), self._own.peer, None if keys is None else keys.all[0])
-        self.node = Node(self.replica, store_log, transport, self._replace, lease_reads=lease_reads)
-        self.groups = GroupManager(self.node, folders, served.fail, identity.zones)
+        settings = msgspec.structs.replace(SETTINGS, lease_reads=lease_reads)
+        self.node = Node(self.replica, store_log, transport, SystemHost(transport), self._replace, settings)
+        self.server = ServerOfNode(served, identity)
+        self.node.on_failure = lambda error: self.server.fail(_explained(error))
+        self.groups = GroupManager(self.node, folders, identity.zones)
         self._sharding = Sharding(self.groups, self._shard_tables)
-        self._addresses_changed = threading.Event()
-        self.gossip = Gossip(served, identity, self.node, self._addresses_changed.set)
-        if keys is not None:
-            self.node.keep_keys(keys, self.gossip.save_keys)
         self._options = SharedOptions(served, self._tell_options)
         self._is_ending = threading.Event()
         self.transactions = Transactions(self.groups)
+        self._controller = controller = Controller(identity, self.groups, self.transactions, self.server)
+        self.gossip, self.health, self.handover = controller.gossip, controller.health, controller.handover
+        self.supervisor, self._membership = controller.supervisor, controller.membership
+        if keys is not None:
+            self._keep_keys(keys, transport)
         self.transactions.agent.serving.fragments = fragments_of(lambda: served.database.queries)
         self.router = ClusterRouter(self.transactions, self.groups)
         self.router.attach(served.database.store)
@@ -124,59 +133,57 @@ class Member:
         serve_counters(self.transactions, lambda: served.database.queries.tables.sequences)
         LockServer(self.transactions, self._note_lost_follower)
         ClusterActivity(self.transactions, lambda: served.database.queries)
-        self.comparison = Comparison(served, identity, self.node, self.gossip)
+        self.comparison = Comparison(served, identity, self.node, self.gossip, self.server)
         self.group_comparison = GroupComparison(self.groups, self.transactions)
-        self.handover = Handover(self.node, self.transactions, lambda: served.database.queries.shared(Backends))
-        self.health = Health(identity, self.groups, self.gossip, self.transactions.agent, self.handover)
         self._restoring = Restoring()
         self._fresh_at = float("-inf")  # all commits before this time are readable here
-        self._had_leader_at = time.monotonic()
-        self._led_term = -1  # the last term of consensus in which this node led
         self._resumed: Term | None = None  # the last term whose upkeep has begun
         self._rebuilt: tuple[Term | None, int] = None, 0  # ... and the format in which outdated indexes were looked for
-        works = {
-            "members": self._tend,
-            "health": self.health.watch,
-            "handover": self.health.lead_or_leave,
-            "comparison": partial(self._compare, self.comparison),
-            "group-comparison": partial(self._compare, self.group_comparison),
-        }
-        self._threads = [
-            threading.Thread(target=self._work, args=(work,), name=f"phantomdb-{name}", daemon=True)
-            for name, work in works.items()
-        ]
+        self.supervisor.repeat("joining", self._join_again)
+        self.supervisor.repeat("upkeep", self._keep_up)
+        self.supervisor.repeat("options", partial(self._turn, self._options))
+        self.supervisor.repeat("comparison", partial(self._turn, self.comparison))
+        self.supervisor.repeat("group_comparison", partial(self._turn, self.group_comparison))
+
+    def _keep_keys(self, keys: KeySet, transport: Transport) -> None:
+        """Take part in renewals of the keys between nodes."""
+
+        def adopt(new: KeySet) -> None:
+            self.gossip.save_keys(new)
+            transport.use_keys(new.all)
+
+        transport.use_keys(keys.all)
+        self.node.key_renewal = KeyRenewal(self.node.raft, keys, adopt, transport.send_key_message)
 
     def start(self) -> None:
         """Raises NodeOutdated or NodeRemoved if the others say so at once."""
         joined = [] if self._contacts is None else map(shown, self._contacts.servers.addresses)
         # The only voter elects itself at once. It asks first, or it would disturb nodes that are ahead of its folder.
         must_ask = self.needs_no_vote or any(location.is_too_old for location in self.identity.locations.values())
-        self.gossip.exchange([*joined, *self.gossip.others().values()], LOOK_S if must_ask else 0)
+        exchanges = self.gossip.exchange([*joined, *self.gossip.others().values()])
+        futures.wait(exchanges, FIRST_ANSWERS_S if must_ask else 0)
         try:
             if self._served.failure is not None:
                 raise self._served.failure
-            self.groups.open()
-            self.health.look()  # before anything is stamped
+            self._controller.open()
         except BaseException:
             self.close()
             raise
         self.node.start()
-        self._connect()
-        self.groups.start()
-        for thread in self._threads:
-            thread.start()
-        self._options.start(self._is_ending)
+
+    def leave(self, deadline: float) -> None:
+        """See Health.leave()."""
+        with suppress(PhantomError):  # the node has ended meanwhile
+            self.transactions.wait(self.health.leave(deadline))
 
     def close(self) -> None:
         self._is_ending.set()
-        self.health.close()
-        self.gossip.close()
-        self.groups.stop()
-        if self.node.failure is None:
-            self.node.hand_over(GOODBYE_S)  # first: the threads may wait for a node that hangs
-        for thread in self._threads:
-            if thread.ident is not None:  # else start() has failed before it
-                thread.join()
+        self.server.is_closed = True
+        self._controller.stop()
+        if self.node.host.is_running:
+            self.node.hand_over(GOODBYE_S)  # first: a step may wait for a node that hangs
+        self.supervisor.join()
+        self.transactions.stop()
         self.node.stop()
         self.transactions.close()
         self.groups.close()
@@ -216,8 +223,10 @@ class Member:
         if defers_grant and self.has_leases(own, in_transaction=in_transaction) and self.transactions.defer_grant():
             return own
         while True:
-            if not in_transaction:
-                self.handover.admit()
+            if self.is_paused and not in_transaction:
+                with stopping.waiting():  # the open transactions may need its thread
+                    while self.is_paused:
+                        time.sleep(QUICK_LOOK_S)
             term = self._current_term(reads_anywhere, max_staleness_s, needs_leader)
             if in_transaction:
                 return term
@@ -310,10 +319,8 @@ class Member:
     def expects_leader(self) -> bool:
         """Whether this node knows a leader, or has lost one so recently that calls should wait for the election. A
         leader that has stepped down for lack of a majority expects none: the others elect without it."""
-        raft = self.node.raft
-        return bool(raft.leader) or (
-            raft.term != self._led_term and time.monotonic() < self._had_leader_at + ELECTION_S
-        )
+        root, raft = self.node.root, self.node.raft
+        return bool(raft.leader) or (raft.term != root.led_term and time.monotonic() < root.had_leader_at + ELECTION_S)
 
     @property
     def needs_no_vote(self) -> bool:
@@ -334,7 +341,7 @@ class Member:
     @property
     def is_paused(self) -> bool:
         """Whether require() makes newcomers wait."""
-        return self.handover.is_paused
+        return self.node.root.is_paused
 
     def witness(self) -> int | None:
         """An entry after which the current leader commits whatever is sent to it from now on, for has_ended_at(). None
@@ -400,60 +407,20 @@ class Member:
 
     # ---------------------------------------------------------------- in the background
 
-    def _connect(self) -> None:
-        """Connect consensus to all known nodes."""
-        self._addresses_changed.clear()
-        locations = [one for one in list(self.identity.locations.values()) if one.replica != self.replica]
-        transport = self.node.transport
+    async def _turn(self, part: SharedOptions | Comparison | GroupComparison) -> float:
+        await self.supervisor.blocking(part.turn)
+        return part.pause_s
 
-        def connect(raft: Raft, _now: float) -> None:
-            for location in locations:
-                if raft.has_removed(location.replica) or location.is_too_old:
-                    transport.forget(location.replica)
-                else:
-                    transport.connect(location.replica, location.peer)
+    async def _keep_up(self) -> float:
+        await self.supervisor.blocking(self._look_after_database)
+        return until_multiple(time.monotonic(), CALM_TICK_S)
 
-        self.node.call(connect)
-
-    def _work(self, work: Callable[[], None]) -> None:
-        try:
-            work()
-        except BaseException as error:  # noqa: BLE001    nobody else would see it
-            self._served.fail(error)
-
-    def _compare(self, comparison: Comparison | GroupComparison) -> None:
-        while not self._is_ending.wait(comparison.pause_s):
-            with suppress(ChangeRefused, OSError, PhantomError):  # the next turn tries again
-                comparison.turn()
-
-    def _tend(self) -> None:
-        next_look = 0.0
-        while not self._is_ending.wait(
-            TICK_S if self.gossip.missing() or self.node.raft.members.learners else CALM_TICK_S
-        ):
-            now, raft = time.monotonic(), self.node.raft
-            if self.node.failure is not None:
-                self._served.fail(_explained(self.node.failure))
-                return
-            term = raft.term  # first, or it might be that of the next leader
-            if raft.leader:
-                self._had_leader_at = now
-            if raft.leading:
-                self._led_term = term
-            self.gossip.tick(now)
-            with suppress(ChangeRefused, LogFull, OSError, PhantomError):  # the next turn tries again
-                if self._addresses_changed.is_set():
-                    self._connect()
-                self.router.attach(self.node.log.store)
-                self.node.log.store.raise_format(self._allowed_format())  # the leader may define what only it has
-                self._resume_upkeep()
-                if self.node.root.is_leading:
-                    self._sharding.tick()
-                if now >= next_look:
-                    next_look = now + LOOK_S
-                    self._join_again()
-                    if raft.leading:
-                        self.node.call(partial(membership.tend, self.identity.locations))
+    def _look_after_database(self) -> None:
+        self.router.attach(self.node.log.store)
+        self.node.log.store.raise_format(self._allowed_format())  # the leader may define what only it has
+        self._resume_upkeep()
+        if self.node.root.is_leading:
+            self._sharding.tick()
 
     def _allowed_format(self) -> int:
         """The newest format of a folder that all nodes read, by the format that the cluster has finalized."""
@@ -495,15 +462,16 @@ class Member:
     def _note_lost_follower(self) -> None:
         self._has_lost_follower = True
 
-    def _join_again(self) -> None:
+    async def _join_again(self) -> float:
         """Repeat the request to join: the process may have ended before it was answered."""
-        if self._contacts is not None and self.replica not in self.node.raft.members.all:
-            try:
-                self.gossip.learn(ask_once(self._contacts, "join", self.identity.passwords[0], packed([self._own])))
-            except NumberTaken as error:
-                self._served.fail(error)
-            except (PhantomError, TimeoutError):  # no leader now
-                pass
+        if (contacts := self._contacts) is None or self.replica in self.node.raft.members.all:
+            return inf
+        question = "join", self.identity.passwords[0], packed([self._own])
+        try:
+            await self.supervisor.blocking(lambda: self.gossip.learn(ask_once(contacts, *question)))
+        except NumberTaken as error:
+            self.server.fail(error)
+        return FIRST_ANSWERS_S
 
     # ---------------------------------------------------------------- questions
 
@@ -534,7 +502,7 @@ class Member:
             self._require_cluster(arguments[0])
             arguments = arguments[1:]
             questions |= {
-                "places": self.gossip.answer,
+                "places": self._exchange,
                 "options": self._change_options,
                 "compare": self.comparison.answer,
                 "differs": self.comparison.condemn,
@@ -549,11 +517,23 @@ class Member:
         if self.node.raft.leading is None:
             raise self.elsewhere()
 
+    def _change(self, change: Coro[T]) -> T:
+        """Run a coroutine of Membership."""
+        try:
+            return self.transactions.wait(change, grace_s=CHANGE_S)
+        except (NotLeader, NoAnswer):
+            raise self.elsewhere() from None
+
+    def _exchange(self, replica: int, locations: bytes, condition: bytes) -> Side:
+        if self.node.raft.has_removed(replica):
+            raise NodeRemoved
+        return self.gossip.answer(replica, locations, condition)
+
     def _tell_options(self, named: Mapping[str, StoredValue]) -> None:
         if self.leads:
             self._change_options(named)
         elif address := self.gossip.others().get(self.node.raft.leader):
-            self.gossip.ask(address, "options", named)
+            self.server.ask(address, "options", named)
         else:
             raise self.elsewhere()
 
@@ -595,51 +575,20 @@ class Member:
             if members.is_gone(location.replica) or (existing is not None and existing.owner != location.owner):
                 raise NumberTaken
             self.gossip.learn(locations)
-            self._change(partial(membership.add, location.replica))
+            self._change(self._membership.add(location.replica))
         return packed(list(self.identity.locations.values()))
-
-    def _change(self, change: Callable[[Raft, float], object]) -> float:
-        """Begin a change of members once the previous one has ended; return the deadline for it. Raises InvalidArgument
-        or NotLeader."""
-        deadline = time.monotonic() + CHANGE_S
-        while True:
-            try:
-                self.node.call(change)
-                return deadline
-            except ChangeRefused as error:
-                self._lead()
-                if time.monotonic() > deadline:
-                    raise InvalidArgument(str(error)) from None
-                time.sleep(PAUSE_S)
 
     def _take_out(self, replica: int) -> None:
         self._lead()
         groups_status.require_dispensable(self.groups, replica)
-        deadline = self._change(partial(membership.remove, replica))
-        while replica in self.node.raft.members.all:
-            if time.monotonic() > deadline:
-                raise InvalidArgument("no majority has confirmed it yet; see phantomdb cluster status")
-            time.sleep(PAUSE_S)
+        self._change(self._membership.remove(replica))
 
     def _hand_over(self, replica: int | None) -> int:
         """Hand over to this node, or with None to the one that lags least. Return the new leader."""
         self._lead()
         if (fault := self.gossip.conditions.faults().get(replica or 0)) and fault not in PASSING:
             raise InvalidArgument(f"node {replica} should not lead now: {REASONS[fault]}")
-        deadline, attempts = time.monotonic() + CHANGE_S, 0
-        while self.node.raft.leader in (0, self.replica):
-            leading = self.node.raft.leading
-            if time.monotonic() > deadline or (leading and not leading.transferee and attempts == HAND_OVERS):
-                raise InvalidArgument("it did not take over, and this node still leads")
-            if leading and not leading.transferee:  # it has not begun, or took too long
-                attempts += 1
-                try:
-                    self.node.call(lambda raft, now: raft.transfer(replica or 0, now))
-                except ChangeRefused as error:
-                    if self.node.raft.leading:
-                        raise InvalidArgument(str(error)) from None
-            time.sleep(PAUSE_S)
-        return self.node.raft.leader
+        return self._change(self._membership.transfer(replica or 0))
 
     def _renew_keys(self, generation: int) -> tuple[int, bool, list[int]]:
         """Begin a renewal of the keys between nodes, or say how far the one of this generation has come."""
@@ -652,11 +601,7 @@ class Member:
     def _finalize(self) -> int:
         """Switch to the newest format that all nodes read, and return it."""
         self._lead()
-        locations, members = self.identity.locations, self.node.raft.members
-        format_ = min((locations[replica].format if replica in locations else 1) for replica in members.all)
-        if format_ > members.format:
-            self._change(lambda raft, now: raft.change(raft.members.voters, raft.members.learners, now, format_))
-        return format_
+        return self._change(self._membership.finalize())
 
     def _shard(self, copies: int | None) -> object:
         self._lead()
@@ -682,7 +627,7 @@ class Member:
         self._restrict_folder()
         for address in self.gossip.others().values():
             try:
-                self.gossip.ask(address, "restrict")
+                self.server.ask(address, "restrict")
             except PhantomError as error:
                 log.warning("other users may read the folder of the node at %s; check its mode (%s)", address, error)
 

@@ -47,6 +47,12 @@ class ClusterMetrics:
         for fault in FAULTS:
             faults.add_metric([fault], int(fault == health.fault))
         yield faults
+        failures = CounterMetricFamily(
+            "phantomdb_cluster_step_failures", "How often a step of background work has failed", labels=["step"]
+        )
+        for step, count in self._member.supervisor.failures.items():
+            failures.add_metric([step], count)
+        yield failures
         yield CounterMetricFamily(
             "phantomdb_cluster_rebuilds",
             "How often this node's data differed and was replaced",

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Literal
 
 import msgspec
 
+from phantomdb.cluster.control.membership import lag_ms
 from phantomdb.cluster.faults import Fault, failures_survived
 from phantomdb.server.cluster.groups.status import Spread
-from phantomdb.server.cluster.membership import lag_ms
 
 if TYPE_CHECKING:
     from phantomdb.cluster.identity import Identity

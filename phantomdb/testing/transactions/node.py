@@ -1,169 +1,187 @@
-"""A simulated node: its replicas, and the Agent of the protocol, for which it is the AgentHost."""
+"""A simulated node: the real Node with its groups, transactions and control, on a disk that can lose power.
+
+It stands in for the server around them. Its logs keep all entries, so that the history can be read from them; no
+checkpoint is ever sent.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from itertools import pairwise
-from typing import Protocol, TypeVar
+from collections.abc import Iterable, Sequence
+from typing import Protocol
 
-from phantomdb.cluster import messages
-from phantomdb.cluster.frames import HASH_SLOT_COUNT
+import msgspec
+
+from phantomdb.cluster.control.controller import Controller
+from phantomdb.cluster.control.server import Open, Side
+from phantomdb.cluster.groups.folders import Folders
+from phantomdb.cluster.groups.log_truncation import LogTruncation
+from phantomdb.cluster.groups.manager import GroupManager
+from phantomdb.cluster.groups.map import Group, GroupMap
+from phantomdb.cluster.groups.splits import Splits
+from phantomdb.cluster.identity import Identity
+from phantomdb.cluster.node import Node, begin_group
 from phantomdb.cluster.raft_state import Settings
-from phantomdb.cluster.replica import ROOT
-from phantomdb.cluster.transactions.agent import Agent
-from phantomdb.cluster.transactions.host import Replica
-from phantomdb.cluster.transactions.tasks import Future
-from phantomdb.core._ext.sharding.leading import LeadingEngine
-from phantomdb.core.errors import PhantomError
-from phantomdb.core.storage.sharding.router import NotNow
-from phantomdb.core.storage.timestamps import COUNTER_BITS, LOGICAL_BITS
-from phantomdb.testing.process import Process
-from phantomdb.testing.transactions.replica import SimulatedReplica
-from phantomdb.testing.world import Network, World
+from phantomdb.cluster.replica import ROOT, LocalReplica
+from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
+from phantomdb.cluster.store_log import StoreLog
+from phantomdb.cluster.transactions.service import Transactions
+from phantomdb.core.options import Options
+from phantomdb.core.storage.memory_disk import CrashMode, MemoryFileSystem
+from phantomdb.core.storage.sharding.splits import Split
+from phantomdb.core.storage.store import LocalStore
+from phantomdb.testing.invariants import Violation
+from phantomdb.testing.transactions.host import SimulatedHost, SimulatedMachine, SimulatedTransport, Wires
+from phantomdb.testing.world import World
 
-T = TypeVar("T")
-TICK_S = 0.05
-# The engine stamps the root's commits by the real clock unless the floor is higher. In the year 2200 it always is.
-EPOCH_S = 7_258_118_400
-REQUESTS = b"r"  # the first byte of a frame; otherwise it is the group's number plus one
+LARGE_BYTES = 1000  # of a value for the value log; above that of any prepared part without such values
+CRASH_MODES: tuple[CrashMode, ...] = ("lost", "kept", "torn")
+FOLDER = "/node"
 
 
-class Surroundings(Protocol):
+class Surroundings(Wires, Protocol):
     """The cluster around a node (cluster.py)."""
 
     world: World
-    network: Network
     settings: Settings
     sync_s: float
-    places: dict[int, tuple[int, ...]]  # the nodes of the root and of each group
     padding: int  # of some values, which then go to the value log
-    slow_share: float  # of the engine's calls, which wait for a disk
 
-    def connected(self, node: int) -> dict[int, int]: ...
-    def send_requests(self, source: int, target: int, frame: bytes) -> bool: ...
+    def exchange(self, source: int, target: int, own: Side) -> Side: ...
 
 
-class SimulatedNode(Process):
-    def __init__(self, cluster: Surroundings, number: int) -> None:
-        super().__init__(cluster.world, number, cluster.sync_s)
-        self.cluster, self.number = cluster, number
-        self.clock_error_s = 0.0  # of the clock that gives timestamps
-        self.replicas = {
-            group: SimulatedReplica(self, group, nodes, self.turn)
-            for group, nodes in cluster.places.items()
-            if number in nodes
-        }
-        self.mapped_groups = [group for group in cluster.places if group != ROOT]  # its map, which a split outdates
-        self.first_hash_slots = {
-            group: following - group for group, following in pairwise([*sorted(self.mapped_groups), HASH_SLOT_COUNT])
-        }
+class SimulatedNode(SimulatedMachine):
+    """Implements Server. `founders` are the root's first voters; a node that joins has none."""
+
+    reserve_bytes = 1 << 20
+
+    def __init__(self, cluster: Surroundings, identity: Identity, founders: tuple[int, ...]) -> None:
+        super().__init__(cluster.world, identity.replica, cluster.sync_s)
+        self.cluster, self.number, self._founders = cluster, identity.replica, founders
+        self.disk = MemoryFileSystem()
+        self.save(identity)
 
     def start(self) -> None:
         self._begin_life()
-        for replica in self.replicas.values():
-            replica.start(self.cluster.settings)
-        self.agent = Agent(self, self.world.random.getrandbits(56))
-        self.replicas[ROOT].log.before_leading = self.agent.oracle.before_leading
-        self.sessions = 0  # transactions that run here
-        self._connections: dict[int, int] = {}
-        self.plan(TICK_S * self.world.random.random(), self._tick)
+        self.identity = msgspec.json.decode(self._identity_file, type=Identity)
+        self.sessions: dict[int, float] = {}  # the transactions that run here, with their beginnings
+        self.clients = 0  # these, and those that wait to begin
+        options = Options(
+            file_system=self.disk,
+            replicated=True,
+            partitions=1,
+            retention_s=0,
+            memtable_bytes=1 << 20,
+            block_cache_bytes=8 << 20,
+            log_segment_bytes=64 << 10,
+            value_threshold_bytes=LARGE_BYTES,
+            compaction_threads=1,
+        )
+        log = StoreLog(LocalStore(FOLDER, options))
+        if self._founders and not log.sections()[-1].members.voters:
+            begin_group(log, *self._founders)
+        self.host, self.transport = SimulatedHost(self, self.cluster), SimulatedTransport(self.cluster)
+        self.node = node = Node(self.number, log, self.transport, self.host, _no_checkpoint, self.cluster.settings)
+        self.manager = manager = GroupManager(node, _Folders(FOLDER, "", self.disk), self.identity.zones)
+        manager.splits = _Splits(node, manager.folders, manager.reports, manager.is_due.set)
+        manager.log_truncation = _NoTruncation()
+        self.transactions = Transactions(manager)
+        self.agent = self.transactions.agent
+        self.control = Controller(self.identity, manager, self.transactions, self)
+        self.control.open()
+        node.start()
 
     def crash(self) -> None:
-        super().crash()
-        self.agent.tasks.close()
-        for replica in self.replicas.values():
-            replica.crash()
+        random = self.world.random
+        image = self.disk.crash_image(random.choice(CRASH_MODES), random.getrandbits(30))
+        self.close()
+        self.disk = image
 
     def close(self) -> None:
-        self.agent.tasks.close()
-        for replica in self.replicas.values():
-            replica.close()
-
-    # ---- the loop --------------------------------------------------------------------------------
-
-    def _tick(self) -> None:
-        self.plan(TICK_S, self._tick)
-        before, self._connections = self._connections, self.cluster.connected(self.number)
-        connected = {node for node, connection in self._connections.items() if before.get(node) == connection}
-        for replica in self.replicas.values():
-            replica.tick(connected)
-        self.agent.tick(connected)
-        self.turn()
-
-    def receive(self, data: bytes) -> None:
         if self.is_up:
-            self._run(self.life, self._receive, (data,))
+            super().crash()
+            self.control.stop()
+            self.node.stop()
+            self.transactions.close()
+            self.manager.close()
+            self.node.log.store.abandon()
 
-    def _receive(self, data: bytes) -> None:
-        if data[:1] == REQUESTS:
-            self.agent.requests.receive(data[1], data[2:])
-        elif replica := self.replicas.get(data[0] - 1):
-            replica.raft.step(messages.decode(data[1:]), self.now())
-            replica.is_due = True
-        self.turn()
+    def receive(self, frame: bytes) -> None:
+        if self.is_up:
+            self._run(self.life, self._receive, (frame,))
 
-    def turn(self) -> None:
-        while True:
-            self._set_clock()
-            self.agent.tasks.run()
-            for group, replica in self.replicas.items():
-                for message in replica.turn() if replica.is_due else ():
-                    self.cluster.network.send(self.number, message.to, b"%c%b" % (group + 1, messages.encode(message)))
-            self.agent.turn()
-            if not any(replica.is_due for replica in self.replicas.values()):
-                return
+    def _receive(self, frame: bytes) -> None:
+        self.transport.arrived.append(frame)
+        self.host.run_pass()
 
-    def _set_clock(self) -> None:
-        root = self.replicas[ROOT]
-        if root.raft.leading:
-            milliseconds, microseconds = divmod(int((EPOCH_S + self.world.now + self.clock_error_s) * 1e6), 1000)
-            LeadingEngine(root.store.engine, ROOT).adopt(milliseconds << LOGICAL_BITS | microseconds << COUNTER_BITS)
+    # ---- for sessions ----------------------------------------------------------------------------
 
-    # ---- Host ------------------------------------------------------------------------------------
+    @property
+    def replicas(self) -> dict[int, LocalReplica]:
+        return self.node.replicas
 
     def groups(self) -> Sequence[int]:
-        return self.mapped_groups
+        """By this node's map, which a split outdates."""
+        return list(self._map().by_number)
 
     def owner(self, hash_slot: int) -> int:
         """The group that has it by this node's map; ROOT for ROOT."""
-        return max((group for group in self.mapped_groups if group <= hash_slot), default=ROOT)
+        return max((group for group in self._map().by_number if group <= hash_slot), default=ROOT)
 
-    def nodes(self, group: int) -> Sequence[int]:
-        return self.cluster.places[group]
+    def _map(self) -> GroupMap:
+        return self.manager.map if self.manager.map.groups else self.manager.refresh()
 
-    def hash_slot_count(self, group: int) -> int:
-        return self.first_hash_slots[group]
+    # ---- Server ----------------------------------------------------------------------------------
 
-    def has_requests(self) -> bool:
-        return True
+    def exchange(self, address: str, own: Side, _was_member: bool) -> Side:
+        return self.cluster.exchange(self.number, int(address), own)
 
-    def leader(self, group: int) -> int:
-        return self.replicas[group].raft.leader if group in self.replicas else 0
+    def save(self, identity: Identity) -> None:
+        self._identity_file = msgspec.json.encode(identity)
 
-    def send(self, node: int, frame: bytes) -> bool:
-        return self.cluster.send_requests(self.number, node, b"%b%c%b" % (REQUESTS, self.number, frame))
+    def client_keys(self) -> tuple[int, bytes]:
+        return 0, b""
 
-    def in_store(self, replica: Replica, work: Callable[[bool], T], is_large: bool = False) -> Future[T]:
-        """The seed decides which calls are slow, so that the engine's threads have no say in the run."""
-        future: Future[T] = Future()
-        random = self.world.random
+    def adopt_client_keys(self, node: int, changed_ns: int, data: bytes) -> None:
+        pass
 
-        def run() -> None:
-            if replica.raft.leading and not replica.raft.accepts:  # a real node pauses its store's commits
-                self.plan(TICK_S / 5, resume)
-                return
-            try:
-                future.set(work(True))
-            except (PhantomError, NotNow) as error:
-                future.fail(error)
+    def open_work(self) -> list[Open]:
+        return [*self.sessions.items()]
 
-        def resume() -> None:
-            run()
-            replica.is_due = True
-            self.turn()
+    def fail(self, error: BaseException) -> None:
+        """The caller may be a task, which would keep the error to itself."""
 
-        if is_large or random.random() < self.cluster.slow_share:
-            self.plan(self.cluster.sync_s * random.choice([0.5, 5, 50]), resume)
-        else:
-            run()
-        return future
+        def violate() -> None:
+            raise Violation(f"errors: node {self.number} has failed with {error!r}") from error
+
+        self.world.after(0, violate)
+
+    def fail_as_outdated(self, other: str) -> None:
+        self.fail(Violation(f"node {other} has commits that it lacks"))
+
+
+def _no_checkpoint(_arrival: IncomingCheckpoint) -> LocalStore:
+    raise Violation("errors: a replica needs a checkpoint")
+
+
+class _NoTruncation(LogTruncation):
+    def look(self, replicas: Iterable[LocalReplica], now: float) -> None:
+        pass
+
+
+class _Folders(Folders):
+    def _delete(self, path: str) -> None:
+        """A disk in memory removes no folders."""
+        if self._files.exists(path):
+            self._files.rename(path, f"/deleted-{len(self._files.list_dir('/'))}")
+
+
+class _Splits(Splits):
+    """Puts off the steps that would wait for a majority of a replica's newest entries, as no thread can wait here."""
+
+    def must_wait(self, group: Group, number: int) -> bool:
+        parent = self._node.replicas.get(group.parent) if group.split_at else None
+        return super().must_wait(group, number) or (parent is not None and parent.visible < parent.log.last)
+
+    def _finish(self, group_map: GroupMap, group: Group, replica: LocalReplica, split: Split) -> None:
+        if split.is_handing_over or replica.visible >= replica.log.last:
+            super()._finish(group_map, group, replica, split)

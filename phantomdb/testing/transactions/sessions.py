@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from phantomdb.cluster.control.handover import QUICK_LOOK_S
 from phantomdb.cluster.replica import ROOT
 from phantomdb.core._ext.sharding.batches import decode, encode, encode_range
 from phantomdb.core._ext.sharding.leading import Checks
@@ -77,6 +78,9 @@ class Session:
     async def begin(self, age: int = 0) -> None:
         """Take a snapshot: for the transaction, or for its next statement. `age` makes it one of the past."""
         agent, root, record = self._agent, self._root, self.record
+        while root.is_paused and not record.snapshots:  # the root is changing hands
+            await agent.tasks.sleep(QUICK_LOOK_S)
+        self.node.sessions.setdefault(record.number, record.began)
         if not (root.raft.lease_until > self.node.now() and agent.oracle.is_running):
             await agent.grants.take()
         self._take_snapshot(age)
@@ -329,4 +333,5 @@ class Session:
         record.outcome = "committed" if error is None else "unknown" if isinstance(error, CommitUnknown) else "aborted"
         record.ended = self.node.world.now
         self._snapshots.close()
+        self.node.sessions.pop(record.number, None)
         await self._agent.coordinator.release(record.number, [ROOT, *self.node.groups()])

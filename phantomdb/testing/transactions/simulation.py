@@ -2,8 +2,9 @@
 
     python -m phantomdb.testing --transactions --seed 42
 
-For some seconds everything fails while clients work at all isolation levels. Then the faults end, commits have to go
-on, and nothing may stay prepared or locked. With --splits, groups are split meanwhile.
+For some seconds everything fails while clients work at all isolation levels. Meanwhile nodes join and stop as planned,
+and replicas move; with --splits, groups are split instead. Then the faults end, commits have to go on, and nothing may
+stay prepared or locked.
 history.py checks what the clients were told, and constraints.py the keys that span groups.
 """
 
@@ -13,6 +14,7 @@ import logging
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
+from functools import partial
 from typing import NamedTuple
 
 from phantomdb.cluster.leader import ChangeRefused
@@ -20,7 +22,7 @@ from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.raft_state import Impossible, Settings
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.messages import Moved
-from phantomdb.cluster.transactions.requests import logger, report
+from phantomdb.cluster.transactions.requests import logger
 from phantomdb.cluster.transactions.tasks import Coro
 from phantomdb.core._ext.sharding.batches import decode
 from phantomdb.core._ext.sharding.leading import LeadingEngine
@@ -39,10 +41,8 @@ from phantomdb.testing.invariants import Violation
 from phantomdb.testing.transactions.cluster import Cluster
 from phantomdb.testing.transactions.constraints import Constraints
 from phantomdb.testing.transactions.history import History, Key, Transaction, versions_in
-from phantomdb.testing.transactions.node import SimulatedNode
-from phantomdb.testing.transactions.replica import LARGE_BYTES
+from phantomdb.testing.transactions.node import LARGE_BYTES, SimulatedNode
 from phantomdb.testing.transactions.sessions import KEYS, Session, batch_of
-from phantomdb.testing.transactions.splits import Splits
 from phantomdb.testing.world import World
 
 PLACES: tuple[dict[int, tuple[int, ...]], ...] = (
@@ -71,13 +71,10 @@ class Scene(Cluster):
         self.transactions: list[Transaction] = []
         self.keys = [Key(group, number) for group in self.places for number in range(KEYS)]
         self.constraints = Constraints(world.random, list(self.places))
-        self.splits: Splits | None = None
 
-    def allow_splits(self, prompt_share: float = 1.0) -> Splits:
+    def allow_splits(self) -> None:
         self.keys = [Key(group, number) for group in (ROOT, *HALVES) for number in range(KEYS)]
         self.constraints = Constraints(self.world.random, [ROOT, *HALVES])
-        self.splits = Splits(self, prompt_share)
-        return self.splits
 
     def begin(
         self, node: SimulatedNode, steps: Callable[[Session], Coro[object]], isolation: Isolation = "serializable"
@@ -88,20 +85,16 @@ class Scene(Cluster):
 
         async def run() -> None:
             session = Session(node, record, isolation)
-            node.sessions += 1
+            node.clients += 1
             try:
                 await steps(session)
             except PhantomError as error:
                 record.error = error
                 await session.end(error)
-            node.sessions -= 1
+            node.clients -= 1
             self.world.tell(f"transaction {record.number} at node {node.number}: {record.outcome}")
 
-        def start() -> None:
-            node.agent.tasks.start(run()).then(report)
-            node.turn()
-
-        node.plan(0, start)
+        node.transactions.submit(run())
         return record
 
     def run_until(self, is_done: Callable[[], object], seconds: float = PATIENCE_S, step_s: float = 0.01) -> bool:
@@ -114,7 +107,9 @@ class Scene(Cluster):
 
     def is_at_rest(self) -> bool:
         """Whether all groups have leaders that hold nothing, and all replicas have all entries."""
-        if self.splits and not self.splits.is_at_rest:
+        if self.commands or any(group.is_splitting or group.is_new or group.leaving for group in self.map.groups):
+            return False
+        if not all(node.is_up and node.control.health.fault != "stopping" for node in self.running):
             return False
         for group, nodes in self.places.items():
             leader = self.leader_of(group)
@@ -126,7 +121,7 @@ class Scene(Cluster):
                 participant.prepared
                 or participant.holders()
                 or participant.is_handing_over
-                or any(self.machines[node].replicas[group].visible != last for node in nodes)
+                or any(_visible(self.machines[node], group) != last for node in nodes)
             ):
                 return False
         return True
@@ -159,6 +154,10 @@ class Scene(Cluster):
         return history
 
 
+def _visible(node: SimulatedNode, group: int) -> int:
+    return node.replicas[group].visible if group in node.replicas else 0
+
+
 @contextmanager
 def failing_on_errors() -> Iterator[None]:
     """A node only logs the errors of its tasks; here they are violations."""
@@ -182,7 +181,9 @@ class _Faults(ProcessFaults[SimulatedNode]):
     group: Cluster
 
     def __init__(self, cluster: Cluster) -> None:
-        super().__init__(cluster, [self.compact, self.transfer, self.hand_over, self.set_clock])
+        super().__init__(
+            cluster, [self.compact, self.transfer, self.hand_over, self.set_clock, self.fill_disk, self.stop]
+        )
 
     def compact(self) -> None:
         node = self._some_machine()
@@ -196,7 +197,8 @@ class _Faults(ProcessFaults[SimulatedNode]):
         group = self.world.random.choice(list(self.group.places))
         if node := self.group.leader_of(group):
             with suppress(ChangeRefused):
-                node.replicas[group].raft.transfer(self.world.random.choice(node.nodes(group)), node.now())
+                raft = node.replicas[group].raft
+                raft.transfer(self.world.random.choice(raft.members.voters), node.now())
 
     def hand_over(self) -> None:
         """As the balancer does it."""
@@ -207,10 +209,22 @@ class _Faults(ProcessFaults[SimulatedNode]):
 
         group = self.world.random.choice([group for group in self.group.places if group != ROOT])
         if node := self.group.leader_of(group):
-            node.agent.tasks.start(node.agent.draining.leave(group, begin)).then(report)
+            node.transactions.submit(node.agent.draining.leave(group, begin))
 
     def set_clock(self) -> None:
         self._some_machine().clock_error_s = self.world.random.choice([-100, -0.3, 0, 0.3, 100])
+
+    def fill_disk(self) -> None:
+        """Nearly, so that its node has a fault, and writes still succeed."""
+        node = self._some_machine()
+        node.free_bytes = 0
+        self.world.after(self._duration(), setattr, node, "free_bytes", SimulatedNode.free_bytes)
+
+    def stop(self) -> None:
+        """A planned stop."""
+        if (node := self._some_machine()).is_up:
+            leaving = node.control.health.leave(node.now() + self._duration())
+            node.transactions.submit(leaving, lambda _: node.plan(0, self._crash, node))
 
 
 class TransactionSimulation(Scene):
@@ -230,7 +244,7 @@ class TransactionSimulation(Scene):
                 held_up_s=election_s * random.choice([2, 5]),
             ),
         )
-        self.seed = seed
+        self.seed, self._has_splits = seed, has_splits
         self.sync_s, self.slow_share = random.choice([0.001, 0.01, 0.03]), random.choice([0, 0.02, 0.2])
         self.notices_pauses = random.random() < 0.5
         self.network.keeps_order, self.network.delay_s = random.random() < 0.7, random.choice([0.0005, 0.005, 0.02])
@@ -242,7 +256,7 @@ class TransactionSimulation(Scene):
         self._is_busy = True
         self.faults = _Faults(self)
         if has_splits:
-            self.allow_splits(random.choice([0.1, 0.5, 1.0]))
+            self.allow_splits()
         elif self.faults.compact not in self.faults.kinds:  # it drops large values, and the log with them
             self.padding = LARGE_BYTES
 
@@ -253,8 +267,9 @@ class TransactionSimulation(Scene):
                 self.run_until(self.is_at_rest)
                 self._next()
                 self.faults.begin()
-                for group in (0, 16, 0) if self.splits else ():
-                    self.world.after(self.world.random.uniform(0, seconds), self._split, group)
+                splits = [partial(self._split, group) for group in (0, 16, 0)]
+                for change in splits if self._has_splits else (self._join, self._move, self._move):
+                    self.world.after(self.world.random.uniform(0, seconds), change)
                 self.world.run(self.world.now + seconds)
                 self.faults.end()
                 self._recover()
@@ -270,9 +285,17 @@ class TransactionSimulation(Scene):
         )
 
     def _split(self, group: int) -> None:
-        assert self.splits is not None
         if group or 4 not in self.places:
-            self.splits.wish(group)
+            self.split(group)
+
+    def _join(self) -> None:
+        if self.world.random.random() < 0.5:
+            self.join()
+
+    def _move(self) -> None:
+        random = self.world.random
+        group = random.choice(self.map.groups)
+        self.move(group.number, random.choice(group.nodes), random.choice(list(self.machines)))
 
     def _recover(self) -> None:
         """Each group must take a commit again."""
@@ -284,14 +307,19 @@ class TransactionSimulation(Scene):
 
         deadline = self.world.now + PATIENCE_S
         while self.world.now < deadline:
-            record = self.begin(self.world.random.choice(self.running), write_everywhere)
-            self.run_until(lambda record=record: record.ended <= self.world.now, step_s=0.2)  # type: ignore[misc]
-            if record.outcome == "committed":
+            if self._outcome(self.world.random.choice(self.running), write_everywhere) == "committed":
                 break
         else:
             raise Violation(f"liveness: no commit in {PATIENCE_S} s without faults")
-        if not self.run_until(lambda: not any(node.sessions for node in self.running), step_s=0.2):
+        if not self.run_until(lambda: not any(node.is_up and node.clients for node in self.running), step_s=0.2):
             raise Violation(f"liveness: after {PATIENCE_S} s without faults a transaction still waits")
+
+    def _outcome(self, node: SimulatedNode, steps: Callable[[Session], Coro[object]]) -> str:
+        """Run a transaction to its end, or to that of its node."""
+        life, record = node.life, self.begin(node, steps) if node.is_up else None
+        self.world.run(self.world.now + 0.1)
+        self.run_until(lambda: not record or record.ended <= self.world.now or node.life != life, step_s=0.1)
+        return record.outcome if record else "aborted"
 
     # ---- clients ---------------------------------------------------------------------------------
 
@@ -301,7 +329,7 @@ class TransactionSimulation(Scene):
         random = self.world.random
         self.world.after(random.expovariate(1 / self._pause_s), self._next)
         node = (self.leader_of(ROOT) if random.random() < 0.3 else None) or random.choice(self.running)
-        if not node.is_up or node.sessions >= 4:
+        if not node.is_up or node.clients >= 4:
             return
         if random.random() < self.constrained_share:
             self.begin(node, self.constraints.transaction, random.choice([*ISOLATIONS, "read committed"]))

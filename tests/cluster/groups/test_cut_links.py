@@ -6,14 +6,15 @@ from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from math import inf
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
+from phantomdb.cluster.control import root_contact
+from phantomdb.cluster.control.condition import Condition, Conditions, packed
+from phantomdb.cluster.control.root_contact import CUT_OFF_S, HEALED_S, RootContact
 from phantomdb.cluster.faults import unfit_nodes
 from phantomdb.cluster.messages import Append
-from phantomdb.server.cluster import root_contact
-from phantomdb.server.cluster.condition import Condition, Conditions, packed
-from phantomdb.server.cluster.root_contact import CUT_OFF_S, HEALED_S, RootContact
 from phantomdb.server.listening import reserve
 from tests.support.cluster.lock_clients import lead_root
 from tests.support.cluster.servers import eventually
@@ -44,8 +45,8 @@ def test_a_node_is_cut_off_until_its_contact_has_lasted(since: float) -> None:
     assert not contact.is_cut_off
 
 
-def test_a_node_stays_cut_off_over_its_restart_until_it_reports_contact(tmp_path: Path) -> None:
-    conditions = Conditions(OTHER, tmp_path, 0)
+def test_a_node_stays_cut_off_over_its_restart_until_it_reports_contact() -> None:
+    conditions = Conditions(OTHER, Mock(now=lambda: 0.0, epoch_ns=lambda: 0), Mock())
     for fault, contact_s, expected in (("cut_off", 0, "cut_off"), ("", 0, "cut_off"), ("", 1, None), ("", 0, None)):
         conditions.learn(CUT, packed(Condition(0, 0, fault=fault, contact_s=contact_s)))
         assert conditions.faults().get(CUT) == expected
@@ -60,14 +61,12 @@ def test_a_node_with_a_wrong_clock_may_take_over_from_one_that_is_cut_off() -> N
 def blocked(cluster: Cluster, source: int, target: int) -> Iterator[None]:
     """The source's connections to the target go to a port on which nobody listens."""
     member = cluster.nodes[source].host.member
-    connect, ask, location = member.node.transport.connect, member.gossip.ask, member.identity.locations[target]
+    connect, ask, location = member.node.transport.connect, member.server.ask, member.identity.locations[target]
     with closing(reserve("127.0.0.1")) as port, pytest.MonkeyPatch.context() as patch:
         detours = dict.fromkeys((location.peer, location.client), f"127.0.0.1:{port.getsockname()[1]}")
         patch.setattr(member.node.transport, "connect", lambda node, to: connect(node, detours.get(to, to)))
-        patch.setattr(member.gossip, "ask", lambda to, *question: ask(detours.get(to, to), *question))
-        member._connect()
+        patch.setattr(member.server, "ask", lambda to, *question: ask(detours.get(to, to), *question))
         yield
-    member._connect()
 
 
 def leads(cluster: Cluster, number: int) -> bool:

@@ -59,6 +59,7 @@ def test_groups_are_made_shown_and_found_again_after_a_restart(three: Cluster) -
 
 def test_sharding_waits_for_finalize(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(members, "FORMAT", 1)
+    monkeypatch.setattr(members, "OLDEST_PEER_FORMAT", 1)
     first = Nearby(tmp_path / "1")
     second = Nearby(tmp_path / "2", first.address)
     try:

@@ -13,6 +13,8 @@ from typer.testing import CliRunner
 import phantomdb
 from phantomdb.cli.app import app
 from phantomdb.client.cluster import ask, nodes_at
+from phantomdb.cluster import system_host
+from phantomdb.cluster.control import health
 from phantomdb.cluster.faults import Fault, failures_survived
 from phantomdb.cluster.groups import manager
 from phantomdb.cluster.replica import LocalReplica
@@ -23,7 +25,6 @@ from phantomdb.core.filesystems import FaultyFileSystem
 from phantomdb.core.storage.file_names import table_name
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.core.storage.store import LocalStore
-from phantomdb.server.cluster import health
 from phantomdb.server.cluster.metrics import ClusterMetrics
 from tests.support.cluster.servers import Nearby, eventually, status
 from tests.support.cluster.sharded_nodes import ACCOUNTS, SMALL_LOG, Cluster
@@ -62,7 +63,7 @@ def is_on(cluster: Cluster, number: int, directory: str) -> bool:
 
 def test_a_node_without_room_leads_nothing_until_it_has_room(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     with monkeypatch.context() as full:
-        full.setattr(health, "free_bytes", lambda directory: 0 if is_on(cluster, 3, directory) else 1 << 40)
+        full.setattr(system_host, "free_bytes", lambda directory: 0 if is_on(cluster, 3, directory) else 1 << 40)
         eventually(lambda: fault(cluster, 3) == "disk_full" and not led(cluster, 3))
         change_all(cluster)
         said = CliRunner().invoke(app, ["cluster", "status", cluster.any.address], catch_exceptions=False).output
@@ -144,7 +145,7 @@ def test_a_follower_without_room_for_large_values_serves_their_writers(cluster: 
 
 @pytest.mark.long
 def test_a_read_only_disk_is_found_before_a_write(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(health, "is_writable", lambda directory: not is_on(cluster, 1, directory))
+    monkeypatch.setattr(system_host, "is_writable", lambda directory: not is_on(cluster, 1, directory))
     eventually(lambda: status(cluster.any)["leader"] != 1 and not led(cluster, 1))
     assert fault(cluster, 1) == "disk_fails"
 

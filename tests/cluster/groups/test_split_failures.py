@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from unittest import mock
 
 import pytest
 
+from phantomdb.cluster.groups.splits import Splits
 from phantomdb.cluster.transactions.draining import DRAIN_S
 from phantomdb.cluster.transactions.messages import Moved
 from phantomdb.cluster.transactions.serving import ParticipantServer
 from phantomdb.core.storage.sharding.participant import Participant
 from phantomdb.testing.invariants import Violation
 from phantomdb.testing.transactions.history import Key
-from phantomdb.testing.transactions.splits import Splits
 from tests.support.cluster.mutants import Mutant
 from tests.support.cluster.scenes import A1, B1, B2, SWEPT_S, A, Script, script
 
@@ -26,22 +26,23 @@ U1, U2 = Key(UPPER, 1), Key(UPPER, 2)
 
 
 @contextmanager
-def splitting() -> Iterator[tuple[Script, Splits]]:
-    with script() as scene:
-        splits = scene.allow_splits()
+def splitting(unaware: int = 0) -> Iterator[Script]:
+    """The node `unaware` keeps its old map."""
+    with script() as scene, ExitStack() as patches:
+        scene.allow_splits()
         assert scene.change([], [U1]).outcome == "committed"  # transaction 2
-        try:
-            yield scene, splits
-        finally:
-            splits.unaware.clear()
+        if unaware:
+            old = scene.machines[unaware].manager
+            patches.enter_context(mock.patch.object(old, "refresh", return_value=old.refresh()))
+        yield scene
 
 
 def test_a_split_waits_for_a_prepared_transaction_and_lets_others_pass() -> None:
-    with splitting() as (scene, splits):
+    with splitting() as scene:
         scene.hold("commit")
         record = scene.start_change([], [U1, B1, B2])
         scene.until(lambda: scene.held)
-        splits.wish(A)
+        scene.split(A)
         scene.wait(2)
         other = scene.change([], [U2, Key(16, 0), Key(-1, 0)], node=3)
         assert other.outcome == "committed" and other.ended - other.began < DRAIN_S / 2
@@ -52,9 +53,9 @@ def test_a_split_waits_for_a_prepared_transaction_and_lets_others_pass() -> None
 
 
 def test_a_split_waits_for_intents() -> None:
-    with splitting() as (scene, splits):
+    with splitting() as scene:
         record, go_on = scene.paused([U1], [U1], isolation="read committed")
-        splits.wish(A)
+        scene.split(A)
         scene.wait(3)
         scene.change([], [U1], node=3)
         go_on()
@@ -64,9 +65,9 @@ def test_a_split_waits_for_intents() -> None:
 
 
 def test_a_split_succeeds_in_a_group_that_always_has_intents() -> None:
-    with splitting() as (scene, splits):
+    with splitting() as scene:
         _, go_on = scene.paused([], [A1], isolation="read committed")
-        splits.wish(A)
+        scene.split(A)
         for number in range(2, 12):  # each ends only after the next has begun
             go_on, before = scene.paused([], [Key(A, number % 3)], isolation="read committed")[1], go_on
             before()
@@ -75,10 +76,10 @@ def test_a_split_succeeds_in_a_group_that_always_has_intents() -> None:
 
 
 def test_a_transaction_begun_before_a_split_is_validated_in_the_new_group() -> None:
-    with splitting() as (scene, splits):
+    with splitting() as scene:
         (stale, go_on), (sound, go_on_too) = scene.paused([U1], [A1]), scene.paused([U2], [U2, B1])
         scene.change([], [U1], node=3)
-        splits.wish(A)
+        scene.split(A)
         scene.until(scene.is_at_rest)
         go_on()
         go_on_too()
@@ -88,9 +89,8 @@ def test_a_transaction_begun_before_a_split_is_validated_in_the_new_group() -> N
 
 @pytest.mark.parametrize("leader", [2, 3])
 def test_a_node_with_an_old_map_is_refused_by_each_leader(leader: int) -> None:
-    with splitting() as (scene, splits):
-        splits.unaware.add(5)
-        splits.wish(A)
+    with splitting(unaware=5) as scene:
+        scene.split(A)
         scene.until(scene.is_at_rest)
         scene.lead(A, leader)
         scene.change([], [U1], node=3)
@@ -100,11 +100,11 @@ def test_a_node_with_an_old_map_is_refused_by_each_leader(leader: int) -> None:
 
 
 def test_a_split_without_a_majority_is_taken_back() -> None:
-    with splitting() as (scene, splits):
+    with splitting() as scene:
         scene.drop(A, [(2, 1), (2, 3)])
-        splits.wish(A)
+        scene.split(A)
         scene.until(lambda: scene.participant(A).is_handing_over)
-        with mock.patch.object(Splits, "_reconcile"):
+        with mock.patch.object(Splits, "turn"):
             scene.until(lambda: scene.leader_of(A) not in (None, scene.machines[2]))
             record = scene.change([U1], [U1])
             assert record.outcome == "committed" and UPPER not in scene.places
@@ -114,9 +114,8 @@ def test_a_split_without_a_majority_is_taken_back() -> None:
 
 
 def test_a_primary_with_an_old_map_keeps_the_outcome_that_the_new_group_needs() -> None:
-    with splitting() as (scene, splits):
-        splits.unaware.add(4)
-        splits.wish(A)
+    with splitting(unaware=4) as scene:
+        scene.split(A)
         scene.until(scene.is_at_rest)
         scene.hold("finish")
         record = scene.change([], [U1, B1, B2])

@@ -229,6 +229,7 @@ def test_what_is_committed_is_visible_here_before_others_hear_of_it() -> None:
     root.log, root.raft, root.commit_times, root.syncs = steps.log, steps.raft, mock.Mock(), mock.Mock()
     root.is_leading = True
     node.root, node.replicas, node.transport = root, {ROOT: root}, steps.transport
+    node._now = root._now = time.monotonic
     node._turn()
     assert [name for name, _, _ in steps.mock_calls][-3:] == ["log.commit", "transport.send", "log.replica.lease"]
 

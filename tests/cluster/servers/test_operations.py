@@ -20,13 +20,14 @@ import phantomdb
 from phantomdb.cli.app import app
 from phantomdb.client.cluster import ask, compared, nodes_at
 from phantomdb.client.errors import Unauthorized
+from phantomdb.cluster import system_host
+from phantomdb.cluster.control import membership
 from phantomdb.cluster.messages import TakeOver
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.roles import Role
 from phantomdb.protocol import questions
 from phantomdb.protocol.errors import ConnectionLost
 from phantomdb.server import keys
-from phantomdb.server.cluster import health, membership
 from phantomdb.server.cluster import member as members
 from phantomdb.server.cluster.digest import digest
 from phantomdb.server.node import server_state
@@ -162,7 +163,7 @@ def test_a_machine_that_has_lost_its_disk_joins_anew(
 
 
 def test_a_removal_that_cannot_end_is_refused_at_once(nodes: list[Nearby], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(members, "CHANGE_S", 3600.0)  # for which it would try otherwise
+    monkeypatch.setattr(membership, "CHANGE_S", 3600.0)  # for which it would try otherwise
     nodes[2].close()
     eventually(lambda: status(nodes[0])["survives"] == 0)
     with pytest.raises(InvalidArgument, match="no majority would be left, as these voters do not answer: 3\\."):
@@ -197,7 +198,7 @@ def test_a_leader_without_room_lets_another_one_lead(
     nodes: list[Nearby], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     full = {str(tmp_path / "1"), str(tmp_path / "2")}
-    monkeypatch.setattr(health, "free_bytes", lambda directory: 0 if directory in full else 1 << 40)
+    monkeypatch.setattr(system_host, "free_bytes", lambda directory: 0 if directory in full else 1 << 40)
     assert eventually(lambda: status(nodes[1])["leader"] == 3), "the only one that has room"
     full.add(str(tmp_path / "3"))
     with phantomdb.connect(f"phantomdb://{nodes[0].address}") as db:

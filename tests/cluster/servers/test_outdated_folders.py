@@ -13,13 +13,13 @@ from typing import Any
 import pytest
 
 import phantomdb
+from phantomdb.cluster.control import condition
 from phantomdb.cluster.identity import Location, packed
 from phantomdb.core.errors import InvalidArgument, NotLeader
 from phantomdb.core.roles import Role
 from phantomdb.protocol.errors import Unauthorized
 from phantomdb.protocol.questions import ask, ask_once, nodes_at
 from phantomdb.server import keys
-from phantomdb.server.cluster import condition
 from phantomdb.server.cluster.outdated import NodeOutdated
 from phantomdb.server.listening import reserve
 from tests.support.cluster.servers import Nearby, are_equal, eventually, status

@@ -11,10 +11,10 @@ from pathlib import Path
 import psycopg
 import pytest
 
+from phantomdb.cluster.control import cluster_time, condition
+from phantomdb.cluster.control.cluster_time import SECOND_NS, ClusterTime
 from phantomdb.cluster.members import Members
 from phantomdb.core.storage.timestamps import moment_of
-from phantomdb.server.cluster import cluster_time, condition
-from phantomdb.server.cluster.cluster_time import SECOND_NS, ClusterTime, machine_epoch_ns
 from tests.support.cluster.servers import eventually, spread, status
 from tests.support.cluster.sharded_nodes import Cluster
 
@@ -31,8 +31,8 @@ class Clocks:
     returns the cluster's time in minutes ahead of it."""
 
     def __init__(self, own_s: float) -> None:
-        self.own_s, self._epoch_ns = own_s, machine_epoch_ns()
-        self.time = ClusterTime(1, lambda: self._epoch_ns + round(self.own_s * SECOND_NS))
+        self.own_s, self._epoch_ns = own_s, time.time_ns() - time.monotonic_ns()
+        self.time = ClusterTime(1, time.monotonic, lambda: self._epoch_ns + round(self.own_s * SECOND_NS))
 
     def update(
         self, *others: float, agreed_s: float | None = None, commit_s: float = -10, voters: int = 3
@@ -82,7 +82,7 @@ def ahead_s(monkeypatch: pytest.MonkeyPatch) -> dict[int, float]:
     monkeypatch.setattr(
         condition,
         "ClusterTime",
-        lambda node: ClusterTime(node, lambda: machine_epoch_ns() + round(offsets[node] * SECOND_NS)),
+        lambda node, now, epoch_ns: ClusterTime(node, now, lambda: epoch_ns() + round(offsets[node] * SECOND_NS)),
     )
     return offsets
 

@@ -11,6 +11,7 @@ from unittest import mock
 
 import pytest
 
+from phantomdb.cluster.messaging import REQUESTS
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.horizon import REPORT_S, SILENT_S, Horizons
@@ -53,7 +54,9 @@ def test_a_transaction_is_atomic_wherever_its_coordinator_dies(isolation: str) -
         ends = []
         for messages in count(1):
             sent: list[int] = []
-            scene.intercept = lambda source, *_, sent=sent: bool(source == 5 and sent.append(source))
+            scene.intercept = lambda source, _, frame, sent=sent: (
+                (source, frame[:1]) == (5, REQUESTS) and sent.append(1)
+            )
             record = scene.start_change([A1, B1], [A1, B1], isolation=isolation)
             scene.until(lambda: len(sent) >= messages or record.told_ts)  # noqa: B023
             scene.machines[5].crash()
@@ -506,7 +509,7 @@ def test_intents_of_an_ended_term_may_be_freed_under_the_commit_lock(monkeypatch
             scene.lead(B, node)
 
         def freeing(file: MemoryFile, data: bytes, offset: int) -> None:
-            if file._file_system is scene.machines[4].replicas[B]._disk:
+            if file._file_system is scene.machines[4].disk:
                 prepared.clear()
             write(file, data, offset)
 

@@ -104,7 +104,7 @@ def test_the_next_leader_of_the_root_waits_for_the_end_of_all_leases(is_planned:
         else:
             raft.leading.step_down(leader.now())
         leader.replicas[ROOT].is_due = True
-        leader.turn()
+        leader.host.run_pass()
         scene.until(lambda: scene.leader_of(ROOT) not in (leader, None), 1.5 * FOLLOWER_LEASE_S + 0.1)
         assert scene.change([], [R1], node=scene.leader_of(ROOT).number).outcome == "committed"
         assert read_leased(scene, 5, R1) == []

@@ -22,6 +22,7 @@ import pymongo
 import pytest
 from psycopg import errors
 
+from phantomdb.cluster.control.health import Health
 from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.local_commits import LocalCommits
 from phantomdb.core.errors import NotLeader
@@ -32,7 +33,6 @@ from phantomdb.protocol._ext.relaying import Framing
 from phantomdb.protocol.frames import message
 from phantomdb.protocol.servers import host_of
 from phantomdb.server import keys
-from phantomdb.server.cluster.health import Health
 from phantomdb.server.cluster.member import Member
 from phantomdb.server.node import loop
 from phantomdb.server.node.shadows import frames, links

@@ -27,7 +27,7 @@ STEPS: dict[str, tuple[object, str, Callable[..., object]]] = {
     "the split is in the leader's log": (Participant, "split", lambda *_: True),
     "the map has both halves": (
         manager.GroupManager,
-        "change",
+        "refresh",
         lambda *call: any(one.is_new for one in call[-1].groups),
     ),
     "the new store has its first mark": (manager, "begin_group", lambda log, *_: log.start),

@@ -16,6 +16,7 @@ import phantomdb
 from phantomdb.cluster.node import Node, begin_group
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
 from phantomdb.cluster.store_log import StoreLog
+from phantomdb.cluster.system_host import SystemHost
 from phantomdb.cluster.transport import Transport
 from phantomdb.core.storage.store import LocalStore
 
@@ -33,7 +34,8 @@ def main(folder: str, replica: int) -> None:
         database = phantomdb.open(folder, replicated=True)
         return database.store
 
-    node = Node(replica, log, Transport(b"cluster for test", "127.0.0.1:0"), replace)
+    transport = Transport(b"cluster for test", "127.0.0.1:0")
+    node = Node(replica, log, transport, SystemHost(transport), replace)
 
     def status(raft: Any, _now: float) -> dict[str, Any]:
         leading = raft.leading

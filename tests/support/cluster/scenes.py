@@ -9,8 +9,10 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, contextmanager, suppress
 
 import msgspec
+from msgspec.structs import replace
 
 from phantomdb.cluster.leader import ChangeRefused
+from phantomdb.cluster.messaging import CONSENSUS, DECODERS, GROUPS, REQUESTS
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.horizon import SILENT_S
@@ -33,8 +35,11 @@ class Script(Scene):
     """A transaction that writes as much in A as in B has A as its primary."""
 
     def __init__(self) -> None:
-        super().__init__(World(0), {ROOT: (1, 2, 3, 4, 5), A: (1, 2, 3), B: (2, 3, 4)}, Settings(held_up_s=5.0))
+        super().__init__(World(0), {ROOT: (1, 2, 3, 4, 5), A: (2, 1, 3), B: (4, 2, 3)}, Settings(held_up_s=5.0))
         self.held: list[tuple[int, int, bytes]] = []
+        self._holds: tuple[str, int] | None = None
+        self._dropped: set[tuple[int, int, int]] = set()  # (group, source, target)
+        self.intercept = self._intercept
 
     def wait(self, seconds: float) -> None:
         self.world.run(self.world.now + seconds)
@@ -43,6 +48,9 @@ class Script(Scene):
         assert self.run_until(is_done, seconds, step_s=0.0005), f"liveness: it has not happened in {seconds} s"
 
     def lead(self, group: int, number: int) -> None:
+        if group != ROOT and self.map.by_number[group].leader != number:
+            self.change_map(lambda found: found.with_group(replace(found.by_number[group], leader=number)))
+            self.until(lambda: not self.commands)
         while (leader := self.leader_of(group)) is not self.machines[number]:
             if leader:
                 with suppress(ChangeRefused):
@@ -61,16 +69,22 @@ class Script(Scene):
 
     def hold(self, method: str, source: int = 5) -> None:
         """Keep this node's frames with such a request on their way, until let_go()."""
+        self._holds = method, source
 
-        def intercept(sender: int, target: int, frame: bytes) -> bool:
-            if is_held := sender == source and any(one[2] == method for one in msgspec.msgpack.decode(frame[2:])):
-                self.held.append((sender, target, frame))
+    def _intercept(self, source: int, target: int, frame: bytes) -> bool:
+        kind = frame[:1]
+        if kind == REQUESTS and self._holds and self._holds[1] == source:
+            if is_held := any(one[2] == self._holds[0] for one in msgspec.msgpack.decode(frame[5:])):
+                self.held.append((source, target, frame))
             return is_held
-
-        self.intercept = intercept
+        if kind == GROUPS and self._dropped:
+            kept = [one for one in DECODERS[kind](frame[1:]) if (one.group, source, target) not in self._dropped]
+            self.network.send(source, target, kind + msgspec.msgpack.encode(kept))
+            return True
+        return kind == CONSENSUS and (ROOT, source, target) in self._dropped
 
     def let_go(self) -> None:
-        self.intercept = None
+        self._holds, self.intercept = None, self._intercept
         for frame in self.held:
             self.network.send(*frame)
         self.held.clear()
@@ -80,13 +94,10 @@ class Script(Scene):
 
     def drop(self, group: int, links: Iterable[tuple[int, int]]) -> None:
         """Lose one group's messages of consensus on these links, until mend(). The connections stay."""
-        links, send = set(links), self.network.send
-        self.network.send = lambda source, target, data, **more: (
-            not ((source, target) in links and data[0] == group + 1) and send(source, target, data, **more)
-        )
+        self._dropped.update((group, *link) for link in links)
 
     def mend(self) -> None:
-        vars(self.network).pop("send", None)
+        self._dropped.clear()
         self.network.heal()
         self.let_go()
         for node in self.running:

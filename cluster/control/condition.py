@@ -5,21 +5,18 @@ The clients' keys travel with the condition: the most recently changed file wins
 
 from __future__ import annotations
 
-import logging
-import time
 from math import inf
-from pathlib import Path
 
 import msgspec
 
+from phantomdb.cluster.control.cluster_time import ClusterTime
+from phantomdb.cluster.control.root_contact import RootContact
+from phantomdb.cluster.control.server import Server
 from phantomdb.cluster.faults import FAULTS, Fault
-from phantomdb.server import keys
-from phantomdb.server.cluster.cluster_time import ClusterTime
-from phantomdb.server.cluster.root_contact import RootContact
+from phantomdb.cluster.host import Host
 
 WRONG_CLOCK_S = 5.0  # a clock that is so far from the cluster's time is a fault
 KNOWN_S = 75.0  # a report expires after this; among the most nodes, each is asked about once a minute
-log = logging.getLogger("phantomdb.server")
 
 
 class Condition(msgspec.Struct, frozen=True):
@@ -28,7 +25,7 @@ class Condition(msgspec.Struct, frozen=True):
     keys_ns: int = 0  # mtime and content of its key file
     keys: bytes = b""
     committed: int = 0  # the timestamp of its newest visible commit
-    differs: bool = False  # see comparison.py
+    differs: bool = False  # see server/cluster/comparison.py
     fault: str = ""  # a Fault, or empty
     agreed_clock: float | None = None  # the cluster's time of day, if the node knows it
     has_lock_table: bool = True  # for nodes of 0.3.0
@@ -37,20 +34,19 @@ class Condition(msgspec.Struct, frozen=True):
 
 
 class Conditions:
-    """What one node knows of the condition of all. `reserve_bytes` is the free space that a node should have. Health
-    keeps `fault`, `contact`, `free_bytes` and `is_full` up to date."""
+    """What one node knows of the condition of all. Health keeps `fault`, `contact`, `free_bytes` and `is_full` up to
+    date."""
 
-    def __init__(self, replica: int, secrets: Path, reserve_bytes: int) -> None:
-        self._replica, self._secrets, self.reserve_bytes = replica, secrets, reserve_bytes
-        self.time = ClusterTime(replica)
+    def __init__(self, replica: int, host: Host, server: Server) -> None:
+        self._replica, self._now, self._server, self.reserve_bytes = replica, host.now, server, server.reserve_bytes
+        self.time = ClusterTime(replica, host.now, host.epoch_ns)
         self.fault: Fault | None = None
         self.contact = RootContact()
-        self.free_bytes, self.is_full = reserve_bytes, False
+        self.free_bytes, self.is_full = self.reserve_bytes, False
         self._others: dict[int, tuple[float, Condition]] = {}  # with the time at which it was heard
 
     def own(self, committed: int, differs: bool) -> Condition:
-        file = self._secrets / keys.FILE_NAME
-        changed_ns, data = (file.stat().st_mtime_ns, file.read_bytes()) if file.exists() else (0, b"")
+        changed_ns, data = self._server.client_keys()
         machine_s, agreed_s = self.time.machine_s(), self.time.agreed_s()
         fault, contact_s, is_full = self.fault or "", self.contact.lasted_s, self.is_full
         return Condition(
@@ -64,11 +60,10 @@ class Conditions:
         was_cut_off = replica in self._others and self._others[replica][1].fault == "cut_off"
         if was_cut_off and not (condition.fault or condition.contact_s):  # it has restarted, and not found out yet
             condition = msgspec.structs.replace(condition, fault="cut_off")
-        self._others[replica] = time.monotonic(), condition
+        self._others[replica] = self._now(), condition
         if asked_ns is not None:
             self.time.note(replica, condition.clock, condition.agreed_clock, asked_ns)
-        if keys.adopt(self._secrets, condition.keys, condition.keys_ns):
-            log.info("keys", extra={"facts": {"from_node": replica}})
+        self._server.adopt_client_keys(replica, condition.keys_ns, condition.keys)
         return condition
 
     def note_differs(self, replica: int) -> None:
@@ -83,7 +78,7 @@ class Conditions:
 
     def full(self) -> set[int]:
         """The nodes that last said that their disk is full, this one included."""
-        since = time.monotonic() - KNOWN_S
+        since = self._now() - KNOWN_S
         others = {replica for replica, (heard, its) in list(self._others.items()) if its.is_full and heard > since}
         return others | {self._replica} if self.is_full else others
 
@@ -93,7 +88,7 @@ class Conditions:
 
     def faults(self) -> dict[int, Fault]:
         """Return the fault of each node that has one, this node included."""
-        since = time.monotonic() - KNOWN_S
+        since = self._now() - KNOWN_S
         found = {
             replica: _fault_of(condition) for replica, (heard, condition) in list(self._others.items()) if heard > since
         }

@@ -4,40 +4,33 @@
                                            |                        '--> no leadership and no new replica for them
                                            '--> its groups go (groups/manager.py), and then the root (handover.py)
 
-The same thread keeps the process and the root's engine on the cluster's time.
+The same step keeps the process and the root's engine on the cluster's time.
 """
 
 from __future__ import annotations
 
 import logging
-import os
-import threading
-import time
-from contextlib import suppress
 from math import inf
 from typing import TYPE_CHECKING
 
+from phantomdb.cluster.control.condition import WRONG_CLOCK_S
 from phantomdb.cluster.faults import OF_DISKS, REASONS
 from phantomdb.cluster.groups import reconciler
-from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.members import node_of
+from phantomdb.cluster.supervisor import Supervisor, Trigger, until_multiple
 from phantomdb.cluster.transactions.draining import LONGEST_DRAIN_S, PATIENCE_S
-from phantomdb.core._ext.sharding.state import set_epoch
-from phantomdb.core.errors import CorruptionError, DiskFull, PhantomError
-from phantomdb.core.storage.reserve import free_bytes
+from phantomdb.core.errors import CorruptionError, DiskFull
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
-from phantomdb.core.support import clock
-from phantomdb.server.cluster.condition import WRONG_CLOCK_S
 
 if TYPE_CHECKING:
+    from phantomdb.cluster.control.gossip import Gossip
+    from phantomdb.cluster.control.handover import Handover
     from phantomdb.cluster.faults import Fault
     from phantomdb.cluster.groups.manager import GroupManager
     from phantomdb.cluster.identity import Identity
     from phantomdb.cluster.replica import LocalReplica
     from phantomdb.cluster.transactions.agent import Agent
     from phantomdb.core.storage.store import LocalStore
-    from phantomdb.server.cluster.gossip import Gossip
-    from phantomdb.server.cluster.handover import Handover
 
 LOOK_S, HURRIED_LOOK_S = 0.5, 0.1  # the second while it waits for the clocks of others, or for its groups to go
 HOLD_S = 5.0  # a fault of a disk lasts so long after its last sign, or leaders would go back and forth
@@ -49,17 +42,25 @@ LAST_TRY_S = 2.5  # for the hand-overs that begin at the deadline of a stop
 log = logging.getLogger("phantomdb.server")
 
 
-def is_writable(directory: str) -> bool:
-    return os.access(directory, os.W_OK)
-
-
 class Health:
-    """Finds this node's fault, and acts on it. One thread runs watch(), and another lead_or_leave(). Any thread may use
-    the rest."""
+    """Finds this node's fault, and acts on it. watch() and leave_root() are steps for the supervisor. Any thread may
+    read the properties."""
 
     def __init__(
-        self, identity: Identity, groups: GroupManager, gossip: Gossip, agent: Agent, handover: Handover
+        self,
+        identity: Identity,
+        groups: GroupManager,
+        gossip: Gossip,
+        agent: Agent,
+        handover: Handover,
+        supervisor: Supervisor,
     ) -> None:
+        self._host, self._now, self._tasks, self._supervisor = (
+            groups.node.host,
+            agent.tasks.now,
+            agent.tasks,
+            supervisor,
+        )
         self._identity, self._groups, self._node, self._gossip = identity, groups, groups.node, gossip
         self._conditions, self._draining, self._handover = gossip.conditions, agent.draining, handover
         self._grants, self._contact = agent.grants, gossip.conditions.contact
@@ -68,9 +69,8 @@ class Health:
         self._disk: tuple[Fault, str, float] | None = None  # its last fault, the detail, and until when it holds
         self._stop_by: float | None = None
         self._led_since = inf  # since when it has known a leader
-        self._is_due, self._root_is_due, self._is_ending = threading.Event(), threading.Event(), threading.Event()
-        self._node.on_store_error = self._is_due.set
-        gossip.on_news = self._is_due.set
+        self.is_due, self.root_is_due = Trigger(self._host), Trigger(self._host)
+        self._node.on_store_error = gossip.on_news = self.is_due.set
 
     @property
     def fault(self) -> Fault | None:
@@ -100,37 +100,29 @@ class Health:
         """Whether it is about to stop, and another node leads the root: a transaction that began here would be lost."""
         return self.fault == "stopping" and self._node.raft.leader not in (0, self._node.number)
 
-    def close(self) -> None:
-        self._is_ending.set()
-        self._is_due.set()
-        self._root_is_due.set()
-
-    def leave(self, deadline: float) -> None:
+    async def leave(self, deadline: float) -> None:
         """For a planned stop: return once this node leads nothing that another could lead. Transactions that are still
         open at the deadline are lost. The node leads nothing from now on, if others can."""
         self._stop_by = deadline
-        self._is_due.set()
-        while not self._is_ending.wait(HURRIED_LOOK_S) and self._node.failure is None:
-            is_done = self.fault == "stopping" and not any(map(_can_leave, self._node.replicas.values()))
-            if is_done or time.monotonic() > deadline + LAST_TRY_S:
+        self.is_due.set()
+        while not self._supervisor.is_stopped and self._now() < deadline + LAST_TRY_S:
+            await self._tasks.sleep(HURRIED_LOOK_S)
+            if self.fault == "stopping" and not any(map(_can_leave, self._node.replicas.values())):
                 break
-        until = min(deadline, time.monotonic() + LONGEST_DRAIN_S)  # for the short transactions of its own clients
-        while self._node.raft.leading is None and self._handover.open_here() and time.monotonic() < until:
-            if self._is_ending.wait(HURRIED_LOOK_S):
-                return
+        until = min(deadline, self._now() + LONGEST_DRAIN_S)  # for the short transactions of its own clients
+        while self._node.raft.leading is None and self._now() < until and await self._handover.open_here():
+            await self._tasks.sleep(HURRIED_LOOK_S)
 
     # ---------------------------------------------------------------- looking
 
-    def watch(self) -> None:
-        while not self._is_ending.is_set():
-            self._is_due.clear()
-            self.look()
-            unread = self.time.unread(self._gossip.others())
-            self._gossip.exchange_with(unread)
-            self._is_due.wait(HURRIED_LOOK_S if unread else LOOK_S)
+    async def watch(self) -> float:
+        await self._supervisor.blocking(self.look)
+        unread = self.time.unread(self._gossip.others())
+        self._gossip.exchange_with(unread)
+        return until_multiple(self._now(), HURRIED_LOOK_S if unread else LOOK_S)
 
     def look(self) -> None:
-        now = time.monotonic()
+        now = self._now()
         self._keep_time(now)
         self._contact.update(now, self._can_get_grants(), self._conditions.contacts())
         fault, self.detail = self._find_fault(now)
@@ -146,7 +138,7 @@ class Health:
         self._groups.note_faults(self._conditions.faults())
         self._keep_reserves()
         if fault is not None and self._node.raft.leading:
-            self._root_is_due.set()
+            self.root_is_due.set()
 
     def _keep_reserves(self) -> None:
         """Has a replica refuse writes that add data if they would use up the reserves that its commits depend on: those
@@ -172,12 +164,8 @@ class Health:
         self.apply_time(node.log.store)
 
     def apply_time(self, root: LocalStore) -> None:
-        """Set the engine's clock and the process's to the cluster's time. Until that is known, the engine's clock is in
-        1970, so commits are stamped just after the newest."""
-        epoch_ns = self.time.epoch_ns
-        set_epoch(root.engine, epoch_ns or 0)
-        if epoch_ns is not None:
-            clock.follow(epoch_ns)
+        """Have the root's store and the process go by the cluster's time."""
+        self._host.follow_time(root, self.time.epoch_ns)
 
     def _find_fault(self, now: float) -> tuple[Fault | None, str]:
         root = self._node.root
@@ -211,13 +199,11 @@ class Health:
         free = []
         for directory in directories:  # a group may lie on a disk of its own
             try:
-                free.append(free_bytes(directory))
+                free.append(self._host.free_bytes(directory))
             except FileNotFoundError:  # the replica has just been removed
                 continue
             except OSError as error:
                 return "disk_fails", str(error)
-            if not is_writable(directory) and os.path.exists(directory):
-                return "disk_fails", f"{directory} cannot be written"
         self._conditions.free_bytes = min(free, default=self._conditions.free_bytes)
         for replica in replicas:
             if isinstance(error_of_store := replica.store.background.error, OSError | CorruptionError):
@@ -243,25 +229,23 @@ class Health:
 
     # ---------------------------------------------------------------- the root
 
-    def lead_or_leave(self) -> None:
-        """Hand the root over whenever this node has a fault. Its groups go first: a transaction that waited for one of
-        them would hold up the root's hand-over."""
-        while self._root_is_due.wait() and not self._is_ending.is_set():
-            self._root_is_due.clear()
-            deadline = time.monotonic() + PATIENCE_S
+    async def leave_root(self) -> float:
+        """Hand the root over if this node has a fault. Its groups go first: a transaction that waited for one of them
+        would hold up the root's hand-over."""
+        usual = self._now() + PATIENCE_S
 
-            def is_overdue(usual: float = deadline) -> bool:
-                return time.monotonic() >= (self._draining.deadline or usual)
+        def is_overdue() -> bool:
+            return self._now() >= (self._draining.deadline or usual)
 
-            while self._is_root_due() and any(map(_can_leave, self._groups.held())) and not is_overdue():
-                self._is_ending.wait(HURRIED_LOOK_S)
-            with suppress(ChangeRefused, PhantomError, TimeoutError):  # the next look tries again
-                if successor := self._handover.run(self._is_root_due, is_overdue):
-                    facts = {"node": self._node.number, "lets_lead": successor, "reason": self.reason}
-                    log.log(logging.INFO if self._stop_by else logging.WARNING, "cluster", extra={"facts": facts})
+        while self._is_root_due() and any(map(_can_leave, self._groups.held())) and not is_overdue():
+            await self._tasks.sleep(HURRIED_LOOK_S)
+        if successor := await self._handover.run(self._is_root_due, is_overdue):
+            facts = {"node": self._node.number, "lets_lead": successor, "reason": self.reason}
+            log.log(logging.INFO if self._stop_by else logging.WARNING, "cluster", extra={"facts": facts})
+        return PATIENCE_S  # each look that finds a fault ends this pause
 
     def _is_root_due(self) -> bool:
-        return self._node.number in self._node.unfit and _can_leave(self._node.root) and not self._is_ending.is_set()
+        return self._node.number in self._node.unfit and _can_leave(self._node.root) and not self._supervisor.is_stopped
 
 
 def _can_leave(replica: LocalReplica) -> bool:

@@ -10,7 +10,6 @@ time that another node uses, or else that of the newest commit.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterable
 from statistics import median_low
 from typing import TYPE_CHECKING, NamedTuple
@@ -38,19 +37,11 @@ class Reading(NamedTuple):
         return min(max(epoch_ns, self.earliest_ns - slack_ns), self.latest_ns + slack_ns)
 
 
-def machine_epoch_ns() -> int:
-    """Return this machine's epoch. A thread may be suspended between reading the two clocks, so the quickest of three
-    readings counts."""
-    readings = [(time.monotonic_ns(), time.time_ns(), time.monotonic_ns()) for _ in range(3)]
-    before_ns, time_of_day_ns, _ = min(readings, key=lambda reading: reading[2] - reading[0])
-    return time_of_day_ns - before_ns
-
-
 class ClusterTime:
     """One thread calls update(). Any thread may call note(), and read the rest."""
 
-    def __init__(self, node: int, machine_epoch: Callable[[], int] = machine_epoch_ns) -> None:
-        self._node, self.machine_epoch = node, machine_epoch
+    def __init__(self, node: int, now: Callable[[], float], machine_epoch: Callable[[], int]) -> None:
+        self._node, self._now, self.machine_epoch = node, now, machine_epoch
         self.epoch_ns: int | None = None  # None: the cluster's time is not known yet
         self._own_ns = machine_epoch()
         self._set_at_ns: int | None = None  # when this machine's clock was last found to be set
@@ -61,17 +52,20 @@ class ClusterTime:
         """How far this machine's clock is ahead of the cluster's time."""
         return 0.0 if self.epoch_ns is None else (self._own_ns - self.epoch_ns) / SECOND_NS
 
+    def now_ns(self) -> int:
+        return round(self._now() * SECOND_NS)
+
     def machine_s(self) -> float:
-        return (time.monotonic_ns() + self.machine_epoch()) / SECOND_NS
+        return (self.now_ns() + self.machine_epoch()) / SECOND_NS
 
     def agreed_s(self) -> float | None:
         epoch_ns = self.epoch_ns
-        return None if epoch_ns is None else (time.monotonic_ns() + epoch_ns) / SECOND_NS
+        return None if epoch_ns is None else (self.now_ns() + epoch_ns) / SECOND_NS
 
     def note(self, node: int, machine_s: float, agreed_s: float | None, asked_ns: int) -> None:
         """Record a node's answer: its machine's time of day, and the cluster's time as it knows it. The node was asked
         at `asked_ns`, by the monotonic clock."""
-        answered_ns, machine_ns = time.monotonic_ns(), round(machine_s * SECOND_NS)
+        answered_ns, machine_ns = self.now_ns(), round(machine_s * SECOND_NS)
         agreed_ns = None if agreed_s is None else round(agreed_s * SECOND_NS) - answered_ns
         self._readings[node] = Reading(machine_ns - answered_ns, machine_ns - asked_ns, agreed_ns, answered_ns)
 
@@ -86,7 +80,7 @@ class ClusterTime:
         """Bring `epoch_ns` up to date. It stays as it is without the clocks of a majority, unless there is none yet
         and `is_overdue`. `newest_commit_ns`: the time of day of this node's newest commit."""
         if abs((own_ns := self.machine_epoch()) - self._own_ns) > STEP_NS:
-            self._own_ns, self._set_at_ns = own_ns, time.monotonic_ns()
+            self._own_ns, self._set_at_ns = own_ns, self.now_ns()
         recent = {node: reading for node, reading in self._recent().items() if not members.is_gone(node)}
         if self.epoch_ns is None:
             is_new_here = self._node not in members.all  # its log does not name the voters yet
@@ -98,19 +92,19 @@ class ClusterTime:
             self.epoch_ns = self._median([*recent.values()], newest_commit_ns)
 
     def _was_just_set(self) -> bool:
-        return self._set_at_ns is not None and time.monotonic_ns() < self._set_at_ns + ASK_AGAIN_NS
+        return self._set_at_ns is not None and self.now_ns() < self._set_at_ns + ASK_AGAIN_NS
 
     def _recent(self) -> dict[int, Reading]:
         """Return the readings that are recent, and were taken since this machine's clock was last set. What has set
         this clock may have set the others too, as when a machine with several nodes wakes up."""
-        since_ns = max(time.monotonic_ns() - KNOWN_NS, self._set_at_ns or 0)
+        since_ns = max(self.now_ns() - KNOWN_NS, self._set_at_ns or 0)
         return {node: reading for node, reading in self._readings.copy().items() if reading.answered_ns > since_ns}
 
     def _median(self, readings: list[Reading], newest_commit_ns: int) -> int:
         own_ns, so_far_ns = self._own_ns, self.epoch_ns
         if so_far_ns is None:
             told = [reading.agreed_ns for reading in readings if reading.agreed_ns is not None]
-            so_far_ns = median_low(told) if told else newest_commit_ns - time.monotonic_ns()
+            so_far_ns = median_low(told) if told else newest_commit_ns - self.now_ns()
         votes = [own_ns, so_far_ns] if len(readings) % 2 else [own_ns]
         if median_low([*votes, *(reading.nearest(own_ns, SLACK_NS) for reading in readings)]) == own_ns:
             return own_ns

@@ -2,58 +2,47 @@
 
 Each exchange has a thread of its own, since a node that hangs or a name that does not resolve takes seconds to fail. A
 node that seems lost is asked ten times a second, so that a server which takes its place without its data learns of the
-cluster before it answers a client (outdated.py).
+cluster before it answers a client (server/cluster/outdated.py).
 """
 
 from __future__ import annotations
 
 import logging
 import threading
-import time
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any
+from concurrent.futures import Future
+from contextlib import suppress
+from functools import partial
 
-from phantomdb.cluster.identity import UPGRADE_ADVICE, packed
+from phantomdb.cluster.control.condition import Conditions
+from phantomdb.cluster.control.condition import packed as packed_condition
+from phantomdb.cluster.control.server import Server, Side
+from phantomdb.cluster.identity import UPGRADE_ADVICE, Identity, packed
+from phantomdb.cluster.keys import KeySet
+from phantomdb.cluster.node import Node
+from phantomdb.cluster.supervisor import Trigger
 from phantomdb.core.errors import InvalidArgument, PhantomError
-from phantomdb.protocol.errors import NodeRemoved, Unauthorized
-from phantomdb.protocol.questions import ask_once, nodes_at
-from phantomdb.server.cluster import outdated
-from phantomdb.server.cluster.condition import Conditions
-from phantomdb.server.cluster.condition import packed as packed_condition
-from phantomdb.server.cluster.served import RemovedWhileRunning
-from phantomdb.server.node.gate import SECRET_FILE, public_of, secret_of
-
-if TYPE_CHECKING:
-    from phantomdb.cluster.identity import Identity
-    from phantomdb.cluster.keys import KeySet
-    from phantomdb.cluster.node import Node
-    from phantomdb.server.cluster.served import ServedDatabase
 
 EXCHANGE_S = 1.0
-RESERVE_SEGMENTS = 2  # log segments for which a node's disk should have room
 log = logging.getLogger("phantomdb.server")
 
 
 class Gossip:
     """Exchanges addresses and conditions with the other nodes, and makes all changes of `identity`.
 
-    It calls `learned` after a change of addresses, and `on_news` when a node's fault has changed or an awaited clock
-    has been read. Any thread may call the methods, except that only one calls tick()."""
+    It calls `on_news` when a node's fault has changed or an awaited clock has been read. Any thread may call the
+    methods, except that the node's loop calls tick(), and none that changes the identity."""
 
-    def __init__(self, served: ServedDatabase, identity: Identity, node: Node, learned: Callable[[], object]) -> None:
-        self._served, self._identity, self._node, self._learned = served, identity, node, learned
-        self.conditions = Conditions(
-            identity.replica,
-            served.secrets,
-            RESERVE_SEGMENTS * served.database.options.log_segment_bytes,
-        )
+    def __init__(self, server: Server, identity: Identity, node: Node) -> None:
+        self._server, self._identity, self._node = server, identity, node
+        self.conditions = Conditions(identity.replica, node.host, server)
+        self.has_learned = Trigger(node.host)  # of new addresses
         self.on_news: Callable[[], object] = lambda: None
         self._mutex = threading.Lock()  # guards the identity and `_is_closed`
         self._starting = threading.Lock()  # guards `_running` and `_untold`
         self._untold: set[str] = set()  # addresses that need this node's condition, though an exchange is under way
         self._is_closed = False
-        self._running: dict[str, threading.Thread] = {}  # by address
-        self._refusing: set[str] = set()  # addresses that have refused the password
+        self._running: dict[str, Future[None]] = {}  # by address
         self._too_old: set[int] = set()  # the nodes that were last heard with a release that is too old
         self._turn, self._next_s = 0, 0.0
         self._was_member = False  # for another node, since this process began
@@ -72,12 +61,6 @@ class Gossip:
             if location.replica != self._identity.replica and not members.is_gone(location.replica)
         }
 
-    def ask(self, address: str, what: str, *arguments: object) -> Any:
-        """Ask another node as one of the cluster. All nodes share one key for encrypted connections."""
-        if self._identity.keys is not None:
-            address = f"phantomdb://{address}?server={public_of(secret_of(self._served.secrets / SECRET_FILE))}"
-        return ask_once(nodes_at(address), what, self._identity.passwords[0], *arguments)
-
     def missing(self) -> list[str]:
         """The addresses of the nodes that this leader has lost; of all others if there is no leader."""
         raft = self._node.raft
@@ -87,26 +70,28 @@ class Gossip:
             return []
         return [address for replica, address in self.others().items() if not raft.leader or replica in lost]
 
-    def tick(self, now: float) -> None:
+    def tick(self) -> None:
+        """Connect consensus to all known nodes, and begin the exchanges that are due."""
+        now, transport = self._node.host.now(), self._node.transport
+        for location in list(self._identity.locations.values()):
+            if self._node.raft.has_removed(location.replica) or location.is_too_old:
+                transport.forget(location.replica)
+            elif location.replica != self._identity.replica:
+                transport.connect(location.replica, location.peer)
         due = self.missing()
         if now >= self._next_s and (others := self.others()):
-            self._turn, self._next_s = self._turn + 1, now + EXCHANGE_S
+            self._turn, self._next_s = self._turn + 1, (now // EXCHANGE_S + 1) * EXCHANGE_S
             due.append([*others.values()][self._turn % len(others)])
         self.exchange(due)
 
-    def exchange(self, addresses: Iterable[str], wait_s: float = 0) -> None:
-        """Begin an exchange with each address that has none under way, and wait up to `wait_s` for all."""
+    def exchange(self, addresses: Iterable[str]) -> list[Future[None]]:
+        """Begin an exchange with each address that has none under way. Return the ends of all exchanges."""
         with self._starting:
-            self._running = running = {address: one for address, one in self._running.items() if one.is_alive()}
-            for address in {*addresses, *self._untold} - running.keys():
+            self._running = running = {address: one for address, one in self._running.items() if not one.done()}
+            for address in sorted({*addresses, *self._untold} - running.keys()):
                 self._untold.discard(address)
-                running[address] = threading.Thread(
-                    target=self._exchange, args=(address,), name="phantomdb-gossip", daemon=True
-                )
-                running[address].start()
-        deadline = time.monotonic() + wait_s
-        for thread in running.values() if wait_s else ():
-            thread.join(max(0.0, deadline - time.monotonic()))
+                running[address] = self._node.host.spawn(partial(self._exchange, address))
+            return [*running.values()]
 
     def exchange_with(self, replicas: Iterable[int]) -> None:
         others = self.others()
@@ -118,41 +103,16 @@ class Gossip:
             self._untold.update(self.others().values())
 
     def _exchange(self, address: str) -> None:
-        try:
-            asked_ns = time.monotonic_ns()
-            replica, locations, condition = self.ask(address, "places", *self._own())
-            self._hear(replica, locations, condition, asked_ns)
-        except NodeRemoved as error:
-            if not self._is_closed:
-                self._served.fail(RemovedWhileRunning() if self._was_member else error)
-        except Unauthorized:
-            if address not in self._refusing:
-                self._refusing.add(address)
-                log.warning(
-                    "cluster",
-                    extra={
-                        "facts": {
-                            "node": self._identity.replica,
-                            "refused_by": address,
-                            "is": (
-                                "not known there. If the cluster's keys were renewed without this folder, "
-                                "--join with a new one"
-                            ),
-                        }
-                    },
-                )
-        except (PhantomError, OSError, ValueError):  # it is down or incompatible, or a disk is full
-            pass
+        with suppress(PhantomError, OSError, ValueError):  # it is down or incompatible, or a disk is full
+            asked_ns = self.conditions.time.now_ns()
+            self._hear(*self._server.exchange(address, self._own(), self._was_member), asked_ns)
 
-    def answer(self, replica: int, locations: bytes, condition: bytes) -> tuple[int, bytes, bytes]:
-        """Answer another node's exchange with this node's number, addresses and condition. Raises NodeRemoved if the
-        asking node was removed."""
-        if self._node.raft.has_removed(replica):
-            raise NodeRemoved
+    def answer(self, replica: int, locations: bytes, condition: bytes) -> Side:
+        """Take another node's side of an exchange, and return this node's."""
         self._hear(replica, locations, condition)
         return self._own()
 
-    def _own(self) -> tuple[int, bytes, bytes]:
+    def _own(self) -> Side:
         """Return this node's side of an exchange. Removed nodes are left out: a server at such an address owes the
         cluster nothing."""
         identity, raft = self._identity, self._node.raft
@@ -179,8 +139,7 @@ class Gossip:
             self.on_news()
         # Nothing is committed without the only voter, so it has every commit unless its folder went back.
         if members.voting == (self._identity.replica,) and condition.committed > self._node.log.last:
-            other = self._identity.locations[replica].client
-            self._served.fail(outdated.mark(self._served.directory, self._identity.replica, other, has_writes=True))
+            self._server.fail_as_outdated(self._identity.locations[replica].client)
 
     def _refuse(self, replica: int) -> None:
         """Say why this node does not connect to another. If such nodes are a majority, this one ends instead."""
@@ -189,24 +148,24 @@ class Gossip:
             self._too_old.add(replica)
             log.error("cluster", extra={"facts": {"node": self._identity.replica, "refuses": message}})
         if self._node.raft.members.has_majority(self._too_old):
-            self._served.fail(InvalidArgument(message))
+            self._server.fail(InvalidArgument(message))
 
     def save_keys(self, keys: KeySet) -> None:
         """Store the keys between nodes. Raises OSError, and nothing has changed then."""
         with self._mutex:
             changed = self._identity.with_keys(keys)
-            changed.write(self._served.directory)
+            self._server.save(changed)
             self._identity.keys, self._identity.renewed = changed.keys, changed.renewed
 
     def set_differs(self, differs: bool) -> None:
         with self._mutex:
             self._identity.differs = differs
-            self._identity.write(self._served.directory)
+            self._server.save(self._identity)
 
     def learn(self, data: bytes) -> None:
         """Merge another node's list of addresses."""
         with self._mutex:
             if self._is_closed or not self._identity.learn(data):
                 return
-            self._identity.write(self._served.directory)
-        self._learned()
+            self._server.save(self._identity)
+        self.has_learned.set()
