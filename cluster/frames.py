@@ -64,4 +64,26 @@ class Report(Struct, frozen=True, array_like=True):
     problem: str = ""  # why the node cannot make or remove a replica
 
 
-Received = AnyMessage | CheckpointMessage | KeyMessage | GroupMessage | GroupCheckpointMessage | Report | Request
+class LinkState(Struct, frozen=True, array_like=True):
+    """The links of one node (routes.py)."""
+
+    version: Number
+    links: dict[Number, Number]  # by neighbour: the version since which the link has been up
+
+
+class LinkStates(Struct, frozen=True, array_like=True):
+    sender: Number
+    states: dict[Number, LinkState]  # by node
+
+
+class Relayed(Struct, frozen=True, array_like=True):
+    """A frame on its way around a cut link."""
+
+    path: Annotated[tuple[Number, ...], Meta(min_length=3)]  # from its sender to its recipient
+    kind: bytes
+    body: bytes
+    is_bulk: bool
+
+
+Rare = CheckpointMessage | KeyMessage | GroupCheckpointMessage | Report | LinkStates
+Received = AnyMessage | GroupMessage | Request | Relayed | Rare

@@ -22,10 +22,18 @@ from msgspec.structs import replace as changed
 
 from phantomdb.cluster import members
 from phantomdb.cluster.checkpoints import CheckpointMessage
-from phantomdb.cluster.frames import GroupCheckpointMessage, GroupMessage, Received, Report, Request
+from phantomdb.cluster.frames import (
+    GroupCheckpointMessage,
+    GroupMessage,
+    LinkStates,
+    Rare,
+    Received,
+    Relayed,
+    Report,
+    Request,
+)
 from phantomdb.cluster.host import Host
 from phantomdb.cluster.key_renewal import KeyRenewal
-from phantomdb.cluster.keys import KeyMessage
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import Message
@@ -93,10 +101,10 @@ class Node:
     ) -> None:
         self.host, self._now, self.settings = host, host.now, settings
         self.number, self.transport = number, transport
-        transport.node = number
+        transport.begin(number)
         self.failure: BaseException | None = None
         self.key_renewal: KeyRenewal | None = None
-        self.connected: set[int] = set()  # the other nodes that were connected at the last tick
+        self.connected: set[int] = set()  # the other nodes that were connected at the last tick, or on a detour
         self.on_report: Callable[[Report], object] = lambda _report: None
         self.on_failed: Callable[[LocalReplica], object] = lambda _replica: None
         self.on_failure: Callable[[BaseException], object] = lambda _error: None
@@ -136,6 +144,11 @@ class Node:
         for replica in self.replicas.values():
             replica.stop()
             replica.close()
+
+    @property
+    def neighbours(self) -> set[int]:
+        """The connected nodes that need no detour, so that their other ports can be reached too."""
+        return self.connected - self.transport.routes.detours.keys()
 
     def call(self, function: Callable[[Raft, float], T], timeout_s: float | None = 10) -> T:
         return self.root.call(function, timeout_s)
@@ -302,6 +315,8 @@ class Node:
                     self._service.receive(message.sender, message.body)
             elif isinstance(message, Message):
                 self.root.step(message)
+            elif isinstance(message, Relayed):
+                has_requests |= self._receive(self.transport.relay(message))
             else:
                 self._receive_rare(message)
         return has_requests
@@ -336,7 +351,7 @@ class Node:
 
     def _due(self, ticked: float) -> float:
         """Return when the next tick is needed."""
-        if not self.transport.is_calm:
+        if not self.transport.is_calm or self.transport.routes.is_due:
             return 0.0
         due = ticked + CALM_S
         for replica in self.replicas.values():
@@ -344,8 +359,10 @@ class Node:
                 return due
         return min(due, self._service.due()) if self._service else due
 
-    def _receive_rare(self, message: Report | GroupCheckpointMessage | CheckpointMessage | KeyMessage) -> None:
-        if isinstance(message, Report):
+    def _receive_rare(self, message: Rare) -> None:
+        if isinstance(message, LinkStates):
+            self.transport.routes.hear(message)
+        elif isinstance(message, Report):
             self.on_report(message)
         elif isinstance(message, GroupCheckpointMessage):
             if replica := self.replicas.get(message.group):
@@ -356,7 +373,7 @@ class Node:
             self.key_renewal.step(message)
 
     def _tick(self) -> None:
-        self.connected = connected = self.transport.connected()
+        self.connected = connected = self.transport.reachable(self._now())
         arriving, now = self.transport.arriving(), self._now()
         for replica in self.replicas.values():
             replica.tick(connected, arriving, now)

@@ -31,7 +31,7 @@ from zmq.utils import z85
 from phantomdb.cluster._ext import sockets
 from phantomdb.cluster._ext.framing import Framing
 from phantomdb.cluster.connection import Connection, ConnectionEvents, endpoint
-from phantomdb.cluster.frames import Received, Report
+from phantomdb.cluster.frames import LinkStates, Received, Report
 from phantomdb.cluster.keys import Keys
 from phantomdb.cluster.messages import AnyMessage, Append
 from phantomdb.cluster.messaging import (
@@ -41,6 +41,7 @@ from phantomdb.cluster.messaging import (
     DECODERS,
     GROUP_CHECKPOINTS,
     GROUPS,
+    RELAYED,
     REQUESTS,
     Messaging,
 )
@@ -50,7 +51,7 @@ from phantomdb.cluster.pieces import PIECE_BYTES, RECEIPT, WHOLE_BYTES_MAX, Asse
 VERSION = b"\x01"
 CLUSTER_BYTES = 16
 UNREACHABLE = b"u"
-PIECE_OF = {kind: kind.upper() for kind in (CONSENSUS, CHECKPOINTS, GROUPS, GROUP_CHECKPOINTS, REQUESTS)}
+PIECE_OF = {kind: kind.upper() for kind in (CONSENSUS, CHECKPOINTS, GROUPS, GROUP_CHECKPOINTS, REQUESTS, RELAYED)}
 FRAME_BYTES_MAX = 64 << 20
 CONTROL_FRAMES_MAX = 1000  # that wait for one connection
 BULK_FRAMES_MAX = 2 * WHOLE_BYTES_MAX // PIECE_BYTES
@@ -63,8 +64,8 @@ RECEIVER_TIMEOUT_MS = 30_000  # only frees what a vanished sender has left
 REBIND_S = 10.0
 _ZAP_DOMAIN = b"phantomdb"
 
-# The root's messages and reports name their node, and all but entries come on its control connection.
-_NAMING_THEIR_NODE = frozenset((*get_args(AnyMessage), Report)) - {Append}
+# The root's messages, reports and links name their node, and all but entries come on its control connection.
+_NAMING_THEIR_NODE = frozenset((*get_args(AnyMessage), Report, LinkStates)) - {Append}
 _WHOLE_OF = {piece: whole for whole, piece in PIECE_OF.items()}
 
 
@@ -130,6 +131,7 @@ class Transport(Framing, Messaging):
         if len(cluster) != CLUSTER_BYTES:
             raise ValueError(f"a cluster is named by {CLUSTER_BYTES} bytes")
         self._head, self._decoders, self._naming_their_node = VERSION + cluster, DECODERS, _NAMING_THEIR_NODE
+        self.begin(0)  # until the node says who it is
         self._keys: tuple[Keys, ...] = (keys,) if keys else ()  # see use_keys()
         host, port = self._place(address)
         ip = resolve(host)[0]

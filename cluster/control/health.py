@@ -83,11 +83,14 @@ class Health:
         return "" if fault is None else REASONS[fault] + (detail and f" ({detail})")
 
     @property
-    def sends_clients_away(self) -> bool:
-        """Whether a load balancer should leave it out. A wrong clock is no reason, since it goes by the cluster's time.
-        Nor is a bad disk if no other node is better: reads go on then."""
-        has_better = not self._node.connected <= self._node.unfit
-        return self.fault == "stopping" or (self.fault in OF_DISKS and has_better)
+    def sends_clients_away(self) -> str:
+        """Why a load balancer should leave it out; empty if it should not. A wrong clock is no reason, since it goes by
+        the cluster's time. Nor is a bad disk if no other node is better: reads go on then."""
+        node, fault = self._node, self.fault
+        if fault == "stopping" or (fault in OF_DISKS and not node.connected <= node.unfit):
+            return REASONS[fault]
+        # Requests by HTTP go to the leader's own port, and so take no detour.
+        return "its link to the cluster's leader is cut" if node.raft.leader in node.transport.routes.detours else ""
 
     @property
     def is_stuck(self) -> bool:

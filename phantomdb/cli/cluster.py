@@ -89,6 +89,8 @@ def status(
         # Older servers name neither.
         for problem in filter(None, (FAULTS.get(node.get("fault")), PROBLEMS.get(node.get("problem")))):
             typer.echo(f"Node {node['node']} {problem}.")
+    for one, other in cluster.get("cut_links", ()):
+        typer.echo(f"The link between nodes {one} and {other} is cut; their messages go by way of others.")
     typer.echo(_verdict(cluster))
     if all((node["format"] or 0) > cluster["format"] for node in cluster["nodes"]):
         typer.echo(f"They use format {cluster['format']}, and all read a newer one: see phantomdb cluster finalize.")

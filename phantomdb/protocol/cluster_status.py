@@ -82,3 +82,4 @@ class ClusterStatus(TypedDict):
     format: int
     nodes: list[NodeStatus]
     spread: NotRequired[ShardingStatus | None]
+    cut_links: NotRequired[list[tuple[int, int]]]

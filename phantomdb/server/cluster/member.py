@@ -41,7 +41,7 @@ from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.supervisor import until_multiple
 from phantomdb.cluster.system_host import SystemHost
-from phantomdb.cluster.transactions.requests import NoAnswer
+from phantomdb.cluster.transactions.requests import Method, NoAnswer
 from phantomdb.cluster.transactions.router import ClusterRouter
 from phantomdb.cluster.transactions.service import Transactions
 from phantomdb.cluster.transactions.tasks import Coro
@@ -86,6 +86,7 @@ PAUSE_S = 0.02
 GOODBYE_S = 1.0  # for the hand-over of what a node still leads when it closes
 # The questions for which a node needs no key, since it knows the cluster's password.
 OF_NODES = frozenset(("places", "options", "compare", "differs", "offer", "restrict"))
+QUESTION = Method("node.question", tuple[str, list[Any]], object)  # one of these, around a cut link
 log = logging.getLogger("phantomdb.server")
 
 
@@ -108,7 +109,7 @@ class Member:
         transport = Transport(bytes.fromhex(identity.cluster), self._own.peer, None if keys is None else keys.all[0])
         settings = msgspec.structs.replace(SETTINGS, lease_reads=lease_reads)
         self.node = Node(self.replica, store_log, transport, SystemHost(transport), self._replace, settings)
-        self.server = ServerOfNode(served, identity)
+        self.server = ServerOfNode(served, identity, self._ask_by_detour)
         self.node.on_failure = lambda error: self.server.fail(_explained(error))
         self.groups = GroupManager(self.node, folders, identity.zones)
         self._sharding = Sharding(self.groups, self._shard_tables)
@@ -130,6 +131,7 @@ class Member:
         self.leadership_changes = 0  # how often it has begun or stopped leading a group
         self.node.watch(self._note_leadership)
         self._has_lost_follower = False
+        self.transactions.serve_blocking(QUESTION, self._answer_by_detour)
         serve_counters(self.transactions, lambda: served.database.queries.tables.sequences)
         LockServer(self.transactions, self._note_lost_follower)
         ClusterActivity(self.transactions, lambda: served.database.queries)
@@ -299,7 +301,7 @@ class Member:
         """The node that leads the group of a hash slot; 0 if that is this one, or none that is connected."""
         owners = self.groups.map.owners
         node = self.groups.leader(owners[hash_slot]) if owners else 0
-        return node if node != self.replica and node in self.node.connected and node in self.identity.locations else 0
+        return node if node != self.replica and node in self.node.neighbours and node in self.identity.locations else 0
 
     @property
     def takes_sessions(self) -> bool:
@@ -513,6 +515,17 @@ class Member:
             raise InvalidArgument(f"nodes have no request {what!r}")
         return questions[what](*arguments)
 
+    def _ask_by_detour(self, address: str, what: str, arguments: list[object]) -> tuple[object] | None:
+        """Return the answer of the node at this address, or None if it is not on a detour."""
+        detours = self.node.transport.routes.detours
+        node = next((node for node, its in self.gossip.others().items() if its == address and node in detours), 0)
+        return (self.transactions.ask(node, QUESTION, (what, arguments)),) if node else None
+
+    def _answer_by_detour(self, _node: int, question: tuple[str, list[Any]]) -> object:
+        if question[0] not in OF_NODES:
+            raise InvalidArgument(f"nodes do not ask each other {question[0]!r}")
+        return self.asked(*question)
+
     def _lead(self) -> None:
         if self.node.raft.leading is None:
             raise self.elsewhere()
@@ -664,6 +677,7 @@ class Member:
                 self.transactions.agent.requests,
             )
         )
+        seen.cut_links = self.node.transport.routes.cut_links
         seen.spread = groups_status.seen(self.groups, faults)
         return seen
 

@@ -211,7 +211,7 @@ class Relay:
         attempt = _Attempt(member.identity.locations[node].http, 0, None, TO_ROWS)
         if (ticket := scope["state"].get("ticket")) is not None:
             ticket.close()  # or two nodes could each have all of a user's tickets, and wait for one of the other
-        await _unless_gone(self._ask(attempt, scope, body, send), body, lambda: node in member.node.connected)
+        await _unless_gone(self._ask(attempt, scope, body, send), body, lambda: node in member.node.neighbours)
         return attempt.delivery
 
     async def _answer_here(self, term: Term, scope: Scope, receive: Receive, send: Send) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.activity.backends import Backends
@@ -17,20 +18,23 @@ if TYPE_CHECKING:
     from phantomdb.cluster.control.server import Open, Side
     from phantomdb.cluster.identity import Identity
 
+Detour = Callable[[str, str, list[object]], tuple[object] | None]  # see Member._ask_by_detour()
 RESERVE_SEGMENTS = 2  # log segments for which a node's disk should have room
 UNKNOWN = "not known there. If the cluster's keys were renewed without this folder, --join with a new one"
 log = logging.getLogger("phantomdb.server")
 
 
 class ServerOfNode:
-    def __init__(self, served: ServedDatabase, identity: Identity) -> None:
-        self._served, self._identity = served, identity
+    def __init__(self, served: ServedDatabase, identity: Identity, by_detour: Detour) -> None:
+        self._served, self._identity, self._by_detour = served, identity, by_detour
         self.reserve_bytes = RESERVE_SEGMENTS * served.database.options.log_segment_bytes
         self.is_closed = False
         self._refusing: set[str] = set()  # addresses that have refused the password
 
     def ask(self, address: str, what: str, *arguments: object) -> Any:
         """Ask another node as one of the cluster. All nodes share one key for encrypted connections."""
+        if answer := self._by_detour(address, what, [self._identity.passwords[0], *arguments]):
+            return answer[0]
         if self._identity.keys is not None:
             address = f"phantomdb://{address}?server={public_of(secret_of(self._served.secrets / SECRET_FILE))}"
         return ask_once(nodes_at(address), what, self._identity.passwords[0], *arguments)

@@ -44,7 +44,8 @@ class Node(msgspec.Struct):
 
 class Status(msgspec.Struct):
     """`survives`: how many more nodes may fail; null: nobody leads. A server that stands alone has no nodes.
-    `spread`: null until `phantomdb cluster shard`."""
+    `spread`: null until `phantomdb cluster shard`. `cut_links`: the pairs of nodes that reach each other only by way
+    of others."""
 
     cluster: str | None
     term: int
@@ -53,6 +54,7 @@ class Status(msgspec.Struct):
     format: int
     nodes: list[Node]
     spread: Spread | None = None
+    cut_links: list[tuple[int, int]] = []
 
 
 def seen(

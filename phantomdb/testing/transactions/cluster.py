@@ -16,9 +16,10 @@ from phantomdb.cluster.identity import Identity, Location, packed
 from phantomdb.cluster.messaging import CONSENSUS, GROUPS, REPORTS
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.routes import DETOUR_S
 from phantomdb.cluster.transactions.requests import report
 from phantomdb.cluster.transactions.tasks import Coro
-from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors import NotLeader, PhantomError
 from phantomdb.testing.transactions.node import SimulatedNode
 from phantomdb.testing.world import Network, World
 
@@ -38,6 +39,7 @@ class Cluster:
     def __init__(self, world: World, places: Mapping[int, tuple[int, ...]], settings: Settings) -> None:
         self.world, self.network, self.settings = world, Network(world), settings
         self.sync_s, self.slow_share, self.padding = 0.002, 0.0, 0
+        self.detour_s = DETOUR_S
         self.notices_pauses = True  # as after SIGSTOP; otherwise only the interpreter is busy
         self.intercept: Callable[[int, int, bytes], bool] | None = None  # True: it has taken this frame
         self.machines: dict[int, SimulatedNode] = {}
@@ -159,6 +161,8 @@ class Cluster:
         async def command(node: SimulatedNode) -> None:
             node.control.gossip.learn(packed([_location(number)]))
             await node.control.membership.add(number)
+            if number not in node.node.raft.term_index.members_at(node.node.raft.committed).all:
+                raise NotLeader  # as a server does, it asks until it is a member
 
         self.commands.append(command)
         newcomer.start()
@@ -190,7 +194,8 @@ class Cluster:
 
     def exchange(self, source: int, target: int, own: Side) -> Side:
         """An exchange of gossip takes no time."""
-        other = self.machines[target]
-        if target not in self.connected(source) or other.paused_until > self.world.now:
+        other, path = self.machines[target], self.machines[source].transport.routes.detours.get(target)
+        links = pairwise(path or (source, target))
+        if other.paused_until > self.world.now or not all(after in self.connected(before) for before, after in links):
             raise ConnectionError
         return other.control.gossip.answer(*own)

@@ -25,6 +25,7 @@ from phantomdb.cluster.replica import ROOT, LocalReplica
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.transactions.service import Transactions
+from phantomdb.core.errors import NotLeader
 from phantomdb.core.options import Options
 from phantomdb.core.storage.memory_disk import CrashMode, MemoryFileSystem
 from phantomdb.core.storage.sharding.splits import Split
@@ -44,6 +45,7 @@ class Surroundings(Wires, Protocol):
     world: World
     settings: Settings
     sync_s: float
+    detour_s: float
     padding: int  # of some values, which then go to the value log
 
     def exchange(self, source: int, target: int, own: Side) -> Side: ...
@@ -81,6 +83,7 @@ class SimulatedNode(SimulatedMachine):
             begin_group(log, *self._founders)
         self.host, self.transport = SimulatedHost(self, self.cluster), SimulatedTransport(self.cluster)
         self.node = node = Node(self.number, log, self.transport, self.host, _no_checkpoint, self.cluster.settings)
+        self.transport.routes.patience_s = self.cluster.detour_s
         self.manager = manager = GroupManager(node, _Folders(FOLDER, "", self.disk), self.identity.zones)
         manager.splits = _Splits(node, manager.folders, manager.reports, manager.is_due.set)
         manager.log_truncation = _NoTruncation()
@@ -118,6 +121,15 @@ class SimulatedNode(SimulatedMachine):
     @property
     def replicas(self) -> dict[int, LocalReplica]:
         return self.node.replicas
+
+    async def is_ready(self) -> bool:
+        """What /ready answers."""
+        health = self.control.health
+        try:
+            await self.agent.grants.take()
+        except NotLeader:
+            return False
+        return health.time.epoch_ns is not None and not health.sends_clients_away
 
     def groups(self) -> Sequence[int]:
         """By this node's map, which a split outdates."""

@@ -4,7 +4,8 @@
 
 For some seconds everything fails while clients work at all isolation levels. Meanwhile nodes join and stop as planned,
 and replicas move; with --splits, groups are split instead. Then the faults end, commits have to go on, and nothing may
-stay prepared or locked.
+stay prepared or locked. Last come faults that stay: as long as they leave a connected majority of the root and of a
+group, each node that says it is ready must write that group's rows.
 history.py checks what the clients were told, and constraints.py the keys that span groups.
 """
 
@@ -15,6 +16,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from functools import partial
+from itertools import permutations
 from typing import NamedTuple
 
 from phantomdb.cluster.leader import ChangeRefused
@@ -52,6 +54,8 @@ PLACES: tuple[dict[int, tuple[int, ...]], ...] = (
 )
 HALVES = (0, 4, 8, 16, 24)  # the groups that there are after all splits
 PATIENCE_S = 90  # simulated time in which the cluster must recover once the faults end
+SETTLE_S = 10  # after lasting faults have begun
+RETRIES_S = 20  # from then on, for a round in which no write fails, as leaders may still move
 EXPECTED = RetryableConflict, GroupUnavailable, NotLeader, CommitUnknown, SnapshotTooOld, Moved
 
 
@@ -126,10 +130,13 @@ class Scene(Cluster):
                 return False
         return True
 
-    def check(self) -> History:
-        """After all faults have ended."""
+    def require_rest(self) -> None:
         if not self.run_until(self.is_at_rest, step_s=0.1):
             raise Violation(f"liveness: after {PATIENCE_S} s without faults something is still prepared or claimed")
+
+    def check(self) -> History:
+        """After all faults have ended."""
+        self.require_rest()
         for transaction in self.transactions:
             if not isinstance(transaction.error, (*EXPECTED, type(None))):
                 raise Violation(f"errors: transaction {transaction.number} got {transaction.error!r}")
@@ -165,7 +172,7 @@ def failing_on_errors() -> Iterator[None]:
 
     def note(record: logging.LogRecord) -> bool:
         records.append(record)
-        return False
+        return record.exc_info is None
 
     logger.addFilter(note)
     try:
@@ -184,6 +191,10 @@ class _Faults(ProcessFaults[SimulatedNode]):
         super().__init__(
             cluster, [self.compact, self.transfer, self.hand_over, self.set_clock, self.fill_disk, self.stop]
         )
+
+    def _mend(self, machine: SimulatedNode) -> None:
+        machine.free_bytes = SimulatedNode.free_bytes
+        super()._mend(machine)
 
     def compact(self) -> None:
         node = self._some_machine()
@@ -273,6 +284,7 @@ class TransactionSimulation(Scene):
                 self.world.run(self.world.now + seconds)
                 self.faults.end()
                 self._recover()
+                self._outlast()
                 self.check()
         except (AssertionError, Impossible) as error:
             raise Violation(f"seed {self.seed}, at {self.world.now:.4f} s: {error}") from error
@@ -313,6 +325,47 @@ class TransactionSimulation(Scene):
             raise Violation(f"liveness: no commit in {PATIENCE_S} s without faults")
         if not self.run_until(lambda: not any(node.is_up and node.clients for node in self.running), step_s=0.2):
             raise Violation(f"liveness: after {PATIENCE_S} s without faults a transaction still waits")
+
+    def _outlast(self) -> None:
+        """Check liveness under faults that do not end, and then mend them."""
+        self.require_rest()
+        random, nodes = self.world.random, sorted(self.machines)
+        group, root = random.choice(self.map.groups), self.leader_of(ROOT)
+        assert root is not None
+        voters = root.node.raft.members.voters
+        kept = sorted({node for some in (voters, group.nodes) for node in random.sample(some, len(some) // 2 + 1)})
+        random.shuffle(kept)
+        tree = {frozenset((node, random.choice(kept[:at]))) for at, node in enumerate(kept) if at}
+        share = random.choice([0.1, 0.3, 1.0])
+        self.network.cut = {link for link in permutations(nodes, 2) if {*link} not in tree and random.random() < share}
+        for node in self.running:
+            if node.number not in kept and random.random() < 0.3:
+                node.crash()
+        random.choice(self.running).free_bytes = random.choice([0, SimulatedNode.free_bytes])
+        self.world.tell(f"lasting faults leave the nodes {kept} for group {group.number}: {sorted(self.network.cut)}")
+        self.world.run(self.world.now + SETTLE_S)
+        self.require_writes(Key(group.number, 0))
+        self.faults.end()
+
+    def require_writes(self, key: Key) -> None:
+        """Some node is ready, and each one that is writes the key."""
+
+        async def write(session: Session) -> None:
+            if await session.node.is_ready():
+                ready.add(session.node.number)
+                await session.begin()
+                await session.commit([key])
+            else:
+                await session.end(NotLeader())
+
+        deadline = self.world.now + RETRIES_S
+        while True:
+            ready: set[int] = set()
+            written = {node.number for node in self.running if self._outcome(node, write) == "committed"}
+            if ready and ready == written:
+                return
+            if self.world.now > deadline:
+                raise Violation(f"liveness: the nodes {sorted(ready)} are ready, and {sorted(written)} write {key}")
 
     def _outcome(self, node: SimulatedNode, steps: Callable[[Session], Coro[object]]) -> str:
         """Run a transaction to its end, or to that of its node."""

@@ -1,7 +1,8 @@
-"""A node that gets no timestamp grants leaves its groups to nodes that do."""
+"""Messages go around a cut link. A node that still gets no timestamp grants leaves its groups to nodes that do."""
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from math import inf
@@ -9,15 +10,20 @@ from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
+from typer.testing import CliRunner
 
+from phantomdb.cli.app import app
 from phantomdb.cluster.control import root_contact
 from phantomdb.cluster.control.condition import Condition, Conditions, packed
 from phantomdb.cluster.control.root_contact import CUT_OFF_S, HEALED_S, RootContact
 from phantomdb.cluster.faults import unfit_nodes
 from phantomdb.cluster.messages import Append
+from phantomdb.protocol.servers import Target
+from phantomdb.protocol.sockets import shown
+from phantomdb.server.cluster import server_of_node
 from phantomdb.server.listening import reserve
 from tests.support.cluster.lock_clients import lead_root
-from tests.support.cluster.servers import eventually
+from tests.support.cluster.servers import eventually, status
 from tests.support.cluster.sharded_nodes import ACCOUNTS, Cluster
 
 LEADER, CUT, OTHER = 1, 2, 3
@@ -61,11 +67,17 @@ def test_a_node_with_a_wrong_clock_may_take_over_from_one_that_is_cut_off() -> N
 def blocked(cluster: Cluster, source: int, target: int) -> Iterator[None]:
     """The source's connections to the target go to a port on which nobody listens."""
     member = cluster.nodes[source].host.member
-    connect, ask, location = member.node.transport.connect, member.server.ask, member.identity.locations[target]
+    connect, location, ask = member.node.transport.connect, member.identity.locations[target], server_of_node.ask_once
+
+    def ask_unless_cut(nodes: Target, what: str, *arguments: object) -> object:
+        if what == "places" and arguments[1] == source and location.client in map(shown, nodes.servers.addresses):
+            raise ConnectionRefusedError
+        return ask(nodes, what, *arguments)
+
     with closing(reserve("127.0.0.1")) as port, pytest.MonkeyPatch.context() as patch:
-        detours = dict.fromkeys((location.peer, location.client), f"127.0.0.1:{port.getsockname()[1]}")
-        patch.setattr(member.node.transport, "connect", lambda node, to: connect(node, detours.get(to, to)))
-        patch.setattr(member.server, "ask", lambda to, *question: ask(detours.get(to, to), *question))
+        closed = {location.peer: f"127.0.0.1:{port.getsockname()[1]}"}
+        patch.setattr(member.node.transport, "connect", lambda node, to: connect(node, closed.get(to, to)))
+        patch.setattr(server_of_node, "ask_once", ask_unless_cut)
         yield
 
 
@@ -89,6 +101,28 @@ def write_without_the_cut_node(cluster: Cluster) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.heavy
+def test_all_nodes_write_all_rows_around_a_cut_link(three: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    shard(three, monkeypatch)
+    note = os.urandom(300_000)  # it travels in pieces
+    for source, target in ((CUT, OTHER), (LEADER, CUT)):
+        with blocked(three, source, target):
+            eventually(lambda link=[source, target]: [*map(list, status(three.any)["cut_links"])] == [link])
+            said = CliRunner().invoke(app, ["cluster", "status", three.any.address]).output
+            assert f"The link between nodes {source} and {target} is cut" in said
+            for node in three.nodes.values():
+                with three.connect(node.host.member.replica) as db:
+                    assert eventually(lambda: db.sql("UPDATE account SET note = NULL").row_count) == ACCOUNTS
+                    assert eventually(lambda: db.sql("UPDATE account SET note = ? WHERE id < 9", [note]).row_count) == 8
+            asking, asked = three.nodes[source].host.member, three.nodes[target]
+            assert asking.server.exchange(asked.address, asking.gossip._own(), True)[0] == target
+            unready = [number for number, node in three.nodes.items() if node.host.member.health.sends_clients_away]
+            assert unready == [CUT] * (source == LEADER)
+        eventually(lambda: not status(three.any)["cut_links"])
+    eventually(three.is_whole)
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("count", "links"),
     [
@@ -98,11 +132,13 @@ def write_without_the_cut_node(cluster: Cluster) -> None:
         pytest.param(5, [(LEADER, CUT), (CUT, LEADER)], marks=pytest.mark.long),
     ],
 )
-def test_a_node_leads_no_group_while_its_link_to_the_leader_is_cut(
+def test_a_node_without_a_detour_to_the_leader_leads_no_group(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, count: int, links: list[tuple[int, int]]
 ) -> None:
     with closing(Cluster(tmp_path, durability="none")) as cluster:
         shard(cluster.begin(count), monkeypatch)
+        for number in cluster.nodes:
+            cluster.groups(number).node.transport.routes.patience_s = inf
         with ExitStack() as cuts:
             for link in links:
                 cuts.enter_context(blocked(cluster, *link))

@@ -74,7 +74,11 @@ def test_a_node_without_room_leads_nothing_until_it_has_room(cluster: Cluster, m
         assert [one.labels["fault"] for one in figures["phantomdb_cluster_fault"].samples if one.value] == ["disk_full"]
         with pytest.raises(InvalidArgument, match="node 3 should not lead now: its disk is full"):
             ask(nodes_at(cluster.any.address), "transfer", 3)
-        assert [node.host.member.health.sends_clients_away for node in cluster.nodes.values()] == [False, False, True]
+        assert [bool(node.host.member.health.sends_clients_away) for node in cluster.nodes.values()] == [
+            False,
+            False,
+            True,
+        ]
         assert cluster.groups(1).view().usable(cluster.groups(1).map) == [1, 2]
         assert not led(cluster, 3)
     eventually(lambda: led(cluster, 3))

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, contextmanager, suppress
+from math import inf
 
 import msgspec
 from msgspec.structs import replace
@@ -40,6 +41,7 @@ class Script(Scene):
         self._holds: tuple[str, int] | None = None
         self._dropped: set[tuple[int, int, int]] = set()  # (group, source, target)
         self.intercept = self._intercept
+        self.detour_s = inf  # so that cut() keeps two nodes apart
 
     def wait(self, seconds: float) -> None:
         self.world.run(self.world.now + seconds)

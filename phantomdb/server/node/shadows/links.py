@@ -109,7 +109,7 @@ class Links:
 
     @property
     def connected(self) -> Collection[int]:
-        return self.member.node.connected
+        return self.member.node.neighbours
 
     def node_for(self, hash_slot: int) -> int:
         """Returns the other node to which a statement about this hash slot should go, or 0."""
