@@ -42,7 +42,10 @@ class Leader:
         self.log = raft.log
         self.term_index = raft.term_index
         settings = raft.settings
-        self.rounds = Rounds(settings.election_min_s * LEASE_SHARE if settings.lease_reads else 0)
+        self.rounds = Rounds(
+            min(settings.election_min_s, settings.promise_s) * LEASE_SHARE if settings.lease_reads else 0
+        )
+        self._patience_s = settings.election_max_s * raft.backoff  # with a majority, and with its own disk
         self.next_round = now
         self.is_quiet = False
         self._used = now  # when the leader last had an entry, a read or a lost follower
@@ -188,10 +191,10 @@ class Leader:
         synced = self.log.synced
         self.hangs_s = self.hangs_s + elapsed if synced == self.synced < self.log.written else 0.0
         self.synced = synced
-        if self.hangs_s > settings.election_max_s + (self.log.written - synced) / SLOWEST_BYTES_PER_S:
+        if self.hangs_s > self._patience_s + (self.log.written - synced) / SLOWEST_BYTES_PER_S:
             self.step_down(now)  # otherwise the followers would wait, since this process is alive
             return f"its disk has synced nothing for {self.hangs_s:.1f} s"
-        return f"no majority has answered for {now - heard:.1f} s" if now - heard > settings.election_max_s else ""
+        return f"no majority has answered for {now - heard:.1f} s" if now - heard > self._patience_s else ""
 
     def _heard(self, replica: int, now: float) -> float:
         """Return when the replica last showed a sign of life. A connected process counts as alive for a while."""

@@ -48,7 +48,21 @@ TICK_S = 0.05
 IDLE_PASSES = 3  # more passes than this between two ticks mean that the node is under load
 HELD_UP_S = 5.0  # how long to wait for a silent but connected node: a long query may hold its GIL
 QUIET_S = 2.0  # between the heartbeats of an idle group
-SETTINGS = Settings(held_up_s=HELD_UP_S)
+ELECTION_TIMEOUT_S = 0.6  # the default, and the least. Leases last as with this one, so nodes may differ in theirs
+
+
+def settings_of(election_timeout_s: float = ELECTION_TIMEOUT_S, *, lease_reads: bool = True) -> Settings:
+    """Return the settings of a node's replica of the root."""
+    return Settings(
+        election_min_s=max(election_timeout_s, ELECTION_TIMEOUT_S),
+        election_max_s=2 * max(election_timeout_s, ELECTION_TIMEOUT_S),
+        lease_reads=lease_reads,
+        promise_s=ELECTION_TIMEOUT_S,
+        held_up_s=max(HELD_UP_S, 4 * election_timeout_s),
+    )
+
+
+SETTINGS = settings_of()
 
 
 class Service(Protocol):

@@ -20,6 +20,7 @@ A replica has one `Role` at a time; leader.py has what only a leader does. Beyon
   reads without asking (Leader.lease_to()).
 - **Check quorum**: a leader that hears no majority, or whose own disk hangs, steps down within the longest election
   timeout.
+- **Backoff**: after terms without a commit these timeouts grow, and the winner keeps its longer one.
 - **Held up or gone**: consensus shares its process with long queries and slow disks. A silent replica for which the
   driver has not called `lost` counts as held up, and the others wait for it (`held_up_s`).
 - **Quiet**: so an idle leader whose followers have all entries needs only a heartbeat every `quiet_s`. Its lease
@@ -310,7 +311,7 @@ class Raft(RaftState):
         settings = self.settings
         share = crc32(b"%d %d %d" % (self.replica, self.term, self._attempts)) / (1 << 32)
         self._timeout_s = settings.election_min_s + share * (settings.election_max_s - settings.election_min_s)
-        self._deadline = now + self._timeout_s
+        self._deadline = now + self._timeout_s * self.backoff
 
     def _set_role(self, role: Role, reason: str) -> None:
         self.role = role
@@ -346,6 +347,7 @@ class Raft(RaftState):
         return self.replica in self.members.learners and not self.is_gone and not self.is_recovering
 
     def _enter(self, term: int, vote: int) -> None:
+        self.failed_terms = 0 if self.has_committed_in_term else self.failed_terms + 1
         self.term, self.vote = term, vote
         self.save()
         self._shared = self.committed  # with a new leader, only that is certain

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
+from math import inf
 
 from msgspec import Struct
 
@@ -10,6 +11,8 @@ from phantomdb.cluster.log import Log, State
 from phantomdb.cluster.members import Members, node_of
 from phantomdb.cluster.messages import AnyMessage
 from phantomdb.cluster.term_index import TermIndex
+
+BACKOFF_MAX = 8
 
 
 class Impossible(Exception):
@@ -27,6 +30,7 @@ class Settings(Struct, frozen=True):
     window_bytes: int = 8 << 20
     uncommitted_bytes: int = 64 << 20  # beyond it a leader takes no further commits
     lease_reads: bool = True  # else every read waits for a round of heartbeats
+    promise_s: float = inf  # the least `election_min_s` that any replica may have; it bounds the lease
     held_up_s: float = 0.0  # how long to wait for a silent replica that is not lost; 0: lost() is never called
     quiet_s: float = 0.0  # between the heartbeats of an idle leader; 0: it never slows down
     announce_s: float = 0.0  # a heartbeat follows a commit within this time; 0: at its usual time
@@ -54,6 +58,7 @@ class RaftState:
         if self.term_index.newest.term > self.term:  # a crash can keep a mark and lose the state before it
             self.term, self.vote = self.term_index.newest.term, 0
         self.committed = log.start
+        self.failed_terms = 0  # in a row before this one, in which it has seen no commit
         self.is_gone = False  # removed from the group for ever
         self.unfit: frozenset[int] = frozenset()  # the nodes that should not lead (faults.py); the driver sets it
         self.preferred: frozenset[int] = frozenset()  # the nodes on which a thrifty leader should rely; likewise
@@ -65,6 +70,16 @@ class RaftState:
     def members(self) -> Members:
         """As the newest mark of the log says, committed or not."""
         return self.term_index.newest.members
+
+    @property
+    def has_committed_in_term(self) -> bool:
+        return self.term_index.at(self.committed).term == self.term
+
+    @property
+    def backoff(self) -> int:
+        """The factor for the timeouts of elections. It doubles while elections lead nowhere, as on starved machines,
+        where a vote takes longer than a timeout."""
+        return 1 if self.has_committed_in_term else min(1 << max(0, self.failed_terms - 1), BACKOFF_MAX)
 
     def is_fit(self, replica: int) -> bool:
         return node_of(replica) not in self.unfit

@@ -125,12 +125,13 @@ class _Link:
 
 class Transport(Framing, Messaging):
     """A node's connections to all others. For one thread. `address` is host:port; with port 0 the system picks a port,
-    which `address` then has."""
+    which `address` then has. `slowness` stretches the time after which a silent connection ends."""
 
-    def __init__(self, cluster: bytes, address: str, keys: Keys | None = None) -> None:
+    def __init__(self, cluster: bytes, address: str, keys: Keys | None = None, slowness: float = 1) -> None:
         if len(cluster) != CLUSTER_BYTES:
             raise ValueError(f"a cluster is named by {CLUSTER_BYTES} bytes")
         self._head, self._decoders, self._naming_their_node = VERSION + cluster, DECODERS, _NAMING_THEIR_NODE
+        self._slowness = slowness
         self.begin(0)  # until the node says who it is
         self._keys: tuple[Keys, ...] = (keys,) if keys else ()  # see use_keys()
         host, port = self._place(address)
@@ -166,7 +167,7 @@ class Transport(Framing, Messaging):
         socket = self._context.socket(kind)
         socket.maxmsgsize = FRAME_BYTES_MAX
         socket.sndhwm = socket.rcvhwm = frames_max
-        socket.heartbeat_ivl, socket.heartbeat_timeout = ping_ms, timeout_ms
+        socket.heartbeat_ivl, socket.heartbeat_timeout = ping_ms, round(timeout_ms * self._slowness)
         socket.handshake_ivl = 2000
         return socket
 

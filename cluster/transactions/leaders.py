@@ -52,7 +52,7 @@ class Leaders:
                     raise
             self._found.pop(group, None)
             refused.add(node)
-            deadline = deadline or host.now() + PATIENCE_S
+            deadline = deadline or host.now() + max(PATIENCE_S, 3 * host.replicas[ROOT].raft.settings.election_max_s)
             if host.now() > deadline:
                 raise self.unavailable(group)
             others = (hint, host.leader(group), *(() if group == ROOT else host.nodes(group)))

@@ -108,6 +108,9 @@ class ServerOptions(Declared):
     lease_reads: bool = flag(
         True, "whether a cluster's leader trusts its clock when it answers reads; turn it off on machines that suspend"
     )
+    election_timeout_s: float = number(
+        0.6, 0.6, 60.0, "seconds", "how long nodes wait for a lost leader; raise it on slow or starved machines"
+    )
     zone: str | None = text("name", "a node's rack or site; the replicas of sharded tables are kept in different zones")
 
     graphql_depth: int = number(15, 1, 1000, "", "depth of nested fields in a GraphQL request")

@@ -151,7 +151,11 @@ def _warn_of_unused(options: ServerOptions, *, is_node: bool) -> None:
             "connections_max limits only WebSockets and readers' requests here: the web server that runs application() "
             "accepts the connections, so set its limit too (uvicorn: limit_concurrency)"
         )
-    for name, is_given in (("zone", options.zone is not None), ("lease_reads", not options.lease_reads)):
+    for name, is_given in (
+        ("zone", options.zone is not None),
+        ("lease_reads", not options.lease_reads),
+        ("election_timeout_s", options.election_timeout_s != ServerOptions().election_timeout_s),
+    ):
         if is_given and not is_node:
             log.warning("%s has no effect on application(): it is for the nodes that `phantomdb serve` runs", name)
 

@@ -107,6 +107,7 @@ def serve(
                 join,
                 certificate,
                 lease_reads=options.lease_reads,
+                election_timeout_s=options.election_timeout_s,
             )
         )
         require_keys(host, keys_file)

@@ -103,12 +103,14 @@ class DatabaseHost(ServedDatabase):
         certificate: Path | None = None,
         *,
         lease_reads: bool = True,
+        election_timeout_s: float = 0,
     ) -> None:
-        """`certificate` is the one for HTTPS."""
+        """`certificate` is the one for HTTPS. An `election_timeout_s` below the default stands for that."""
         super().__init__(directory, options, secrets)
         if addresses.zone and not (len(addresses.zone) <= ZONE_MAX and addresses.zone.isprintable()):
             raise InvalidArgument(f"the name of a zone has at most {ZONE_MAX} printable characters")
         self.certificate, self._addresses, self._lease_reads = certificate, addresses, lease_reads
+        self._election_timeout_s = election_timeout_s
         self.member: Member | None = None
         self._others: Target | None = None  # the nodes that --join names
         self._held_until = 0.0  # see hold()
@@ -183,11 +185,13 @@ class DatabaseHost(ServedDatabase):
                 return identity
 
     def _begin(self, identity: Identity) -> None:
+        from phantomdb.cluster.node import settings_of
         from phantomdb.server.cluster.member import Member
 
         identity.move(*self._addresses)
         identity.write(self.directory)
-        self.member = Member(self, identity, self._others, self._lease_reads)
+        settings = settings_of(self._election_timeout_s, lease_reads=self._lease_reads)
+        self.member = Member(self, identity, self._others, settings)
         self.member.start()
 
     def leave(self, deadline: float) -> None:

@@ -33,9 +33,9 @@ from phantomdb.cluster.key_renewal import KeyRenewal
 from phantomdb.cluster.keys import KeySet
 from phantomdb.cluster.locks.granting import LockServer
 from phantomdb.cluster.locks.remote import LockClient
-from phantomdb.cluster.node import SETTINGS, Node
+from phantomdb.cluster.node import ELECTION_TIMEOUT_S, Node
 from phantomdb.cluster.raft import Raft
-from phantomdb.cluster.raft_state import Impossible
+from phantomdb.cluster.raft_state import Impossible, Settings
 from phantomdb.cluster.sequences import serve_counters
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
 from phantomdb.cluster.store_log import StoreLog
@@ -79,7 +79,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 FIRST_ANSWERS_S = 1.0  # how long a start waits for the other nodes, if it has to
-ELECTION_S = 1.8  # after the loss of a leader, calls wait so long for the next one
+ELECTION_S = 1.8  # after the loss of a leader, calls wait so long for the next one, at the default timeout
 CATCH_UP_S = 4.0  # how long a call waits until this node has all commits
 ATTEMPT_S = 0.4  # between checks meanwhile whether there still is a leader
 PAUSE_S = 0.02
@@ -93,7 +93,7 @@ log = logging.getLogger("phantomdb.server")
 class Member:
     """Runs from start() to close(). Raises NewerFormat if the cluster uses a newer format."""
 
-    def __init__(self, served: ServedDatabase, identity: Identity, contacts: Target | None, lease_reads: bool) -> None:
+    def __init__(self, served: ServedDatabase, identity: Identity, contacts: Target | None, settings: Settings) -> None:
         """`contacts` are the nodes that --join names."""
         self._contacts = contacts
         self._served, self.identity, self.replica = served, identity, identity.replica
@@ -106,8 +106,8 @@ class Member:
                 "version that the other nodes have"
             )
         folders = Folders(served.directory, identity.owner)
-        transport = Transport(bytes.fromhex(identity.cluster), self._own.peer, None if keys is None else keys.all[0])
-        settings = msgspec.structs.replace(SETTINGS, lease_reads=lease_reads)
+        self._slowness = slowness = settings.election_min_s / ELECTION_TIMEOUT_S
+        transport = Transport(bytes.fromhex(identity.cluster), self._own.peer, keys and keys.all[0], slowness)
         self.node = Node(self.replica, store_log, transport, SystemHost(transport), self._replace, settings)
         self.server = ServerOfNode(served, identity, self._ask_by_detour)
         self.node.on_failure = lambda error: self.server.fail(_explained(error))
@@ -322,7 +322,9 @@ class Member:
         """Whether this node knows a leader, or has lost one so recently that calls should wait for the election. A
         leader that has stepped down for lack of a majority expects none: the others elect without it."""
         root, raft = self.node.root, self.node.raft
-        return bool(raft.leader) or (raft.term != root.led_term and time.monotonic() < root.had_leader_at + ELECTION_S)
+        return bool(raft.leader) or (
+            raft.term != root.led_term and time.monotonic() < root.had_leader_at + ELECTION_S * self._slowness
+        )
 
     @property
     def needs_no_vote(self) -> bool:
@@ -359,7 +361,7 @@ class Member:
             last = raft.term_index.last_of(term)
             return raft.term_index.at(raft.committed).term > term and last is not None and last <= entry
 
-        deadline = time.monotonic() + ELECTION_S
+        deadline = time.monotonic() + ELECTION_S * self._slowness
         with suppress(NotLeader, TimeoutError):
             while self.node.raft.term == term and self.expects_leader and time.monotonic() < deadline:
                 time.sleep(PAUSE_S)
