@@ -24,6 +24,7 @@ OLDEST_PEER_FORMAT = 3  # that another node must read; that of the previous rele
 FORMAT_OF_GROUPS = 2  # the first format with sharded tables, and with the frames of frames.py
 FORMAT_OF_TYPES = 3  # the first in which the folders of the nodes have format 5
 FORMAT_OF_DEFINITIONS = 4  # ... format 6
+FORMAT_OF_DEMOTION = 4  # the first in which an outgoing voter may be a learner
 SERIAL_STEP = 1_000_000
 
 
@@ -50,7 +51,7 @@ class Members(Struct, frozen=True, array_like=True):
             raise ValueError("a replica's number must be between 1 and newest_id")
         if any(len(set(ids)) < len(ids) for ids in (self.voters, self.outgoing, self.learners)):
             raise ValueError("a replica appears twice in one list")
-        if not set(self.learners).isdisjoint(self.voters + self.outgoing):
+        if not set(self.learners).isdisjoint(self.voters + self.outgoing * (self.format < FORMAT_OF_DEMOTION)):
             raise ValueError("a learner does not vote")
 
     @property

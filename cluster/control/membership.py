@@ -1,7 +1,8 @@
 """Which nodes vote, who leaves, and who leads.
 
 An even number of voters survives no more failures than the odd number below it, and has one more node that can fail.
-So in that case one node stays a learner.
+So in that case one node stays a learner. Beyond five voters a majority only gets slower, so further nodes are learners
+too. One of them takes the vote of a node that has long been silent, or of one whose zone has too many.
 """
 
 from __future__ import annotations
@@ -9,20 +10,23 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from functools import partial
 
+from phantomdb.cluster.groups.view import sharing
 from phantomdb.cluster.identity import Location
 from phantomdb.cluster.leader import ChangeRefused, Leader
+from phantomdb.cluster.members import FORMAT_OF_DEMOTION
 from phantomdb.cluster.node import Node
 from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.transactions.tasks import Tasks
 from phantomdb.core.errors import InvalidArgument, NotLeader
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 
+VOTERS_MAX = 5
 CHANGE_S = 8.0  # for a change of members or leader; the client waits 10 s
 TRANSFERS = 3  # attempts; commits wait during each
 PAUSE_S = 0.02
 ANSWERED_S = 1.0  # a node that is to take over a duty must have answered within this time
 LAG_MS_MAX = 1000  # the lag up to which a learner may become a voter
-REPLACED_S = 30.0  # how long a silent node may take to return at another address
+REPLACED_S = 30.0  # how long a silent node may take to return, before it loses its vote or its address
 
 
 class Membership:
@@ -33,22 +37,22 @@ class Membership:
         self._root, self._raft, self._tasks, self._locations = node.root, node.raft, tasks, locations
 
     def tend(self) -> None:
-        """Remove a node that was replaced, or promote the learners that have caught up."""
+        """Remove a node that was replaced, or change who votes."""
         raft, members, now = self._raft, self._raft.members, self._tasks.now()
         if not raft.leading or members.outgoing:
             return
         if lost := _replaced(self._locations, raft.leading, now):
-            self._begin(partial(remove, lost))
-        elif members.learners:
-            voters, learners = _with_ready(raft, raft.leading, members.voters, members.learners, now)
-            if voters != members.voters:
+            self._begin(partial(remove, lost, self._zones()))
+        elif members.learners or len(members.voters) > VOTERS_MAX:
+            voters, learners = _chosen(raft, raft.leading, members.voters, members.learners, self._zones(), now)
+            if {*voters} != {*members.voters}:
                 self._begin(lambda raft, now: raft.change(voters, learners, now))
 
     async def add(self, replica: int) -> None:
         await self._change(partial(add, replica))
 
     async def remove(self, replica: int) -> None:
-        deadline = await self._change(partial(remove, replica))
+        deadline = await self._change(partial(remove, replica, self._zones()))
         while replica in self._raft.members.all:
             if self._tasks.now() > deadline:
                 raise InvalidArgument("no majority has confirmed it yet; see phantomdb cluster status")
@@ -78,6 +82,9 @@ class Membership:
             await self._tasks.sleep(PAUSE_S, is_exact=True)
         return raft.leader
 
+    def _zones(self) -> dict[int, str]:
+        return {location.replica: location.zone for location in list(self._locations.values())}
+
     def _begin(self, change: Callable[[Raft, float], object]) -> None:
         if not self._raft.leading:
             raise NotLeader
@@ -103,7 +110,7 @@ def add(replica: int, raft: Raft, now: float) -> None:
         raft.change(members.voters, (*members.learners, replica), now)
 
 
-def remove(replica: int, raft: Raft, now: float) -> None:
+def remove(replica: int, zones: Mapping[int, str], raft: Raft, now: float) -> None:
     """Raises InvalidArgument."""
     members = raft.members
     if replica not in members.all:
@@ -120,7 +127,7 @@ def remove(replica: int, raft: Raft, now: float) -> None:
                 "without it no majority would be left, as these voters do not answer: "
                 f"{', '.join(map(str, silent))}. Start them first, or remove them instead"
             )
-        voters, learners = _with_ready(raft, raft.leading, voters, learners, now)
+        voters, learners = _chosen(raft, raft.leading, voters, learners, zones, now)
     raft.change(voters, learners, now)
 
 
@@ -146,10 +153,15 @@ def _replaced(locations: Mapping[int, Location], leading: Leader, now: float) ->
     )
 
 
-def _with_ready(
-    raft: Raft, leading: Leader, voters: tuple[int, ...], learners: tuple[int, ...], now: float
+def _chosen(
+    raft: Raft,
+    leading: Leader,
+    voters: tuple[int, ...],
+    learners: tuple[int, ...],
+    zones: Mapping[int, str],
+    now: float,
 ) -> tuple[tuple[int, ...], tuple[int, ...]]:
-    """Voters and learners after promoting the learners that have caught up; the number of voters stays odd."""
+    """Return the voters and learners that the root should have. Only a learner that has caught up is promoted."""
     ready = [
         replica
         for replica in learners
@@ -158,6 +170,18 @@ def _with_ready(
         and peer.match >= leading.first
         and lag_ms(raft, peer.match) <= LAG_MS_MAX
     ]
-    if (len(voters) + len(ready)) % 2 == 0:
-        ready = ready[:-1]
-    return (*voters, *ready), tuple(replica for replica in learners if replica not in ready)
+    count = len(voters) + len(ready)
+    count -= bool(ready) and count % 2 == 0
+    if raft.members.format < FORMAT_OF_DEMOTION:
+        chosen = [*voters, *ready][:count]
+    else:
+        silent = {replica for replica, peer in leading.peers.items() if now - peer.answered > REPLACED_S}
+        chosen = [raft.replica] if raft.replica in voters else []
+        while len(chosen) < min(count, VOTERS_MAX):
+            ranks = [
+                (node in silent, sharing(zones, node, chosen), node not in voters, node)
+                for node in (*voters, *ready)
+                if node not in chosen
+            ]
+            chosen.append(min(ranks)[-1])
+    return tuple(sorted(chosen)), tuple(sorted({*voters, *learners} - {*chosen}))

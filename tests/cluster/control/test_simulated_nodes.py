@@ -11,6 +11,7 @@ import pytest
 from msgspec.structs import replace
 
 from phantomdb.cluster import members
+from phantomdb.cluster.control.membership import REPLACED_S
 from phantomdb.cluster.node import ELECTION_TIMEOUT_S, settings_of
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.replica import ROOT
@@ -108,3 +109,29 @@ def test_a_longer_election_timeout_delays_elections_and_lengthens_no_lease() -> 
         leader.crash()
         assert not scene.run_until(lambda: scene.leader_of(ROOT), 4)
         assert scene.run_until(lambda: scene.leader_of(ROOT), 10)
+
+
+def test_the_root_has_five_voters_in_as_many_zones_as_there_are() -> None:
+    def voters() -> set[int] | None:
+        root = scene.leader_of(ROOT)
+        return None if root is None or root.node.raft.members.outgoing else {*root.node.raft.members.voters}
+
+    with three_nodes() as scene:
+        for _ in range(4):
+            scene.join()
+        scene.require_rest()
+        assert scene.run_until(lambda: len(voters() or ()) == 5)
+        zones = {number: "a" if number in voters() else str(number) for number in scene.machines}
+        for node in scene.running:
+            restart_with(node, zone=zones[node.number])
+        assert scene.run_until(lambda: [zones[number] == "a" for number in voters() or ()].count(True) == 3)
+        before = voters()
+        assert len(before) == 5
+        dead = next(node for node in scene.running if node.number in before and zones[node.number] != "a")
+        dead.crash()
+        assert not scene.run_until(lambda: voters() not in (None, before), REPLACED_S - 2)
+        assert scene.run_until(lambda: voters() not in (None, before), 10)
+        assert len(voters()) == 5 and dead.number not in voters()
+        dead.start()
+        assert scene.run_until(lambda: dead.number in (voters() or ()))
+        scene.check()
