@@ -24,6 +24,7 @@ OLDEST_PEER_FORMAT = 3  # that another node must read; that of the previous rele
 FORMAT_OF_GROUPS = 2  # the first format with sharded tables, and with the frames of frames.py
 FORMAT_OF_TYPES = 3  # the first in which the folders of the nodes have format 5
 FORMAT_OF_DEFINITIONS = 4  # ... format 6
+FORMAT_OF_CLAIMS = 4  # the first in which a leader spares the temporary tables that their nodes claim
 FORMAT_OF_DEMOTION = 4  # the first in which an outgoing voter may be a learner
 SERIAL_STEP = 1_000_000
 

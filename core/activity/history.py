@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.transaction_state import TransactionState
     from phantomdb.core.roles import AnyRole
     from phantomdb.core.storage.locks.advisory import AdvisoryHolder
+    from phantomdb.core.tables.temporary import TemporaryObjects
     from phantomdb.core.support.cancellation import Cancellation
 
 __all__ = ["TEXT_MAX", "History", "Statement"]
@@ -41,6 +42,7 @@ class Watched(Protocol):
     transaction_state: TransactionState
     within: Cancellation | None
     advisory_holder: AdvisoryHolder
+    temporary: TemporaryObjects
 
     @property
     def in_transaction(self) -> bool: ...

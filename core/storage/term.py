@@ -18,6 +18,11 @@ from typing import Protocol, TypeVar
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.locks import Locks, LockTable
 
+LOST = (
+    "the transaction's locks were lost, as a leader has changed or a node of the cluster was lost, and nothing of "
+    "it was applied; run it again"
+)
+
 
 class Part(Protocol):
     """Something that a leader holds."""

@@ -6,11 +6,13 @@ They are never saved. So other sessions neither see them nor bind statements aga
 conflicts with other commits. Their rows are in the store like all others, under ids that only the session knows. A row
 of upkeep (core/catalog/keys.py) records these ids, so that the next opening of the database removes what a crash has
 left behind. The row names the worker that has the session, if any, so that the owner can do that when it loses one.
+In a cluster a node claims the objects of its sessions in each term, by giving these rows, their *marks*, a new value.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import os
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
@@ -30,16 +32,19 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
 
 if TYPE_CHECKING:
+    from phantomdb.core.storage.term import Term
     from phantomdb.core.tables.rows import RowTransaction, TableStore
 
 Objects = tuple[CatalogObject, ...]
+CLAIM_BYTES = 16  # random, and longer than the number of a worker
 
 
 class TemporaryObjects:
     """The temporary objects of one session in the database `name`. `are_used`: whether there have been any.
-    `at_commit`: the effect of ON COMMIT, by table id: whether a table is dropped or only loses its rows."""
+    `at_commit`: the effect of ON COMMIT, by table id: whether a table is dropped or only loses its rows.
+    `marked_in`: by id, the term in which its mark was last written."""
 
-    __slots__ = ("_committed", "_name", "_seen", "are_used", "at_commit")
+    __slots__ = ("_committed", "_name", "_seen", "are_used", "at_commit", "marked_in")
 
     def __init__(self, name: str) -> None:
         self._name = name
@@ -47,6 +52,7 @@ class TemporaryObjects:
         self._seen: tuple[int, Catalog] | None = None  # version of a stored catalog, and the session's view of it
         self.are_used = False
         self.at_commit: dict[int, bool] = {}
+        self.marked_in: dict[int, Term] = {}
 
     def schema(self, catalog: Catalog) -> Schema | None:
         """The session's schema; no other schema can have its name."""
@@ -114,15 +120,22 @@ class TemporaryObjects:
             }
         return is_new
 
+    def mark(self, rows: RowTransaction, catalog: Catalog, worker: int) -> None:
+        """Records the ids of the objects in `catalog`, which is to replace that of `rows`, for left_ids(). Their
+        counters stay: see SequenceStore.forget(). `worker`: the number of this process, or 0 if it is no worker."""
+        old, new = _ids(self.inside(rows.catalog)), _ids(self.inside(catalog))
+        for number in self.marked_in.copy().keys() - old - _ids(self._committed):
+            del self.marked_in[number]
+        for number in new - old:
+            rows.catalog_space.put(upkeep_key(number), _made_by(worker))
+            self.marked_in[number] = rows.transaction.term
+        for number in old - new:
+            _forget(rows, number, upkeep_key, statistics_key)
 
-def mark(rows: RowTransaction, before: Objects, now: Objects, worker: int) -> None:
-    """Records the ids of temporary objects for left_ids(). Their counters stay: see SequenceStore.forget().
-    `worker`: the number of this process, or 0 if it is no worker."""
-    old, new = _ids(before), _ids(now)
-    for number in new - old:
-        rows.catalog_space.put(upkeep_key(number), _made_by(worker))
-    for number in old - new:
-        _forget(rows, number, upkeep_key, statistics_key)
+    def unclaimed(self) -> list[int]:
+        """The committed ids whose marks are of a term that is over. Any thread may call this."""
+        terms = self.marked_in
+        return [number for number in _ids(self._committed) if (term := terms.get(number)) is None or term.is_over]
 
 
 def _made_by(worker: int) -> bytes:
@@ -147,14 +160,32 @@ def _forget(rows: RowTransaction, number: int, *keys: Callable[[int], bytes]) ->
 # -------------------------------------------------------------------- after a crash
 
 
-def left_ids(tables: TableStore, timestamp: int = 0, worker: int = 0) -> list[int]:
-    """The ids of the temporary objects at a timestamp (0: now) at which none of today's sessions had any, or only
-    those of a worker that has ended."""
+def left_marks(tables: TableStore, timestamp: int = 0) -> dict[int, bytes]:
+    """The marks of the temporary objects at a timestamp (0: now), by id."""
     catalog = tables.catalogs.as_of(timestamp)
     with KeySpace(tables.store.engine, CATALOG_PREFIX).snapshot_at(timestamp) as snapshot:
-        marks = snapshot.scan(UPKEEP, after(UPKEEP))
-        ids = [int.from_bytes(key[1:], "big") for key, value in marks if not worker or value == _made_by(worker)]
-    return [number for number in ids if catalog.get(number) is None]
+        marks = {int.from_bytes(key[1:], "big"): value for key, value in snapshot.scan(UPKEEP, after(UPKEEP))}
+    return {number: value for number, value in marks.items() if catalog.get(number) is None}
+
+
+def left_ids(tables: TableStore, worker: int = 0) -> list[int]:
+    """The ids of all temporary objects, or only those of a worker that has ended."""
+    return [number for number, value in left_marks(tables).items() if not worker or value == _made_by(worker)]
+
+
+def renew_marks(rows: RowTransaction, ids: list[int]) -> bool:
+    """Gives the marks a new value. Returns False, and writes nothing, if one is gone."""
+    keys = list(map(upkeep_key, ids))
+    if any(rows.catalog_space.get(key) is None for key in keys):
+        return False
+    for key in keys:
+        rows.catalog_space.put(key, os.urandom(CLAIM_BYTES))
+    return True
+
+
+def remove_unclaimed(rows: RowTransaction, marks: Mapping[int, bytes]) -> None:
+    """Removes the objects whose marks still have these values."""
+    remove_left(rows, [number for number, mark in marks.items() if rows.catalog_space.get(upkeep_key(number)) == mark])
 
 
 def remove_left(rows: RowTransaction, ids: list[int]) -> None:

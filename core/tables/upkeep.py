@@ -1,8 +1,8 @@
 """Background work on tables: one thread for each open database that has tables.
 
-    at the start of a term     removes temporary tables left by a crash or an earlier leader     (temporary.py)
-                               continues index builds that a crash or close has interrupted      (work/)
-    after a worker's end       the same for what that worker has left
+    at the opening             removes temporary tables left by a crash                          (temporary.py)
+    at the start of a term     continues index builds that a crash or close has interrupted      (work/)
+    after a worker's end       both, for what that worker has left
     every sweep_interval_s     removes expired rows                                              (sweep.py)
 
 The work is done in small transactions beside those of the program. An error does not end the thread: the statistics
@@ -76,12 +76,11 @@ class Upkeep:
         """Takes over the work that was unfinished at `first_ts`, when this node's term began. Later work has its own
         sessions. The timestamp must be visible."""
         try:
-            waiting, left = unfinished_builds(self._tables.catalogs.as_of(first_ts)), left_ids(self._tables, first_ts)
-        except SnapshotTooOld:  # two may build one index; a later term removes the tables
-            waiting, left = unfinished_builds(self._tables.catalogs.as_of(0)), []
+            waiting = unfinished_builds(self._tables.catalogs.as_of(first_ts))
+        except SnapshotTooOld:  # two may build one index
+            waiting = unfinished_builds(self._tables.catalogs.as_of(0))
         with self._condition:
             self._waiting += [item for item in waiting if item not in self._waiting]
-            self._left = left
             self._is_sweep_due = bool(self._tables.store.options.sweep_interval_s)
             self._condition.notify_all()
 

@@ -25,7 +25,6 @@ from phantomdb.core.errors.statements import (
     SessionTerminated,
     StatementCancelled,
     SyntaxFailure,
-    TransactionAborted,
     UndefinedCursor,
     UndefinedStatement,
 )
@@ -435,7 +434,7 @@ class Backend(BackendFields):
 
     def _fetch(self, name: str, row_format: RowFormat, limit: int) -> None:
         if self._session.transaction_state.is_failed:
-            raise TransactionAborted
+            self._session.transaction_state.refuse()
         self._open_cursors()
         cursor = self._sql.cursor(name)
         assert cursor is not None
@@ -456,7 +455,7 @@ class Backend(BackendFields):
             self._reports.notices()
             self.fast.learn(portal, result.tag)
         elif self._session.transaction_state.is_failed:
-            raise TransactionAborted
+            self._session.transaction_state.refuse()
         elif row_format.columns is None:
             raise NotInThatState("the portal has run already")
         if row_format.columns is None:

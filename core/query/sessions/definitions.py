@@ -14,7 +14,6 @@ from phantomdb.core.plans import plan
 from phantomdb.core.query.sessions.state import SessionState
 from phantomdb.core.roles import Role
 from phantomdb.core.storage.locks import Mode, Target
-from phantomdb.core.tables.temporary import mark
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
@@ -206,8 +205,7 @@ def set_catalog(session: SessionState, rows: RowTransaction, catalog: Catalog, l
         if session.backend.statement is not None:
             session.backend.statement.changes_definitions = True
     if session.temporary.are_used or session.temporary.schema(catalog) is not None:
-        before, now = session.temporary.inside(rows.catalog), session.temporary.inside(catalog)
-        mark(rows, before, now, session.engine.store.worker_number)
+        session.temporary.mark(rows, catalog, session.engine.store.worker_number)
         session.temporary.are_used = True
         session.search_path = session.settings.search_path
     rows.catalog = catalog

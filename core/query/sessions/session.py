@@ -45,6 +45,7 @@ from phantomdb.core.query.sessions.state import OpenDatabase, SessionState
 from phantomdb.core.query.sessions.transaction_state import EndedTransaction, Savepoint
 from phantomdb.core.roles import CLAIMS, OWNER, AnyRole, Role
 from phantomdb.core.storage.locks.holder import LockAwaited
+from phantomdb.core.storage.term import LOST
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
 from phantomdb.core.support.budgets import charged_to
 from phantomdb.core.support.long_calls import cancel_fast
@@ -291,7 +292,10 @@ class Session(SessionState):
         if not state.is_owned:
             self._refuse("this transaction is committed by the program that opened it")
         if state.is_failed:
+            is_lost = state.is_lost
             self.rollback()
+            if is_lost:
+                raise RetryableConflict(LOST)
             return
         later, state.pending_builds, is_committed = state.pending_builds, [], False
         try:

@@ -11,6 +11,7 @@ from msgspec import Struct
 from phantomdb.core._ext.sessions.session_fields import TransactionFields
 from phantomdb.core.catalog.objects import Sequence
 from phantomdb.core.errors import RetryableConflict, SnapshotTooOld, TransactionClosed
+from phantomdb.core.storage.term import LOST
 from phantomdb.core.errors.statements import (
     InvalidSavepoint,
     InvalidTransactionState,
@@ -72,6 +73,7 @@ class TransactionState(TransactionFields):
     __slots__ = (
         "_call_stack",
         "_followed",
+        "_lost",
         "_settings",
         "_tables",
         "_temporary",
@@ -103,6 +105,7 @@ class TransactionState(TransactionFields):
         self.is_admins = True  # the session has the admin's role, which need not follow changes of rights
         self.has_ended = False  # the session was made for one transaction, which is over
         self.open_reads: list[RowTransaction] = []  # an entry for each read that goes on between statements
+        self._lost: KeyTransaction | None = None  # the last one that lose() has ended
         self._followed = 0, 0  # the versions of a catalog, and of the newest one whose rights it has
 
     def current(self) -> tuple[KeyTransaction, RowTransaction]:
@@ -153,6 +156,8 @@ class TransactionState(TransactionFields):
         for position in range(len(self.savepoints) - 1, -1, -1):
             if self.savepoints[position].name == name:
                 return position
+        if self.is_lost:
+            self.refuse()
         raise InvalidSavepoint(f'savepoint "{name}" does not exist')
 
     # ---------------------------------------------------------------- failure
@@ -170,10 +175,22 @@ class TransactionState(TransactionFields):
         else:
             transaction.rollback()
 
+    def lose(self) -> None:
+        """Fails the open transaction beyond all savepoints if its term is over, and with it its locks. Each further
+        statement of it raises RetryableConflict, and so does its commit."""
+        if self.transaction is not None and self.transaction.term.is_over and not self.is_lost:
+            self._lost, self.is_failed = self.transaction, True
+            self.savepoints.clear()
+            self.release_failed()
+
+    @property
+    def is_lost(self) -> bool:
+        return self._lost is not None and self._lost is self.transaction
+
     def refuse(self) -> NoReturn:
         """Raises the error for a statement in a transaction that `is_failed`."""
         self.require_open()
-        raise TransactionAborted
+        raise RetryableConflict(LOST) if self.is_lost else TransactionAborted
 
     def require_open(self) -> None:
         """Raises TransactionClosed if the session was made for a transaction that has ended."""

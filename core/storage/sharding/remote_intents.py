@@ -12,16 +12,12 @@ from phantomdb.core.errors import NotLeader, RetryableConflict
 from phantomdb.core.storage.sharding.messages import decode_part
 from phantomdb.core.storage.sharding.router import ROOT, LedGroup, Return, Router, Step, WorkByGroup
 from phantomdb.core.storage.sharding.rules import TABLES
+from phantomdb.core.storage.term import LOST
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.sharding.placer import SmallStatement
     from phantomdb.core._ext.storage.engine import Engine
     from phantomdb.core.storage.term import Term
-
-LOST = (
-    "the transaction's locks were lost, as a leader has changed or a node of the cluster was lost, and nothing of "
-    "it was applied; run it again"
-)
 
 
 class RemoteIntents:

@@ -9,6 +9,7 @@ options.py        the options that belong to the data, the same on all nodes
 comparison.py     finds a node whose data differs, by digests (digest.py), and has it rebuilt
 status.py         the cluster as one node sees it; metrics.py and operations.py show that over HTTP
 relay.py          forwards HTTP to the leader, and waits for none that has a successor (succession.py)
-request_term.py   ends an HTTP request's statements with the term
+request_term.py   what becomes of a request whose term ends
+temporary.py      keeps temporary tables through a change of leader
 groups/           its part in the groups that hold sharded tables
 """

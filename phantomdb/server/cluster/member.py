@@ -69,6 +69,7 @@ from phantomdb.server.cluster.groups.restoring import Restoring
 from phantomdb.server.cluster.groups.sharding import Sharding
 from phantomdb.server.cluster.options import SharedOptions
 from phantomdb.server.cluster.server_of_node import ServerOfNode
+from phantomdb.server.cluster.temporary import TemporaryTables
 from phantomdb.server.keys import FILE_NAME
 from phantomdb.server.node.gate import SECRET_FILE
 
@@ -137,6 +138,7 @@ class Member:
         ClusterActivity(self.transactions, lambda: served.database.queries)
         self.comparison = Comparison(served, identity, self.node, self.gossip, self.server)
         self.group_comparison = GroupComparison(self.groups, self.transactions)
+        self.temporary_tables = TemporaryTables(served, self)
         self._restoring = Restoring()
         self._fresh_at = float("-inf")  # all commits before this time are readable here
         self._resumed: Term | None = None  # the last term whose upkeep has begun
@@ -144,6 +146,7 @@ class Member:
         self.supervisor.repeat("joining", self._join_again)
         self.supervisor.repeat("upkeep", self._keep_up)
         self.supervisor.repeat("options", partial(self._turn, self._options))
+        self.supervisor.repeat("temporary_tables", partial(self._turn, self.temporary_tables))
         self.supervisor.repeat("comparison", partial(self._turn, self.comparison))
         self.supervisor.repeat("group_comparison", partial(self._turn, self.group_comparison))
 
@@ -411,7 +414,7 @@ class Member:
 
     # ---------------------------------------------------------------- in the background
 
-    async def _turn(self, part: SharedOptions | Comparison | GroupComparison) -> float:
+    async def _turn(self, part: SharedOptions | TemporaryTables | Comparison | GroupComparison) -> float:
         await self.supervisor.blocking(part.turn)
         return part.pause_s
 
@@ -441,8 +444,8 @@ class Member:
         shard_tables(self._served.database.queries.tables, note)
 
     def _resume_upkeep(self) -> None:
-        """Take over what the last leader has left: builds of indexes, temporary tables, expired rows. Also remove the
-        expired rows of tables that followers define, and end the builds of a follower that is lost."""
+        """Take over what the last leader has left: builds of indexes, expired rows. Also remove the expired
+        rows of tables that followers define, and end the builds of a follower that is lost."""
         database = self._served.database
         term = database.store.term
         if not term.leads or database.timestamp < term.first_ts or self.health.time.epoch_ns is None:

@@ -1,4 +1,4 @@
-"""An HTTP request runs in one term, and its error tells truly whether it may be sent again."""
+"""A request runs in one term, and its error tells truly whether it may be sent again."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ if TYPE_CHECKING:
     from phantomdb.core.support.cancellation import Cancellation
 
 
-class _Effects:
-    """A session's commit hooks, which note whether it has committed any write."""
+class Effects:
+    """The commit hooks of a request. They note whether it has committed any write, and refuse one after its term."""
 
-    def __init__(self) -> None:
-        self._had_any = False
+    def __init__(self, term: Term) -> None:
+        self._term, self._had_any = term, False
         self._last: TransactionCore | None = None
 
     @property
@@ -34,6 +34,8 @@ class _Effects:
     def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool) -> bool:
         core = transaction.core if isinstance(transaction, KeyTransaction) else transaction
         if core.write_count:
+            if self._term.is_over:
+                raise NotLeader
             self._had_any, self._last = self.are_any, core
         return False
 
@@ -58,7 +60,7 @@ def in_term(term: Term | None, session: Session, cancellation: Cancellation) -> 
     if term is None:
         yield
         return
-    effects = _Effects()
+    effects = Effects(term)
     session.commits = session.commits or effects  # a transaction of several requests has a receipt instead
     forget = term.watch(cancellation.cancel)
     try:

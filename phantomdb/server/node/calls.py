@@ -137,7 +137,7 @@ class Calls(SessionCalls):
         self._server, self._peer = server, peer
         self._takes_arrow = False
         self._takes_json_text = False
-        self.placement = Placement(server.host, self._end_with_term)
+        self.placement = Placement(server.host, self._end_with_term, self._outlives_term)
         self._settings: dict[str, str] = {}  # of the session, as the client knows them
         self._first_settings: SettingsSnapshot | None = None  # those of a new session
         self._texts: dict[str, int] = {}  # statements that the client may name by a number
@@ -195,7 +195,7 @@ class Calls(SessionCalls):
         if name == "hello" and arguments and isinstance(arguments[0], dict):
             self.placement.greet(arguments[0])
         if name not in _WITHOUT_SESSION:
-            self.placement.require(in_transaction=self.in_transaction)
+            self._require_node()
         try:
             if self.receipts is not None and name in _CHANGING:
                 if self._is_fence_deferred:
@@ -251,6 +251,30 @@ class Calls(SessionCalls):
         for stream in list(self._streams.values()):
             stream.close()
         self._interruption.cancel()
+
+    def _require_node(self) -> None:
+        """Raises NotLeader."""
+        placement, host = self.placement, self._server.host
+        before = placement.bound_term
+        placement.require(in_transaction=self.in_transaction)
+        if placement.bound_term is not before and self._session is not None and host and host.member:
+            try:
+                host.member.temporary_tables.require(self._session.temporary)
+            except BaseException:
+                self._end_with_term()
+                raise
+            if self.receipts is not None and before is not None:
+                self.receipts.term = placement.bound_term
+
+    def _outlives_term(self) -> bool:
+        """Whether the connection holds no lock, and something that a new one would lack. Others come again unnoticed,
+        and so find another node if this one is cut off."""
+        session = self._session
+        if session is None or self.receipts is None:  # these keep a running call from committing after its term
+            return False
+        if self.in_transaction or session.advisory_holder.holds_any or self._streams:
+            return False
+        return bool(self.state & State.HOLDS_STATE or self._results or self._files)
 
     def _end_with_term(self) -> None:
         """A session ends with its leader's term, as if the server had died: every client knows what is lost then, and

@@ -77,7 +77,7 @@ class Dispatcher:
         self._replica = self._store.replica
         self._member = None if server.host is None else server.host.member
         self.session: Session | None = None  # in which the next statement runs
-        self.term: Term | None = None  # with which that session ends
+        self.term: Term | None = None  # in which that session runs
         self.waiting: bytes | None = None  # the request that waits for a row or a grant
         self._has_grant = False  # the running request has one that was asked for after it came
 
@@ -85,7 +85,11 @@ class Dispatcher:
 
     def is_current(self) -> bool:
         """Whether this node has all commits that a statement can read without asking another node."""
-        return self._replica is None or bool(self._replica.strict_ts()) or self._has_leases(self._has_grant)
+        if self._replica is None:
+            return True
+        if self.term is not None and self.term.is_over:  # the session has to enter the next one first
+            return False
+        return bool(self._replica.strict_ts()) or self._has_leases(self._has_grant)
 
     def _has_leases(self, has_grant: bool) -> bool:
         if self.session is None or self._member is None:

@@ -35,7 +35,7 @@ class HostedConversation:
 
     @property
     def has_more(self) -> bool:
-        return self._own.has_more or (self.is_open and self._host.ending is not None)
+        return self._own.has_more or (self.is_open and (self._host.ending is not None or self._host.has_locks_to_drop))
 
     @property
     def pending_bytes(self) -> int:
@@ -44,10 +44,10 @@ class HostedConversation:
     def receive(self, data: bytes) -> bytes:
         host, own = self._host, self._own
         host.note_request(True)
-        answer = own.receive(data) if (has_run := host.ending is None) else b""
+        answer = own.receive(data) if host.ending is None else b""
         self.is_open = own.is_open
-        if has_run and self.is_open and host.ending is not None:
-            host.outlive_term()
+        if host.has_locks_to_drop:
+            host.drop_lost_locks()
         host.note_request(own.pending_bytes > 0)
         host.after_call()
         if self.is_open and (ending := host.ending) is not None:

@@ -10,18 +10,21 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from phantomdb.core._ext.storage.transactions.open_commits import end_commit
 from phantomdb.core.activity.messages import Tls
-from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError
+from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import StatementCancelled, UndefinedDatabase
 from phantomdb.core.query.sessions.partial_commits import note_partial_commit
+from phantomdb.core.storage.term import LOST
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.protocol.errors import Unauthorized
 from phantomdb.server.admission.client import Kind
+from phantomdb.server.cluster.request_term import Effects
 from phantomdb.server.scram import Exchange
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.frontends.interfaces import RequestKind, Scram
     from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.storage.term import Term
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.dispatcher import Dispatcher
@@ -30,7 +33,6 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 AT_ONCE_WRITES_MAX = 1000  # of a transaction that the loop ends
 _KINDS = {kind.value: kind for kind in Kind}
-_TERM_OVER = "the cluster's leader has changed, and what this session held is lost; connect again"
 log = logging.getLogger("phantomdb.server")
 
 
@@ -44,8 +46,8 @@ class Line(Protocol):
 
 
 class NodeHost:
-    """Belongs to one connection, which has one session. In a cluster that session ends with a term, unless it is idle
-    and has no transaction, lock, cursor or temporary table then."""
+    """Belongs to one connection, which has one session. In a cluster the end of a term costs that session its
+    transaction, and ends it only if it has advisory locks."""
 
     def __init__(self, server: ServerState, client: Client, line: Line, dispatcher: Dispatcher, tls: Tls) -> None:
         self._server, self._client, self._line, self._dispatcher, self._tls = server, client, line, dispatcher, tls
@@ -59,7 +61,8 @@ class NodeHost:
         self._has_request = self._is_cancelled = False
         self.ending: PhantomError | None = None
         self._has_term = True  # False: the term of its last request is over
-        self._term_over: NotLeader | None = None  # the ending, if its reason is the end of the term
+        self.has_locks_to_drop = False  # that has been found since the last drop_lost_locks()
+        self._cut_short: Cancellation | None = None  # of the last request that the end of its term has cancelled
         self.is_shadow = False  # its client is at another node
         member = None if server.host is None else server.host.member
         # It is in there while a request runs in its term. One that still waits to be let in can run in the next.
@@ -112,32 +115,65 @@ class NodeHost:
         assert self._session is not None
         return self._session
 
+    # ---------------------------------------------------------------- terms
+
     def _require_node(self) -> None:
-        """Raises NotLeader if this node may not answer, or the session has lost something with its term."""
-        if self._server.host is None:
+        """Raises NotLeader if this node may not answer, or the session has lost advisory locks or temporary tables."""
+        host, session = self._server.host, self._session
+        if host is None:
             return
-        in_transaction = self._session is not None and self._session.in_transaction
-        term = self._server.host.require(
-            in_transaction=in_transaction, defers_grant=in_transaction, is_taken=self.is_shadow
-        )
+        in_transaction = session is not None and session.in_transaction
+        term = host.require(in_transaction=in_transaction, defers_grant=in_transaction, is_taken=self.is_shadow)
         if term is not self._dispatcher.term and term is not None:
-            if self._dispatcher.term is not None and self._may_hold_locks():
-                raise NotLeader(_TERM_OVER)
+            if session is not None and host.member is not None:
+                session.advisory_holder.require_locks()
+                session.transaction_state.lose()
+                host.member.temporary_tables.require(session.temporary)
             self._forget_term()
-            self._dispatcher.term, self._forget_term = term, term.watch(self._note_end_of_term)
+            self._dispatcher.term, self._forget_term = term, term.watch(partial(self._note_end_of, term))
         self._has_term = term is None or not term.is_over
 
-    def _note_end_of_term(self) -> None:
-        self._has_term = False
-        if self in self._working or self._may_hold_locks():
-            self._term_over = NotLeader(_TERM_OVER)
-            self.end(self._term_over)
+    def _note_end_of(self, term: Term) -> None:
+        """A follower's statement outside a transaction goes on, as long as it only reads: see Effects."""
+        self._has_term, running = False, self._running
+        if (session := self._session) is None:
+            return
+        has_locks = session.in_transaction or session.advisory_holder.holds_any
+        if running is not None and self in self._working and (has_locks or not term.is_remote):
+            self._cut_short = running
+            running.cancel()
+        if has_locks:
+            self.has_locks_to_drop = True
+            self.wake()
 
-    def outlive_term(self) -> None:
-        """Called when a request has been answered in full. If its term has ended too late to stop it, and the session
-        holds nothing, the session goes on: its client would take an error after the answer for a lost connection."""
-        if self.ending is not None and self.ending is self._term_over and not self._may_hold_locks():
-            self.ending, self._is_cancelled = None, False
+    def drop_lost_locks(self) -> None:
+        """Called between requests, so that nobody waits for the rows of an idle transaction that cannot commit."""
+        self.has_locks_to_drop = False
+        try:
+            self.session.advisory_holder.require_locks()
+            self.session.transaction_state.lose()
+        except NotLeader as error:
+            self.ending = self.ending or error
+
+    def _run_in(self, term: Term, work: Callable[[], T]) -> T:
+        """Raises RetryableConflict in place of NotLeader, which would end a session that can go on in the next term."""
+        session = self.session
+        session.commits = effects = Effects(term)
+        try:
+            return work()
+        except (NotLeader, StatementCancelled) as error:
+            if isinstance(error, StatementCancelled) and (self._running is not self._cut_short or self.is_interrupted):
+                raise
+            failure: PhantomError = RetryableConflict(LOST)
+            try:
+                session.advisory_holder.require_locks()
+            except NotLeader as lost:
+                failure = lost
+            if error.is_partly_committed or effects.are_any:
+                note_partial_commit(failure)
+            raise failure from None
+        finally:
+            session.commits = None
 
     # ---------------------------------------------------------------- requests
 
@@ -156,7 +192,7 @@ class NodeHost:
             running.check()
             self._working.add(self)
             try:
-                result = work()
+                result = work() if self._dispatcher.term is None else self._run_in(self._dispatcher.term, work)
             finally:
                 self._working.discard(self)
             try:
@@ -287,7 +323,7 @@ class NodeHost:
 
     def end(self, reason: PhantomError) -> None:
         """Has the conversation ended with this error, as soon as its request has. Any thread may call this."""
-        if self.ending is None or self.ending is self._term_over:
+        if self.ending is None:
             self.ending = reason
         self.interrupt()
         self.wake()

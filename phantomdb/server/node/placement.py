@@ -9,9 +9,10 @@ neither                    sends it to the leader
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING
 
-from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.errors import InvalidArgument, NotLeader
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.term import Term
@@ -19,15 +20,17 @@ if TYPE_CHECKING:
 
 
 class Placement:
-    """Decides whether this node may serve one connection. `ended` is called when the connection's term is over."""
+    """Decides whether this node may serve one connection. `ended` is called when the connection's term is over, unless
+    that was a follower's and `stays` says that the session goes on here in the next."""
 
-    def __init__(self, host: DatabaseHost | None, ended: Callable[[], object]) -> None:
-        self._host, self._ended = host, ended
+    def __init__(self, host: DatabaseHost | None, ended: Callable[[], object], stays: Callable[[], bool]) -> None:
+        self._host, self._ended, self._stays = host, ended, stays
         self._reads_anywhere, self._max_staleness_s = False, 0.0
         self._unreachable: list[str] | None = None
         self._term: Term | None = None  # of the last call
         self._forget_term: Callable[[], object] | None = None  # set once the session is bound to a term
         self.bound_term: Term | None = None
+        self._has_ended = False
         self.is_loose = False  # the last call had a term, and the session outlives it
         self._changes_told = -1  # see has_new_routes()
 
@@ -56,7 +59,8 @@ class Placement:
             if host is not None:
                 host.require()
             return
-        is_bound = self._forget_term is not None
+        bound = self.bound_term
+        is_bound = bound is not None
         term = self._term = host.require(
             reads_anywhere=self._reads_anywhere,
             max_staleness_s=self._max_staleness_s,
@@ -64,7 +68,11 @@ class Placement:
             in_transaction=in_transaction,
             defers_grant=in_transaction and is_bound,
         )
-        if is_bound or term is None:
+        if bound is not None:
+            if bound.is_over:
+                self._leave(bound)
+            return
+        if term is None:
             return
         if term.is_remote and self._reads_anywhere:
             self.is_loose = True
@@ -72,6 +80,19 @@ class Placement:
             raise member.elsewhere()
         else:
             self.bind()
+
+    def _leave(self, over: Term) -> None:
+        """Moves the session to the term of its last call. Raises NotLeader if it has had to end."""
+        if self._term is None or not self._note_end_of(over):
+            raise NotLeader
+        self.bind()
+
+    def _note_end_of(self, term: Term) -> bool:
+        """Returns whether the session goes on."""
+        if not (term.is_remote and self._stays()):
+            self._has_ended = True
+            self._ended()
+        return not self._has_ended
 
     def has_new_routes(self) -> bool:
         """Whether tables are sharded, and this node leads other groups than at the last call of this method."""
@@ -82,10 +103,10 @@ class Placement:
         return True
 
     def bind(self) -> None:
-        """The session ends with the term of its last call."""
+        """Ties the session to the term of its last call."""
         if self._term is not None:
             self.bound_term, self.is_loose = self._term, False
-            self._forget_term = self._term.watch(self._ended)
+            self._forget_term = self._term.watch(partial(self._note_end_of, self._term))
 
     def close(self) -> None:
         if self._forget_term is not None:

@@ -103,7 +103,7 @@ class Receipts:
             number: answer if answer is None else tuple(answer)
             for number, _, answer in map(unpacked, filter(None, rows))
         }
-        self.term: Term | None = None  # with which the session ends
+        self.term: Term | None = None  # in which the session's calls may commit
         self._number = 0  # of the call that runs
         self._pending: KeyTransaction | TransactionCore | None = None
         self._is_split = False  # the call has made several transactions

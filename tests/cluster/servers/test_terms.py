@@ -16,7 +16,6 @@ from phantomdb.core.errors import CommitUnknown, NotLeader
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.transactions import ISOLATIONS, Isolation
 from phantomdb.core.support.cancellation import Cancellation
-from phantomdb.core.tables.temporary import left_ids
 from phantomdb.server.cluster.request_term import in_term
 from tests.support.cluster.servers import eventually
 from tests.support.waiting import lock_waiters
@@ -263,9 +262,8 @@ def test_a_request_says_not_leader_only_if_it_has_done_nothing(pair: Pair, text:
 
 
 @pytest.mark.slow
-def test_a_new_leader_finishes_index_builds_and_drops_old_temporary_tables(pair: Pair) -> None:
+def test_a_new_leader_finishes_index_builds(pair: Pair) -> None:
     first, second = pair.dbs
-    pair.session().execute("CREATE TEMPORARY TABLE old (n integer); INSERT INTO old VALUES (1)")
     first.sql("INSERT INTO item SELECT generate_series(1, 20000)")
     session = first.session()
     session.build = lambda builds: None  # the leader is lost before it builds
@@ -273,8 +271,5 @@ def test_a_new_leader_finishes_index_builds_and_drops_old_temporary_tables(pair:
     is_valid = "SELECT indisvalid FROM pg_index WHERE indexrelid = 'by_id'::regclass"
     pair.elect(1)
     assert not one(second.sql(is_valid))
-    current = pair.session(1)
-    current.execute("CREATE TEMPORARY TABLE new (n integer); INSERT INTO new VALUES (1)")
     second.queries.upkeep.resume(second.store.term.first_ts)
     eventually(lambda: one(second.sql(is_valid)))
-    assert len(left_ids(second.queries.tables)) == 1 and one(current.execute("SELECT count(*) FROM new")) == 1

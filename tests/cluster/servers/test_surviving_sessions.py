@@ -1,0 +1,161 @@
+"""What the sessions at other nodes keep when the root gets another leader."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing
+
+import psycopg
+import pytest
+
+from phantomdb.core.activity.backends import Backends
+from phantomdb.core.tables.temporary import left_ids
+from phantomdb.protocol.errors import ConnectionLost
+from phantomdb.protocol.questions import ask, nodes_at
+from phantomdb.server.cluster import temporary
+from phantomdb.server.cluster.temporary import TemporaryTables
+from tests.support.cluster.servers import eventually, status
+from tests.support.cluster.sharded_nodes import ACCOUNTS, Cluster
+
+pytestmark = [pytest.mark.slow, pytest.mark.heavy]
+Connect = Callable[[], psycopg.Connection]
+MINE = "CREATE TEMPORARY TABLE mine (n serial PRIMARY KEY); INSERT INTO mine DEFAULT VALUES"
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    with closing(Cluster(tmp_path_factory.mktemp("nodes"))) as made, pytest.MonkeyPatch.context() as patch:
+        patch.setattr(TemporaryTables, "pause_s", 0.2)
+        made.begin(3).sharded_accounts()
+        made.lead_all_groups(1)
+        yield made
+
+
+@pytest.fixture
+def connect(cluster: Cluster) -> Iterator[Connect]:
+    """Connects to node 3, which does not lead the root, and whose sessions go on at node 1 for a tenant's rows."""
+    lead(cluster, 1)
+    url = f"postgresql://any@{cluster.nodes[3].address}/main"
+    with ExitStack() as stack:
+        yield lambda: stack.enter_context(closing(psycopg.connect(url, autocommit=True, prepare_threshold=0)))
+
+
+def lead(cluster: Cluster, number: int) -> None:
+    address = cluster.any.address
+    eventually(lambda: status(cluster.any)["leader"] == number or not ask(nodes_at(address), "transfer", number))
+    eventually(lambda: all(node.host.member.node.raft.leader == number for node in cluster.nodes.values()))
+
+
+def temporary_ids(cluster: Cluster) -> list[int]:
+    return left_ids(cluster.nodes[2].host.database.queries.tables)
+
+
+def test_a_transaction_fails_with_40001_and_its_session_goes_on(cluster: Cluster, connect: Connect) -> None:
+    cases = [
+        (level, routing, then)
+        for level in ("READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE")
+        for routing in ("on", "off")
+        for then in ("COMMIT", "SELECT money FROM account WHERE id = 1", "ROLLBACK TO here", "ROLLBACK")
+    ]
+    clients = [connect() for _ in cases]
+    for number, (client, (level, routing, _)) in enumerate(zip(clients, cases, strict=True), 1):
+        client.execute(f"SET phantomdb.routing = {routing}")
+        client.execute("SET application_name = 'kept'")
+        client.execute(f"BEGIN ISOLATION LEVEL {level}")
+        client.execute("UPDATE account SET money = 0 WHERE id = %s", [number])
+        client.execute("SET application_name = 'undone'")
+        client.execute("SAVEPOINT here")
+    lead(cluster, 2)
+    connect().execute("UPDATE account SET money = money")  # the idle ones hold no row
+    for client, (_, _, then) in zip(clients, cases, strict=True):
+        if then != "ROLLBACK":
+            with pytest.raises(psycopg.errors.SerializationFailure):
+                client.execute(then)
+        if then != "COMMIT":
+            client.execute("ROLLBACK")
+        assert client.execute("SHOW application_name").fetchone() == ("kept",)
+        assert client.execute("SELECT sum(money) FROM account").fetchone() == (100 * ACCOUNTS,)
+
+
+def test_a_session_with_an_advisory_lock_ends(cluster: Cluster, connect: Connect) -> None:
+    holder = connect()
+    holder.execute("SELECT pg_advisory_lock(7)")
+    lead(cluster, 2)
+    with pytest.raises(psycopg.OperationalError):
+        holder.execute("SELECT 1")
+    assert holder.closed
+
+
+@pytest.mark.parametrize("leader", [2, 3])
+def test_an_export_goes_on_and_a_running_change_fails(cluster: Cluster, connect: Connect, leader: int) -> None:
+    exporter, writer, watcher = connect(), connect(), connect()
+    export = "COPY (SELECT repeat('x', 20000) FROM account, generate_series(1, 50)) TO STDOUT"
+    with exporter.cursor().copy(export) as copy, ThreadPoolExecutor() as threads:
+        assert copy.read()
+        writer.execute("BEGIN")
+        writing = threads.submit(writer.execute, "UPDATE account SET money = 0 WHERE pg_sleep(600) IS NOT NULL")
+        eventually(lambda: watcher.execute("SELECT 1 FROM pg_stat_activity WHERE query ^@ 'UPDATE'").fetchall())
+        lead(cluster, leader)
+        assert isinstance(writing.exception(120), psycopg.errors.SerializationFailure)
+        assert sum(1 for _ in copy) == 50 * ACCOUNTS - 1
+    writer.execute("ROLLBACK")
+
+
+def test_a_change_outside_a_transaction_does_not_commit_after_its_term(cluster: Cluster, connect: Connect) -> None:
+    writer, watcher = connect(), connect()
+    backends = "SELECT 1 FROM pg_stat_activity WHERE query ^@ 'INSERT' AND state = 'active'"
+    with ThreadPoolExecutor() as threads, cluster.nodes[3].host.database.transaction() as holder:
+        holder.sql("SELECT pg_advisory_xact_lock(8)")
+        text = "INSERT INTO account SELECT n, 1 FROM generate_series(-2, -1) n, pg_advisory_xact_lock(8)"
+        writing = threads.submit(writer.execute, text)
+        eventually(lambda: watcher.execute(backends).fetchall())
+        lead(cluster, 2)
+        assert isinstance(writing.exception(120), psycopg.errors.SerializationFailure)
+        holder.rollback()
+    assert writer.execute("SELECT count(*) FROM account").fetchone() == (ACCOUNTS,)
+
+
+def test_temporary_tables_stay_and_those_of_lost_sessions_go(
+    cluster: Cluster, connect: Connect, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    eventually(lambda: not temporary_ids(cluster))
+    idle, busy = connect(), connect()
+    with cluster.connect(3) as db, cluster.connect(1) as lost:
+        for run in (idle.execute, busy.execute, db.sql):
+            for text in MINE.split(";"):
+                run(text)
+        busy.execute("BEGIN")
+        busy.execute("INSERT INTO mine VALUES (-1)")
+        kept = left_ids(cluster.nodes[3].host.database.queries.tables)
+        lost.sql(MINE)
+        eventually(lambda: len(temporary_ids(cluster)) > len(kept))
+        keeper = cluster.nodes[2].host.member.temporary_tables
+        lead(cluster, 2)
+        sessions = cluster.nodes[3].host.database.queries.shared(Backends).all
+        eventually(lambda: not any(one.temporary.unclaimed() for backend in sessions() for one in backend.sessions))
+        eventually(lambda: keeper._term is cluster.nodes[2].host.member.term)
+        monkeypatch.setattr(keeper, "_due_at", 0.0)
+        eventually(lambda: temporary_ids(cluster) == kept)
+        busy.execute("ROLLBACK")
+        for run in (idle.execute, busy.execute, db.sql):
+            run("INSERT INTO mine DEFAULT VALUES")
+            assert run("SELECT count(*), min(n) FROM mine").fetchone() == (2, 1)
+
+
+def test_a_session_whose_temporary_tables_were_removed_ends(
+    cluster: Cluster, connect: Connect, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(cluster.nodes[3].host.member.temporary_tables, "turn", lambda: None)
+    monkeypatch.setattr(temporary, "GRACE_S", 0.0)
+    client = connect()
+    with cluster.connect(3) as db:
+        client.execute(MINE, prepare=False)
+        db.sql(MINE)
+        eventually(lambda: temporary_ids(cluster))
+        lead(cluster, 2)
+        eventually(lambda: not temporary_ids(cluster))
+        with pytest.raises(psycopg.OperationalError, match="temporary tables were lost"):
+            client.execute("SELECT * FROM mine")
+        with pytest.raises(ConnectionLost):
+            db.sql("SELECT * FROM mine")
