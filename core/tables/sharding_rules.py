@@ -6,6 +6,9 @@
     other, unique              its values                              anywhere; equal values meet in one key
     ... an entry with a NULL   those in the row key at its end         with its row, since it is equal to no other
 
+An index of intervals has the values in front wrapped. If these are the sharded columns, its rule hashes them there, so
+that a range of its entries has one hash slot. The entries lie with their rows either way.
+
 The index of a primary key that lacks the sharded columns is a unique one, too. A database without groups has no rules:
 it only records the clause, until shard_tables() runs (sharding.py).
 """
@@ -13,6 +16,7 @@ it only records the clause, until shard_tables() runs (sharding.py).
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import TYPE_CHECKING, cast
 
 from phantomdb.core._ext.sharding.placement import rule_bytes, with_rule_for_nulls
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
@@ -20,11 +24,20 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import id_prefix
 from phantomdb.core.catalog.objects import Index, Place, Table
 from phantomdb.core.catalog.sharding import is_sharded_by_row_number, shard_places
+from phantomdb.core.indexes.intervals.classes import STRUCTURE
 from phantomdb.core.indexes.layout import IndexLayout
-from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES
+from phantomdb.core.indexes.registry import method_of
+from phantomdb.core.plans import plan
+from phantomdb.core.storage.limits import FORMAT_OF_DEFINITIONS, FORMAT_OF_ROLES, FORMAT_OF_TYPES
 from phantomdb.core.storage.sharding import rules
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.layout_cache import LayoutCache
+from phantomdb.core.values import Kind, Type
+
+if TYPE_CHECKING:
+    from phantomdb.core.indexes.intervals.method import Parts
+
+_WRAPPED_KINDS = Kind.INT, Kind.TEXT, Kind.BYTES, Kind.UUID
 
 
 def shard_columns(table: Table) -> tuple[int, ...]:
@@ -66,11 +79,32 @@ def hashed_positions(table: Table, index: Index | None, *, with_row: bool = Fals
     return tuple(range(len(plain))) if index is not None and index.is_unique and not with_row else ()
 
 
+def wrapped_positions(table: Table, index: Index) -> tuple[int, ...]:
+    """Where the hashed columns are in front of an index of intervals, in the order of hashing. None are unless it has
+    them all, with the keys that they have in rows."""
+    if index.is_ordered or table.spread_paths or (method := method_of(index, table)).name != STRUCTURE:
+        return ()
+    parts = cast("Parts", method.parts(index, table))
+    front = [parts[at].expression for at in parts.front]
+    plain = [one.id if isinstance(one, plan.Column) and _has_plain_key(one.type) else None for one in front]
+    return tuple(map(plain.index, table.spread_by)) if set(table.spread_by) <= set(plain) else ()
+
+
+def _has_plain_key(type_: Type) -> bool:
+    return type_.kind in _WRAPPED_KINDS and not (type_.has_key or type_.is_padded or type_.element)
+
+
 def _index_rule(
     table: Table, layout: IndexLayout, row_key: list[tuple[int, bool, bool, int]], allowed_format: int
 ) -> bytes:
     index, columns = layout.index, layout.keys.codec.columns
     by_row_key = rule_bytes([(*column, 0) for column in columns] + row_key)
+    if allowed_format >= FORMAT_OF_DEFINITIONS and (front := wrapped_positions(table, index)):
+        kinds = {place: kind for kind, _, _, place in row_key}
+        in_front = [(*column, 0) for column in columns]
+        for place, at in enumerate(front, 1):
+            in_front[at] = kinds[place], *columns[at][1:], place
+        return with_rule_for_nulls(rule_bytes(in_front, is_wrapped=True), by_row_key)
     if not (places := {at: place for place, at in enumerate(hashed_positions(table, index), 1)}):
         return by_row_key
     by_values = rule_bytes([(*column, places.get(at, 0)) for at, column in enumerate(columns)])
@@ -109,10 +143,10 @@ def follow_catalog(
 
 def _with_stored_rules(keys: TransactionKeySpace, layout: TableLayout, allowed_format: int) -> dict[int, bytes]:
     """Returns rules_of(), except that an index keeps a stored rule of another format: its entries lie by that."""
-    older, newer = rules_of(layout, FORMAT_OF_ROLES), rules_of(layout, FORMAT_OF_TYPES)
+    known = [rules_of(layout, format_) for format_ in (FORMAT_OF_ROLES, FORMAT_OF_TYPES, FORMAT_OF_DEFINITIONS)]
     return {
-        number: stored if (stored := keys.get(id_prefix(number)) or b"") in (older[number], newer[number]) else rule
-        for number, rule in (newer if allowed_format >= FORMAT_OF_TYPES else older).items()
+        number: stored if (stored := keys.get(id_prefix(number)) or b"") in [one[number] for one in known] else rule
+        for number, rule in rules_of(layout, allowed_format).items()
     }
 
 

@@ -8,14 +8,16 @@ class Rule:
     """The rule of one table or index. CorruptionError: `data` is none."""
 
     def __new__(cls, data: bytes) -> Self: ...
+    @property
+    def has_wrapped_columns(self) -> bool: ...
     def hash_slot_of(self, key: bytes) -> int:
         """The hash slot of an internal key."""
     def hash_slot_of_range(self, start: bytes, stop: bytes) -> int:
         """The hash slot that has all keys of [start, stop), if the bounds agree in the hashed columns; else -1."""
 
-def rule_bytes(columns: Iterable[tuple[int, bool, bool, int]]) -> bytes:
+def rule_bytes(columns: Iterable[tuple[int, bool, bool, int]], is_wrapped: bool = False) -> bytes:
     """The stored form of a rule: (kind, is descending, NULLs are first, place among the hashed columns or 0) for each
-    column of the key."""
+    column of the key. `is_wrapped`: the hashed ones are, and their kinds are those of the values."""
 
 def with_rule_for_nulls(rule: bytes, for_nulls: bytes) -> bytes:
     """The stored form of a rule whose keys follow `for_nulls` if one of its columns is NULL."""

@@ -7,7 +7,8 @@ A rule has three bytes for each key column up to the last that is hashed: its ki
 hashed columns, from 1; 0 if it is skipped. The hash is over those columns in their ascending form, so a row meets its
 index entries, and a customer its orders. Bytes that are no such key are hashed whole.
 
-A second rule may follow, for the keys that have NULL in a column of the first.
+A second rule may follow, for the keys that have NULL in a column of the first. A column may be *wrapped*: bytes that
+hold the key of a value, which is then what is hashed. If they may be a digest of that key, the second rule holds too.
 """
 cimport cython
 from cpython.bytes cimport PyBytes_FromStringAndSize
@@ -22,7 +23,8 @@ from ..storage.sharding cimport AREA_BYTES, PLACED_PREFIX, PREFIXES_PER_HASH_SLO
 from ..storage.status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, checked, fail, raise_status
 from ..values.key_tuple cimport KEY_NULL_FIRST, KEY_NULL_LAST, key_read
 from ..values.record cimport FIELD_NULL
-from ..values.scalars cimport VALUE_ANY, VALUE_BOOL, Buffer, buffer_append, buffer_free, buffer_init, buffer_reserve
+from ..values.scalars cimport (VALUE_ANY, VALUE_BOOL, VALUE_BYTES, VALUE_UUID, Buffer, buffer_append, buffer_free,
+                               buffer_init, buffer_reserve)
 
 cdef enum:
     STACK_BYTES = 256
@@ -30,6 +32,8 @@ cdef enum:
     DESCENDING = 1                   # flags of a column
     NULLS_FIRST = 2
     BEGINS_SECOND_RULE = 4
+    WRAPPED = 8
+    DIGEST_BYTES = 16
     MEMTABLE_ENTRY_BYTES = 96        # the most that a write takes there beside its key and value
 
 
@@ -45,11 +49,13 @@ cdef class Rule:
         cdef list places = [place for place in data[2::3] if place]
         if (len(data) % 3 or len(data) > 3 * MAX_COLUMNS or not places or len(starts) > 1
                 or sorted(places) != list(range(1, len(places) + 1))
+                or (self.for_nulls is None and any([flags & WRAPPED for flags in data[1::3]]))
                 or not VALUE_BOOL <= min(data[::3]) <= max(data[::3]) <= VALUE_ANY):
             checked(fail(CORRUPTION, "the rule of a sharded table cannot be read", NULL, <uint64_t> NO_OFFSET))
         self.count, self.hashed_count = len(data) // 3, len(places)
         for i in range(self.count):
-            self.columns[i].kind = <uint8_t> data[3 * i]
+            self.wrapped[i] = <uint8_t> data[3 * i] if data[3 * i + 1] & WRAPPED else 0
+            self.columns[i].kind = VALUE_BYTES if self.wrapped[i] else <uint8_t> data[3 * i]
             self.columns[i].mask = 0xFF if data[3 * i + 1] & DESCENDING else 0
             self.columns[i].null_byte = KEY_NULL_FIRST if data[3 * i + 1] & NULLS_FIRST else KEY_NULL_LAST
             if data[3 * i + 2]:
@@ -59,6 +65,7 @@ cdef class Rule:
         """Finds the key's hash prefix, and returns how many of its bytes decide it; 0 if they are not all there. The
         hash prefix is odd, since 0 stands for one that was not computed."""
         cdef const char *edges[MAX_COLUMNS + 1]
+        cdef const char *wrapper
         cdef char storage[STACK_BYTES]
         cdef Buffer value, ends
         cdef size_t before, at
@@ -73,7 +80,8 @@ cdef class Rule:
                 status = key_read(&self.columns[i], &edges[i + 1], key + size, &value, &ends)
                 if status == NO_MEMORY:
                     raise_status(status)
-                if status == FIELD_NULL and self.for_nulls is not None:
+                if self.for_nulls is not None and (status == FIELD_NULL or (
+                        value.size == DIGEST_BYTES and self.wrapped[i] and self.wrapped[i] != VALUE_UUID)):
                     return self.for_nulls.measure(key, size, hash_prefix)
                 if status < 0:
                     hash_prefix[0] = prefix_of_hash(key_hash(key + AREA_BYTES, size - AREA_BYTES)) | 1
@@ -81,6 +89,10 @@ cdef class Rule:
             value.size = 0
             for i in range(self.hashed_count):
                 column, before = self.hashed[i], value.size
+                if self.wrapped[column]:
+                    wrapper = edges[column]
+                    checked(key_read(&self.columns[column], &wrapper, key + size, &value, &ends))
+                    continue
                 checked(buffer_append(&value, edges[column], edges[column + 1] - edges[column]))
                 for at in range(before, value.size if self.columns[column].mask else 0):
                     value.data[at] = ~value.data[at]
@@ -89,6 +101,10 @@ cdef class Rule:
         finally:
             buffer_free(&value)
             buffer_free(&ends)
+
+    @property
+    def has_wrapped_columns(self):
+        return self.wrapped[self.hashed[0]] != 0
 
     def hash_slot_of(self, bytes key not None):
         """The hash slot of an internal key."""
@@ -108,14 +124,16 @@ cdef class Rule:
         return -1
 
 
-def rule_bytes(columns):
+def rule_bytes(columns, bint is_wrapped=False):
     """The stored form of a rule: (kind, is descending, NULLs are first, place among the hashed columns or 0) for each
-    column of the key."""
+    column of the key. `is_wrapped`: the hashed ones are, and their kinds are those of the values."""
     cdef list needed = list(columns)
+    cdef int flag = WRAPPED if is_wrapped else 0
     while needed and not needed[len(needed) - 1][3]:
         needed.pop()
-    return b"".join([bytes((kind, DESCENDING * is_descending | NULLS_FIRST * nulls_first, place))
-                     for kind, is_descending, nulls_first, place in needed])
+    return b"".join([
+        bytes((kind, DESCENDING * is_descending | NULLS_FIRST * nulls_first | (flag if place else 0), place))
+        for kind, is_descending, nulls_first, place in needed])
 
 
 def with_rule_for_nulls(bytes rule not None, bytes for_nulls not None):

@@ -1,4 +1,4 @@
-"""The statement's side of a search: it asks all groups at once, and merges their row keys."""
+"""The statement's side of a search: it asks all groups at once, or only its tenant's, and merges their row keys."""
 
 from __future__ import annotations
 
@@ -19,7 +19,8 @@ from phantomdb.core.indexes.method import IndexMethod, Part, Ranking, Search
 from phantomdb.core.indexes.sharding.messages import MOST_ROWS, Answer, Attachment, Counts, Declined, Request, Task
 from phantomdb.core.storage.sharding.messages import Read
 from phantomdb.core.storage.sharding.pushdown import ShardedRanges, add_reads
-from phantomdb.core.storage.sharding.router import again
+from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS, again
+from phantomdb.core.storage.sharding.rules import TABLES
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.index_search import EntryReader
@@ -35,18 +36,22 @@ _decode_answer = msgpack.Decoder(Answer).decode
 
 class InGroups:
     """scan() and ranked() of a method, for an index that may be sharded at the reader's snapshot. All calls must have
-    the same conditions, with any values."""
+    the same conditions, with any values.
 
-    def __init__(self, method: IndexMethod, index: Index, table: Table) -> None:
-        self._method, self._index, self._table = method, index, table
+    With `row_keys`, the last search of each call is none of the method. It has the first values of the keys of all rows
+    that the caller wants, and the groups without such rows are only asked to count."""
+
+    def __init__(self, method: IndexMethod, index: Index, table: Table, row_keys: OrderedKeys | None = None) -> None:
+        self._method, self._index, self._table, self._row_keys = method, index, table, row_keys
         self._definition: Attachment | None = None
 
     def scan(
         self, reader: EntryReader, keys: OrderedKeys, parts: Sequence[Part], searches: Sequence[Search]
     ) -> Iterable[bytes] | None:
+        searches, wanted = self._split(reader, searches)
         here = partial(self._method.scan, reader, keys, parts, searches)
         try:
-            search = self._begin(Task.SCAN, reader, keys, searches)
+            search = self._begin(Task.SCAN, reader, keys, searches, wanted)
             rows, _ = search.ranking(FIRST_SCANNED, lambda: ((0.0, row_key) for row_key in here() or ()))
         except Declined:
             return here()
@@ -55,10 +60,10 @@ class InGroups:
     def ranked(
         self, reader: EntryReader, keys: OrderedKeys, parts: Sequence[Part], order: Search, searches: Sequence[Search]
     ) -> Ranking:
-        method = self._method
+        method, (searches, wanted) = self._method, self._split(reader, searches)
         here = partial(method.ranked, reader, keys, parts, order, searches)
         try:
-            search = self._begin(Task.RANK, reader, keys, [order, *searches])
+            search = self._begin(Task.RANK, reader, keys, [order, *searches], wanted)
             if method.has_counts:
                 search.count()
             return search.ranking(FIRST_RANKED + int(method.extra_rows), lambda: here().rows)
@@ -68,11 +73,24 @@ class InGroups:
     def counts(self, reader: EntryReader, keys: OrderedKeys, order: Search) -> Counts | None:
         """The sums of what the method's count() notes in the groups; None: the caller has to count by itself."""
         try:
-            return self._begin(Task.COUNT, reader, keys, [order]).count()
+            return self._begin(Task.COUNT, reader, keys, [order], ALL_HASH_SLOTS).count()
         except Declined:
             return None
 
-    def _begin(self, task: Task, reader: EntryReader, keys: OrderedKeys, searches: Sequence[Search]) -> _Search:
+    def _split(self, reader: EntryReader, searches: Sequence[Search]) -> tuple[Sequence[Search], int]:
+        """Returns the method's searches, and the hash slots of the wanted rows."""
+        if self._row_keys is None:
+            return searches, ALL_HASH_SLOTS
+        hash_slots, core = 0, reader.core
+        if (routing := reader.engine.routing) is not None:
+            start, stop = (TABLES + bound for bound in self._row_keys.range(searches[-1].values))
+            snapshot = (reader.snapshot if core is None else core.snapshot_timestamp) & ~1
+            hash_slots = routing.fetching.hash_slots_of(start, stop, snapshot)
+        return searches[:-1], hash_slots & ALL_HASH_SLOTS or ALL_HASH_SLOTS
+
+    def _begin(
+        self, task: Task, reader: EntryReader, keys: OrderedKeys, searches: Sequence[Search], wanted: int
+    ) -> _Search:
         core, method = reader.core, self._method
         common = method.common_prefix(keys)
         if (index := ShardedRanges.of(reader.engine, core, reader.snapshot, [self._index.id], common)) is None:
@@ -89,14 +107,15 @@ class InGroups:
             attachments += pieces_of(reader, common, Attachment.of_entries, is_validated=False)
         configuration = context.current().configuration
         settings = {} if configuration is None else {name: configuration.show(name) for name in method.settings}
-        return _Search(reader, index, Request(task, attachments, values, settings, tracks_reads=core is not None))
+        request = Request(task, attachments, values, settings, tracks_reads=core is not None)
+        return _Search(reader, index, request, wanted)
 
 
 class _Search:
     """One run of a search. Its methods raise Declined, but not the rows of its Ranking."""
 
-    def __init__(self, reader: EntryReader, index: ShardedRanges, request: Request) -> None:
-        self._core, self._index, self._request = reader.core, index, request
+    def __init__(self, reader: EntryReader, index: ShardedRanges, request: Request, wanted: int) -> None:
+        self._core, self._index, self._request, self._wanted = reader.core, index, request, wanted
         self._covered: set[bytes] = set()
 
     def count(self) -> Counts:
@@ -149,7 +168,7 @@ class _Search:
 
     def _send(self, request: Request) -> list[Answer]:
         def ask() -> list[bytes]:
-            shares = self._index.shares()
+            shares = self._index.shares(ALL_HASH_SLOTS if request.task is Task.COUNT else self._wanted)
             return self._index.ask(
                 Read.SEARCH, [(share, msgpack.encode(replace(request, writes=share.writes))) for share in shares]
             )

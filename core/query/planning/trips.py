@@ -3,21 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.indexes.registry import method_of
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.storage.sharding.pages import groups_of
 from phantomdb.core.storage.sharding.router import ALL_HASH_SLOTS
-from phantomdb.core.tables.sharding_rules import hashed_positions
+from phantomdb.core.tables.sharding_rules import hashed_positions, wrapped_positions
 
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Index, Table
     from phantomdb.core.indexes.access import Access
+    from phantomdb.core.indexes.intervals.method import Parts
     from phantomdb.core.storage.sharding.routing import Routing
     from phantomdb.core.tables.layout import TableLayout
     from phantomdb.core.values import Value
@@ -43,6 +45,16 @@ class Trips:
         if not positions and access.index is not None:  # the range may go on into the row key: rows/tenants.py
             positions = tuple([len(access.index.columns) + at for at in hashed_positions(self._layout.table, None)])
         return [access.equal[at] for at in positions] if max(positions, default=0) < len(access.equal) else []
+
+    def is_in_front(self, access: Access) -> bool:
+        """Whether a search of intervals names all values in front up to the hashed ones, and the index's rule knows."""
+        assert access.index is not None
+        table, rules = self._layout.table, self._routing.rules
+        rule = rules.of(access.index.id, rules.newest())
+        if not (positions := wrapped_positions(table, access.index)) or rule is None or not rule.has_wrapped_columns:
+            return False
+        front = cast("Parts", method_of(access.index, table).parts(access.index, table)).front
+        return set(front[: max(positions) + 1]) <= {condition.part for condition in access.searched}
 
     def needs_other_groups(self, access: Access) -> bool:
         return access.index is not None and not is_for_one_group(self._layout.table, access.index)

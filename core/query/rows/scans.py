@@ -580,7 +580,11 @@ class _Scan:
         if self._direction(access):
             text += ", backwards"
         details: dict[str, Detail] = {"Access": text + more}
-        if self.trips is not None:
+        if self.trips is not None and access.searched:
+            from phantomdb.core.query.rows.searches import groups_searched
+
+            details["Groups"] = groups_searched(self.trips, self.layout, self.node, access)
+        elif self.trips is not None:
             details["Groups"] = self.trips.describe(access)
         if access.rest:
             details["Filter"] = access.rest
@@ -636,7 +640,7 @@ class _Scan:
         if access.searched:
             from phantomdb.core.query.rows.searches import search_read
 
-            return search_read(assembly, layout, access, rows(), tests, base)
+            return search_read(assembly, layout, self.node, access, rows(), tests, base)
         index = None if access.index is None else layout.index(access.index.id)
         keys = layout.keys if index is None else index.keys
         if index is not None and len(access.equal) > len(keys.types):  # tenants.py

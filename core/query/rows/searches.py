@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from phantomdb.core.indexes.access import Access
     from phantomdb.core.indexes.sharding.asking import InGroups
     from phantomdb.core.plans import plan
+    from phantomdb.core.query.planning.trips import Trips
     from phantomdb.core.query.rows.parts import Assembly, Preparer
     from phantomdb.core.tables.layout import TableLayout
 
@@ -32,10 +33,16 @@ if TYPE_CHECKING:
 
 
 def search_read(
-    assembly: Assembly, layout: TableLayout, access: Access, rows: RowReader, tests: list[RowExpression], base: int
+    assembly: Assembly,
+    layout: TableLayout,
+    scan: plan.Scan,
+    access: Access,
+    rows: RowReader,
+    tests: list[RowExpression],
+    base: int,
 ) -> SearchRead:
     """Puts the rows of an access with searched conditions at `base` of the frame, if all `tests` are true."""
-    return SearchRead(rows, _searcher(assembly, layout, access), tests, base)
+    return SearchRead(rows, _searcher(assembly, layout, scan, access), tests, base)
 
 
 def ranked_scan(
@@ -54,13 +61,13 @@ def ranked_scan(
     accesses = search_candidates(table, node, conditions, hints, statistics, by.orders)
     if not accesses:
         raise NotForRows
+    access = min(accesses, key=lambda access: access.cost)
     details: dict[str, Detail] = {}
     if engine.has_rules:
         from phantomdb.core.query.planning.trips import trips_of
 
         if (trips := trips_of(engine.routing, layout)) is not None:
-            details["Groups"] = trips.describe()
-    access = min(accesses, key=lambda access: access.cost)
+            details["Groups"] = groups_searched(trips, layout, node, access)
     preparer.deciding |= deciding_parameters(table, node, conditions, statistics)
     method, columns = _method(layout, access), [item.column for item in stored]
     details["Access"] = access.describe(table) + (", approximate" if method.is_approximate else "")
@@ -72,8 +79,8 @@ def ranked_scan(
         base, key_slot = assembly.block(columns, len(for_expiry)), assembly.block([sort_key.column])
         rows = layout.reader(engine, [*(item.source for item in stored), *for_expiry])
         tests = [*assembly.is_alive(layout, base + len(columns)), *assembly.expressions(access.rest)]
-        search = _searcher(assembly, layout, access)
-        unranked = _searcher(assembly, layout, replace(access, ranked=None)) if access.searched else None
+        search = _searcher(assembly, layout, node, access)
+        unranked = _searcher(assembly, layout, node, replace(access, ranked=None)) if access.searched else None
         worst = assembly.slots[by.worst.id]
         return RankedRead(rows, search, unranked, tests, base, key_slot, worst, method.ranks_exactly)
 
@@ -139,20 +146,40 @@ def _method(layout: TableLayout, access: Access) -> IndexMethod:
     return method_of(access.index, layout.table)
 
 
-def _searcher(assembly: Assembly, layout: TableLayout, access: Access) -> Searcher:
+def groups_searched(trips: Trips, layout: TableLayout, scan: plan.Scan, access: Access) -> str:
+    """Returns the text for EXPLAIN."""
+    assert access.index is not None
+    method, one = _method(layout, access), f"1 of {trips.group_count}"
+    if not method.searches_in_groups:
+        return one if trips.is_in_front(access) else trips.describe()
+    if not _tenant(layout, scan, access):
+        return trips.describe()
+    return one + (", and all for the counts" if access.ranked is not None and method.has_counts else "")
+
+
+def _tenant(layout: TableLayout, scan: plan.Scan, access: Access) -> list[plan.Expression]:
+    from phantomdb.core.query.rows.tenants import searched_tenant
+
+    return searched_tenant(layout, scan, access)
+
+
+def _searcher(assembly: Assembly, layout: TableLayout, scan: plan.Scan, access: Access) -> Searcher:
     assert access.index is not None
     calls = access.searched if access.ranked is None else (access.ranked, *access.searched)
     method = _method(layout, access)
     searching: IndexMethod | InGroups = method
+    arguments = [(call, assembly.expressions(call.arguments)) for call in calls]
     if layout.table.spread_by and method.searches_in_groups:
         from phantomdb.core.indexes.sharding import asking
 
-        searching = asking.InGroups(method, access.index, layout.table)
+        if tenant := _tenant(layout, scan, access):
+            arguments.append((calls[0], assembly.expressions(tenant)))
+        searching = asking.InGroups(method, access.index, layout.table, layout.keys if tenant else None)
     return Searcher(
         searching.scan if access.ranked is None else searching.ranked,
         layout.index(access.index.id).keys,
         method.parts(access.index, layout.table),
         Search,
-        [(call, assembly.expressions(call.arguments)) for call in calls],
+        arguments,
         (*layout.range(), ID_BYTES),
     )

@@ -58,6 +58,15 @@ def named_tenant(table: Table, scan: plan.Scan, conditions: Sequence[plan.Expres
     return [] if None in values else list(filter(None, values))
 
 
+def searched_tenant(layout: TableLayout, scan: plan.Scan, access: Access) -> list[plan.Expression]:
+    """named_tenant() of the conditions that a search leaves to be tested, if the keys of the rows begin with it."""
+    table, keys = layout.table, layout.keys
+    tenant = [] if table.spread_paths else named_tenant(table, scan, access.rest)
+    is_prefix = tuple(table.key_places[: len(tenant)]) == tuple(shard_places(table))
+    has_kinds = all(value.type.kind is type_.kind for value, type_ in zip(tenant, keys.types, strict=False))
+    return tenant if is_prefix and has_kinds and not any(keys.conversions[: len(tenant)]) else []
+
+
 def may_have_tenant(layout: TableLayout, tenant: Sequence[plan.Expression]) -> bool:
     """Whether these values can be the shard prefix of the table's rows."""
     table, keys = layout.table, layout.keys
