@@ -23,6 +23,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import type_of_value
 from phantomdb.core.plans.facts import AGGREGATE, ROUTINE, facts, traits_of
 from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.query.fast.brevity import is_brief_setting
 from phantomdb.core.query.planning.routes import FunctionBodies, HashedColumn, Route, hash_slot_function, route_of
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.values import Type
@@ -37,6 +38,7 @@ from phantomdb.frontends.sql.syntax.parse import CHANGES, Statement, split
 if TYPE_CHECKING:
     from phantomdb.core.catalog.storage import CatalogCache
     from phantomdb.core.query.fast.statements import Prepared
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.frontends.sql.base_session import BaseSqlSession
 
 FRESH_S = 10.0  # of a route; the table may have been altered, or have become another
@@ -47,6 +49,7 @@ STATEMENTS_MAX = 4  # of a text, among which a route is looked for
 _NOT_A_VALUE = (QueryError, ArithmeticError, LookupError, TypeError, ValueError)  # the statement's own run reports it
 
 Key = int | str  # the index or name of a parameter
+OfSession = Callable[["Session"], object]  # a value that a policy computes from the settings and the user
 
 
 class NotLearned(Exception):
@@ -64,12 +67,13 @@ class Destination(NamedTuple):
 
 
 class _Source:
-    """Where the value of one hashed column is: the parameter `key`, or else among the text's constants. A plan does not
-    say which constant has become which literal, so `places` has all that have been equal to it so far."""
+    """Where the value of one hashed column is: the parameter `key`, what that function gives, or else among the text's
+    constants. A plan does not say which constant has become which literal, so `places` has all that have been equal to
+    it so far."""
 
     __slots__ = ("_casters", "_type", "key", "places")
 
-    def __init__(self, type_: Type, key: Key | None, places: Sequence[int]) -> None:
+    def __init__(self, type_: Type, key: Key | OfSession | None, places: Sequence[int]) -> None:
         self._type, self.key, self.places = type_, key, places
         self._casters: dict[Type, Callable[[object], object]] = {}
 
@@ -115,9 +119,11 @@ class TextRoutes:
     def __init__(self) -> None:
         self._shapes: Bounded[Hashable, _TextRoute] = Bounded(SHAPES_MAX)
 
-    def find(self, names: Hashable, text: str, parameter: Callable[[Key], object]) -> Destination | None:
-        """Returns where a text belongs, or None if it names no one hash slot. `parameter` gives the value of one. It
-        neither waits nor takes long. Raises NotLearned."""
+    def find(
+        self, names: Hashable, text: str, parameter: Callable[[Key], object], session: Session | None = None
+    ) -> Destination | None:
+        """Returns where a text belongs, or None if it names no one hash slot. `parameter` gives the value of one, and
+        `session` those of policies. It neither waits nor takes long. Raises NotLearned."""
         if (lifted := _lifted(text)) is None:
             return None
         known, constants = self._shapes.get((names, lifted[0])), lifted[1]
@@ -131,7 +137,10 @@ class TextRoutes:
         try:
             values = []
             for source in known.sources:
-                value = constants[source.places[0]] if source.key is None else parameter(source.key)
+                if not callable(source.key):
+                    value = constants[source.places[0]] if source.key is None else parameter(source.key)
+                elif session is None or (value := source.key(session)) is None:
+                    return None
                 if len(source.places) > 1 and not all(source.is_equal(constants[at], value) for at in source.places):
                     raise NotLearned
                 values.append(source.converted(value))
@@ -140,16 +149,23 @@ class TextRoutes:
             return None
 
     def learn(
-        self, names: Hashable, sql: BaseSqlSession, text: str, parameters_of: Callable[[Statement], Parameters]
+        self,
+        names: Hashable,
+        sql: BaseSqlSession,
+        text: str,
+        parameters_of: Callable[[Statement], Parameters],
+        *,
+        by_policies: bool = False,
     ) -> None:
         """Binds the text, so that find() knows it. `parameters_of` gives parameters of the right types. A text that
-        cannot be bound has no route."""
+        cannot be bound has no route. `by_policies`: the policies of the session's role count, so `names` must name that
+        role."""
         if (lifted := _lifted(text)) is None:
             return
         (shape, constants), notices = lifted, sql.session.notices
         before, notice_count = self._shapes.get((names, shape)), len(notices)
         try:
-            known = _learned(sql, split(text), parameters_of, constants, before)
+            known = _learned(sql, split(text), parameters_of, constants, before, by_policies)
         except (QueryError, RecursionError):  # the table may be about to be created
             known = _TextRoute(_longer(before))
         finally:
@@ -172,14 +188,18 @@ def _learned(
     parameters_of: Callable[[Statement], Parameters],
     constants: Sequence[object],
     before: _TextRoute | None,
+    by_policies: bool,
 ) -> _TextRoute:
     lasts_s, version = math.inf, sql.session.permanent_catalog().version
     for statement in statements[:STATEMENTS_MAX]:
         if (bound := bound_for_route(sql, statement, parameters_of)) is None:
             continue
         traits, route = traits_of(bound.statement), route_in(sql, bound.statement) or ()
+        keys: Sequence[Key | OfSession | None] = bound.keys
+        if by_policies and len(statements) == 1:  # an earlier statement might change the settings
+            route, keys = _route_by_policies(sql, bound)
         earlier = chain(() if before is None else before.sources, repeat(None))
-        sources = [_source(column, bound.keys, constants, next(earlier)) for column in route]
+        sources = [_source(column, keys, constants, next(earlier)) for column in route]
         if route and all(source.key is not None or source.places for source in sources):
             known = _TextRoute(FRESH_S, route, sources)
             if len(statements) == 1:
@@ -189,6 +209,25 @@ def _learned(
             return known
         lasts_s = min(lasts_s, _longer(before) if traits & ROUTINE else FRESH_S)
     return _TextRoute(lasts_s)
+
+
+def _route_by_policies(sql: BaseSqlSession, bound: Bound) -> tuple[Route, Sequence[Key | OfSession | None]]:
+    """Returns the route of a statement as it runs for the session's role, and what each of its parameters is."""
+    guarded = sql.session.guarded(bound.statement, sql.session.catalog)
+    if guarded is None:
+        return (), ()
+    of_session = () if guarded.session_values is None else guarded.session_values.expressions
+    keys = [*[None] * len(guarded.lifted), *map(_of_session, of_session), *bound.keys]
+    return route_in(sql, guarded.statement) or (), keys
+
+
+def _of_session(expression: plan.Expression) -> OfSession | None:
+    from phantomdb.core.access.values import run_values
+
+    if not is_brief_setting(expression):
+        return None
+    compute = run_values([expression])
+    return lambda session: compute(session, ())[0]
 
 
 def _is_current(catalogs: CatalogCache, version: int) -> bool:
@@ -233,7 +272,9 @@ def _call_as_query(sql: BaseSqlSession, statement: Statement, parameters: Parame
     return plan.Query(plan.Values((column,), ((call,),)), ("",), (column,))
 
 
-def _source(column: HashedColumn, keys: Sequence[Key], constants: Sequence[object], earlier: _Source | None) -> _Source:
+def _source(
+    column: HashedColumn, keys: Sequence[Key | OfSession | None], constants: Sequence[object], earlier: _Source | None
+) -> _Source:
     if isinstance(column.given, plan.Parameter):
         return _Source(column.type, keys[column.given.index], ())
     source = _Source(column.type, None, ())

@@ -308,8 +308,14 @@ class Statements:
         return self._sql.configuration.chance is not None
 
     def find_route(self, text: str, parameter: Callable[[int | str], object]) -> Destination | None:
-        """Returns where a text belongs, as TextRoutes.find() does. Raises NotLearned."""
-        return self._routes.find((self.session.name, self.session.scope.search_path), text, parameter)
+        """Returns where a text belongs, as TextRoutes.find() does. Raises NotLearned. All roles share the routes that
+        need no policy."""
+        session = self.session
+        names = session.name, session.scope.search_path
+        destination = self._routes.find(names, text, parameter)
+        if destination is None and isinstance(role := session.identity.role, str):
+            return self._routes.find((names, role), text, parameter, session)
+        return destination
 
     def learn_route(self, text: str, declared: Sequence[int]) -> None:
         """Lets find_route() know a text. `declared`: the ids of its parameters' types, as far as they are known."""
@@ -318,7 +324,10 @@ class Statements:
             types = descriptions.parameters_of(self._sql, statement, [self.type_of(oid) for oid in declared])
             return descriptions.typed(Description(statement, types, None), [None] * len(types))
 
-        self._routes.learn((self.session.name, self.session.scope.search_path), self._sql, text, parameters_of)
+        names, role = (self.session.name, self.session.scope.search_path), self.session.identity.role
+        self._routes.learn(names, self._sql, text, parameters_of)
+        if isinstance(role, str):
+            self._routes.learn((names, role), self._sql, text, parameters_of, by_policies=True)
 
     # ---------------------------------------------------------------- running
 

@@ -282,6 +282,32 @@ def test_a_role_has_its_rights_and_policies_at_every_node(link: Connection, orgs
         link.execute("DELETE FROM secret WHERE org = %s", [orgs[1]])
 
 
+@pytest.mark.parametrize(
+    ("tenant", "setting", "shape"),
+    [
+        ("current_setting('app.org')::integer", "app.org", "%d"),
+        ("(SELECT (current_setting('app.user', true)::jsonb ->> 'org')::integer)", "app.user", '{"org": %d}'),
+    ],
+)
+def test_a_tenant_that_only_a_policy_names_is_routed(
+    nodes: list[Nearby], link: Connection, orgs: list[int], tenant: str, setting: str, shape: str
+) -> None:
+    name = setting.replace(".", "_")
+    link.execute(f"""CREATE ROLE {name}; CREATE TABLE {name} (org integer PRIMARY KEY) PARTITION BY HASH (org);
+        GRANT SELECT ON {name} TO {name}; ALTER TABLE {name} ENABLE ROW LEVEL SECURITY;
+        CREATE POLICY own ON {name} USING (org = {tenant})""")
+    link.cursor().executemany(f"INSERT INTO {name} VALUES (%s)", [[org] for org in orgs])
+    text = f"SELECT ARRAY[max(org), {HERE}] FROM {name} WHERE org <> %s"
+    assert value(link, text, 0) == [max(orgs), number_of(nodes[0])]
+    link.execute(f"SET ROLE {name}")
+    for node, org in zip(nodes, orgs, strict=True):
+        with link.transaction():
+            link.execute("SELECT set_config(%s, %s, true)", [setting, shape % org])
+            assert value(link, text, 0) == [org, number_of(node)]
+    with pytest.raises(errors.DataError):  # the setting is empty now
+        value(link, text, 0)
+
+
 def test_a_password_login_keeps_its_role(nodes: list[Nearby], link: Connection, orgs: list[int]) -> None:
     link.execute("CREATE ROLE ada LOGIN PASSWORD 'open'; GRANT SELECT ON task TO ada")
     with connect(nodes[0], user="ada", password="open") as own:
