@@ -40,7 +40,6 @@ from phantomdb.core.errors import DatabaseClosed, GroupUnavailable, NotLeader, P
 from phantomdb.core.indexes.sharding import answer_search
 from phantomdb.core.storage.sharding.messages import HAS_INTENTS, decode_part
 from phantomdb.core.storage.sharding.participant import OUTCOMES, Fragments, Participant
-from phantomdb.core.storage.term import LOST
 from phantomdb.core.storage.sharding.router import (
     ALL_HASH_SLOTS,
     HASH_SLOT_COUNT,
@@ -49,6 +48,7 @@ from phantomdb.core.storage.sharding.router import (
     MustWait,
     NeedsGrant,
 )
+from phantomdb.core.storage.term import LOST
 
 T = TypeVar("T")
 SWEPT_KEY = OUTCOMES  # outcomes of transactions with a snapshot below its value may be gone

@@ -18,8 +18,8 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.transaction_state import TransactionState
     from phantomdb.core.roles import AnyRole
     from phantomdb.core.storage.locks.advisory import AdvisoryHolder
-    from phantomdb.core.tables.temporary import TemporaryObjects
     from phantomdb.core.support.cancellation import Cancellation
+    from phantomdb.core.tables.temporary import TemporaryObjects
 
 __all__ = ["TEXT_MAX", "History", "Statement"]
 ENTRIES_MAX = 5000  # of pg_stat_statements; then the tenth that took the least time goes

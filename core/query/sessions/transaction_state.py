@@ -11,7 +11,6 @@ from msgspec import Struct
 from phantomdb.core._ext.sessions.session_fields import TransactionFields
 from phantomdb.core.catalog.objects import Sequence
 from phantomdb.core.errors import RetryableConflict, SnapshotTooOld, TransactionClosed
-from phantomdb.core.storage.term import LOST
 from phantomdb.core.errors.statements import (
     InvalidSavepoint,
     InvalidTransactionState,
@@ -20,6 +19,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.query.sessions.settings import Settings, SettingsMark
 from phantomdb.core.storage.locks.holder import LockAwaited
+from phantomdb.core.storage.term import LOST
 from phantomdb.core.storage.transactions import KeyTransaction
 
 if TYPE_CHECKING:

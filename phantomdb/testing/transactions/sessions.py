@@ -28,8 +28,8 @@ from phantomdb.core.storage.sharding.messages import (
     decode_part,
     encode_request,
 )
-from phantomdb.core.storage.term import LOST
 from phantomdb.core.storage.sharding.router import HASH_SLOT_COUNT, NOT_HERE, PREFIXES_PER_HASH_SLOT, Step, WorkByGroup
+from phantomdb.core.storage.term import LOST
 from phantomdb.core.storage.transactions import Isolation
 from phantomdb.core.support.stopping import thread
 from phantomdb.testing.transactions.history import Key, Table, Transaction, prefix_of
