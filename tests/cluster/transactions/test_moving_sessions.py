@@ -286,7 +286,7 @@ def test_a_role_has_its_rights_and_policies_at_every_node(link: Connection, orgs
     ("tenant", "setting", "shape"),
     [
         ("current_setting('app.org')::integer", "app.org", "%d"),
-        ("(SELECT (current_setting('app.user', true)::jsonb ->> 'org')::integer)", "app.user", '{"org": %d}'),
+        ("(SELECT (current_setting('app.claims', true)::jsonb ->> 'org')::integer)", "app.claims", '{"org": %d}'),
     ],
 )
 def test_a_tenant_that_only_a_policy_names_is_routed(
@@ -304,7 +304,8 @@ def test_a_tenant_that_only_a_policy_names_is_routed(
         with link.transaction():
             link.execute("SELECT set_config(%s, %s, true)", [setting, shape % org])
             assert value(link, text, 0) == [org, number_of(node)]
-    with pytest.raises(errors.DataError):  # the setting is empty now
+    link.execute(f"SET {setting} = 'no number'")
+    with pytest.raises(errors.DataError):
         value(link, text, 0)
 
 
