@@ -488,6 +488,15 @@ def serve(
             show_default=False,
         ),
     ] = None,
+    advertise: Annotated[
+        str | None,
+        typer.Option(
+            metavar="HOST",
+            help="The name or address by which other nodes and clients reach this server; default: --host.",
+            show_default=False,
+            hidden=True,
+        ),
+    ] = None,
     log_level: Annotated[str, typer.Option(metavar="LEVEL", help="debug, info, warning or error.")] = "info",
     help_all: AllHelp = False,
     *,
@@ -521,6 +530,7 @@ def serve(
             node_port=node_port,
             peer_port=peer_port,
             join=join,
+            advertise=advertise,
             flight_port=flight_port,
             workers=workers,
             started=lambda url: typer.echo(f"{directory} is served at {url}"),

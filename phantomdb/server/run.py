@@ -6,8 +6,10 @@ SIGTERM, SIGINT, SIGHUP --> no new connections --> what runs is answered --> tra
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack, closing, suppress
+from ipaddress import ip_address
 from pathlib import Path
 
 from phantomdb.core.errors import InvalidArgument, StorageError
@@ -43,6 +45,7 @@ def serve(
     node_port: int | None = None,
     peer_port: int | None = None,
     join: str | None = None,
+    advertise: str | None = None,
     flight_port: int | None = None,
     workers: int = 0,
     started: Callable[[str], None] | None = None,
@@ -50,14 +53,15 @@ def serve(
     """Opens the database in `directory` and serves it until a signal comes. `port` 0 picks a free one. With a
     `certificate` and its key, both PEM files, it speaks TLS. `protocols` names the frontends whose protocols are
     offered too, with their ports (None: the default). `node_port` is for phantomdb.connect(), `peer_port` for the other
-    nodes of a cluster (None: the one after `node_port`). `join` lists node ports of a cluster to join. `flight_port`
-    is for Arrow Flight SQL. So many `workers` serve the clients, each in a process of its own; 0: this process does.
-    `started` is called with each URL. Raises InvalidArgument, FeatureNotSupported, OSError and
-    the errors of open()."""
+    nodes of a cluster (None: the one after `node_port`). `join` lists node ports of a cluster to join. `advertise` is
+    the name or address by which others reach this server, if that is not `host`. `flight_port` is for Arrow Flight SQL.
+    So many `workers` serve the clients, each in a process of its own; 0: this process does. `started` is called with
+    each URL. Raises InvalidArgument, FeatureNotSupported, OSError and the errors of open()."""
     keys_file = Path(options.keys_folder or directory, keys.FILE_NAME)
     if join is None:  # a joining node gets the cluster's keys
         require_keys(host, keys_file)
     require_usable(options)
+    url_host = _bracketed(host) if advertise is None else _advertised(advertise, host)
     if workers and (join is not None or Path(directory, NODE).exists()):
         raise InvalidArgument(NO_CLUSTER_WITH_WORKERS)
     tls = tls_context(certificate, certificate_key)
@@ -74,7 +78,6 @@ def serve(
             for name, chosen in (protocols or {}).items()
         }
         node_listener = None if node_port is None else stack.enter_context(listen(host, node_port))
-        url_host = f"[{host}]" if ":" in host else host
         urls = {
             name: f"{scheme_of(name, has_tls=tls is not None)}://{url_host}:{one.getsockname()[1]}"
             for name, one in {"http": listener, **others}.items()
@@ -84,6 +87,7 @@ def serve(
             from phantomdb.server.flight.port import FlightPort
 
             flight = stack.enter_context(closing(FlightPort(host, flight_port, certificate, certificate_key)))
+            flight.url = f"{flight.url.partition(':')[0]}://{url_host}:{flight.port}"
         addresses, number = Addresses("", "", urls["http"]), 0
         if node_listener is not None:
             number = node_listener.getsockname()[1]
@@ -108,6 +112,8 @@ def serve(
                 certificate,
                 lease_reads=options.lease_reads,
                 election_timeout_s=options.election_timeout_s,
+                listened_peer=f"{_bracketed(host)}:{peer_port}",
+                listener=node_listener,
             )
         )
         require_keys(host, keys_file)
@@ -201,6 +207,24 @@ def require_usable(options: ServerOptions) -> None:
         from phantomdb.server.graphql.stored import watched_operations
 
         watched_operations(Path(options.graphql_operations))
+
+
+def _bracketed(host: str) -> str:
+    return f"[{host}]" if ":" in host else host
+
+
+def _advertised(name: str, host: str) -> str:
+    """Returns the name as URLs have it. Raises InvalidArgument."""
+    bare = name.removeprefix("[").removesuffix("]")
+    try:
+        is_valid = not ip_address(bare).is_unspecified
+    except ValueError:
+        is_valid = re.fullmatch(r"[\w.-]+", name, re.ASCII) is not None
+    if not is_valid:
+        raise InvalidArgument(f"--advertise takes the name or address of this machine, without a port; not {name!r}")
+    if is_loopback(bare) != is_loopback(host):  # the one decides on encryption, and the other who can connect
+        raise InvalidArgument("--advertise and --host must both be loopback addresses, or neither")
+    return _bracketed(bare)
 
 
 def require_keys(host: str, file: Path) -> None:

@@ -1,6 +1,7 @@
 """A server as one of several that hold the same database: docs/operations/cluster.md.
 
 database_host.py  opens the server's database, standalone or as a node
+founding.py       which of several new nodes with the same --join becomes the first
 served.py         closes and reopens it while the server runs
 outdated.py       stops a server whose folder lacks what its cluster has
 member.py         its consensus, who may read and write here, and the questions of nodes and administrators

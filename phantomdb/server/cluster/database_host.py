@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import logging
 import os
+import socket
 import threading
 import time
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -52,14 +53,15 @@ def is_near(address: str) -> bool:
     return is_loopback(address.rpartition(":")[0])
 
 
-def require_peer(address: str) -> None:
-    """Raises InvalidArgument if other nodes could not reach this one at the address."""
-    host, _, port = address.rpartition(":")
-    host = host.strip("[]")
-    if host in ("0.0.0.0", "::", ""):
-        raise InvalidArgument(f"{host} is not an address that other nodes can reach: give this node's with --host")
+def require_peer(address: str, listened: str = "") -> None:
+    """Raises InvalidArgument if other nodes could not reach this one at the address, when it listens at `listened`."""
+    if (host := address.rpartition(":")[0].strip("[]")) in ("0.0.0.0", "::", ""):
+        raise InvalidArgument(
+            f"{host} is not an address that other nodes can reach: give this node's with --advertise or --host"
+        )
+    host, _, port = (listened or address).rpartition(":")
     try:
-        listen(host, int(port)).close()
+        listen(host.strip("[]"), int(port)).close()
     except OSError as error:
         raise InvalidArgument(
             f"other nodes must reach this one at {address}, but that is not free "
@@ -104,18 +106,22 @@ class DatabaseHost(ServedDatabase):
         *,
         lease_reads: bool = True,
         election_timeout_s: float = 0,
+        listened_peer: str = "",
+        listener: socket.socket | None = None,
     ) -> None:
-        """`certificate` is the one for HTTPS. An `election_timeout_s` below the default stands for that."""
+        """`certificate` is the one for HTTPS. An `election_timeout_s` below the default stands for that.
+        `listened_peer`: where it listens for other nodes, if not at `addresses.peer`. With the `listener` of its node
+        port it may be among those that `join` lists (founding.py)."""
         super().__init__(directory, options, secrets)
         if addresses.zone and not (len(addresses.zone) <= ZONE_MAX and addresses.zone.isprintable()):
             raise InvalidArgument(f"the name of a zone has at most {ZONE_MAX} printable characters")
         self.certificate, self._addresses, self._lease_reads = certificate, addresses, lease_reads
-        self._election_timeout_s = election_timeout_s
+        self._election_timeout_s, self._listened_peer = election_timeout_s, listened_peer or addresses.peer
         self.member: Member | None = None
         self._others: Target | None = None  # the nodes that --join names
         self._held_until = 0.0  # see hold()
         outdated.require_unmarked(self.directory, joins=join is not None)
-        identity = self._identity(join)
+        identity = self._identity(join, listener)
         if identity is None:
             self.database = SharingDatabase(directory, options)
         else:
@@ -126,7 +132,7 @@ class DatabaseHost(ServedDatabase):
                 self.database.close()
                 raise
 
-    def _identity(self, join: str | None) -> Identity | None:
+    def _identity(self, join: str | None, listener: socket.socket | None) -> Identity | None:
         """Return the node's identity, after joining the cluster if the folder is new. Return None for a standalone
         database."""
         if not Path(self.directory, NODE).exists() and join is None:
@@ -137,22 +143,31 @@ class DatabaseHost(ServedDatabase):
             saved = identity.read(self.directory)
         if not self._addresses.client:
             raise InvalidArgument(f"{self.directory} is a node's folder, so the server needs --node-port")
-        require_peer(self._addresses.peer)
+        require_peer(self._addresses.peer, self._listened_peer)
         if saved is not None:
             require_same(is_near(self._addresses.peer), saved.keys)
         if join is None:
             return saved
         from phantomdb.protocol.questions import nodes_at
+        from phantomdb.server.cluster.founding import Founding
 
-        self._others = nodes_at(join)
-        if saved is None:
-            if Path(self.directory, CURRENT).exists():
+        founding = Founding(nodes_at(join), self._addresses.client)
+        self._others = founding.others
+        if saved is not None:
+            return saved
+        has_database = Path(self.directory, CURRENT).exists()
+        with ExitStack() as stack:
+            if listener is not None and founding.is_listed and (founding.is_first or not has_database):
+                stack.enter_context(founding.answering(listener))
+                self._others = founding.wait()
+            if self._others is None:
+                return None
+            if has_database:
                 raise InvalidArgument(
                     f"{self.directory} has a database of its own: join with a new folder, which gets "
                     "a copy of the cluster's data"
                 )
-            saved = self._joined(self._others)
-        return saved
+            return self._joined(self._others)
 
     def _joined(self, others: Target) -> Identity:
         """Ask the cluster to accept this node."""
@@ -191,7 +206,7 @@ class DatabaseHost(ServedDatabase):
         identity.move(*self._addresses)
         identity.write(self.directory)
         settings = settings_of(self._election_timeout_s, lease_reads=self._lease_reads)
-        self.member = Member(self, identity, self._others, settings)
+        self.member = Member(self, identity, self._others, settings, self._listened_peer)
         self.member.start()
 
     def leave(self, deadline: float) -> None:
@@ -290,7 +305,7 @@ class DatabaseHost(ServedDatabase):
         if not self._addresses.client:
             raise InvalidArgument("this server has no --node-port, so no other node can join it")
         self._require_sound()
-        require_peer(self._addresses.peer)
+        require_peer(self._addresses.peer, self._listened_peer)
         with self._changed:
             is_first, self._is_moving = not self._is_moving, True
         if is_first:

@@ -94,8 +94,10 @@ log = logging.getLogger("phantomdb.server")
 class Member:
     """Runs from start() to close(). Raises NewerFormat if the cluster uses a newer format."""
 
-    def __init__(self, served: ServedDatabase, identity: Identity, contacts: Target | None, settings: Settings) -> None:
-        """`contacts` are the nodes that --join names."""
+    def __init__(
+        self, served: ServedDatabase, identity: Identity, contacts: Target | None, settings: Settings, listened: str
+    ) -> None:
+        """`contacts` are the other nodes that --join names. `listened` is the host:port at which it hears others."""
         self._contacts = contacts
         self._served, self.identity, self.replica = served, identity, identity.replica
         self._own = identity.locations[identity.replica]
@@ -108,7 +110,7 @@ class Member:
             )
         folders = Folders(served.directory, identity.owner)
         self._slowness = slowness = settings.election_min_s / ELECTION_TIMEOUT_S
-        transport = Transport(bytes.fromhex(identity.cluster), self._own.peer, keys and keys.all[0], slowness)
+        transport = Transport(bytes.fromhex(identity.cluster), listened, keys and keys.all[0], slowness)
         self.node = Node(self.replica, store_log, transport, SystemHost(transport), self._replace, settings)
         self.server = ServerOfNode(served, identity, self._ask_by_detour)
         self.node.on_failure = lambda error: self.server.fail(_explained(error))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -11,6 +12,7 @@ import httpx
 import pytest
 
 import phantomdb
+from phantomdb.server.node.gate import SECRET_FILE, public_of, secret_of
 from tests.support.cluster.faults import (
     all_lossy,
     cut_from_all,
@@ -23,7 +25,7 @@ from tests.support.cluster.faults import (
     renews_keys_and_dies,
     slow,
 )
-from tests.support.cluster.hosts import Host, Network, inside
+from tests.support.cluster.hosts import Host, Network, inside, run
 from tests.support.cluster.isolation_checker import Workload
 
 pytestmark = pytest.mark.long(split=True)
@@ -117,3 +119,45 @@ def on_ipv6(folder: Path) -> None:
 
 def test_an_ipv6_cluster_shows_its_addresses_forwards_requests_and_fails_over(tmp_path: Path) -> None:
     inside(on_ipv6, tmp_path)
+
+
+def by_names(folder: Path) -> None:
+    network, names = Network(folder, starts=False), folder / "hosts"
+    hosts = network.hosts
+
+    def publish() -> None:
+        names.write_text("".join(f"{host.ip} db-{number}\n" for number, host in hosts.items()))
+
+    publish()
+    run("mount", "--bind", names, "/etc/hosts")  # only in this scenario's namespace
+    public = public_of(secret_of(hosts[1].folder / SECRET_FILE))
+    network.url = f"phantomdb://{network.key}@db-1,db-2,db-3?server={public}"
+    for number in (2, 3):
+        shutil.copytree(hosts[1].folder, hosts[number].folder)
+    options = {number: ("--host=0.0.0.0", f"--advertise=db-{number}", f"--join={network.url}") for number in hosts}
+    for number, host in hosts.items():
+        host.launch(*options[number])
+    network.settle()
+    assert sorted(node["address"] for node in network.status()["nodes"]) == ["db-1:8643", "db-2:8643", "db-3:8643"]
+    with phantomdb.connect(network.url) as db:
+        db.sql("CREATE TABLE kept AS SELECT 7 AS n")
+    for number, host in hosts.items():  # all at once
+        host.kill()
+        host.run("sh", "-ec", f"ip address flush dev eth0; ip address add {network.subnet(number + 20)} dev eth0")
+        host.ip = network.ip(number + 20)
+    publish()
+    for number, host in hosts.items():
+        host.launch(*options[number])
+    network.settle()
+    moved = network.leader()
+    moved.run("sh", "-ec", f"ip address flush dev eth0; ip address add {network.subnet(30)} dev eth0")  # while it runs
+    moved.ip = network.ip(30)
+    publish()
+    with phantomdb.connect(network.url) as db:
+        db.sql("UPDATE kept SET n = n + 1")
+        network.settle()
+        assert db.sql("SELECT n FROM kept").fetchall() == [(8,)]
+
+
+def test_nodes_with_one_command_line_form_a_cluster_and_are_found_by_name(tmp_path: Path) -> None:
+    inside(by_names, tmp_path)

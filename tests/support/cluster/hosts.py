@@ -71,6 +71,10 @@ class Host:
         run(*self._enter, *command)
 
     def start(self, *options: str) -> None:
+        self.launch(*options)
+        self.read_url()
+
+    def launch(self, *options: str) -> None:
         with self.folder.with_suffix(".log").open("a") as log:
             self.server = subprocess.Popen(
                 [
@@ -90,6 +94,8 @@ class Host:
                 stderr=log,
                 text=True,
             )
+
+    def read_url(self) -> None:
         self.url = [self.server.stdout.readline() for _ in range(2)][1].split()[-1]
 
     def kill(self) -> None:
@@ -130,9 +136,11 @@ class Host:
 
 
 class Network:
-    """Only for a scenario of inside(). Node 1 runs; join() adds the others. `options` are those of all servers."""
+    """Only for a scenario of inside(). Node 1 `starts`; join() adds the others. `options` are those of all servers."""
 
-    def __init__(self, folder: Path, *, is_ipv6: bool = False, count: int = 3, options: Sequence[str] = ()) -> None:
+    def __init__(
+        self, folder: Path, *, is_ipv6: bool = False, count: int = 3, options: Sequence[str] = (), starts: bool = True
+    ) -> None:
         assert os.getpid() == 1, "this is not a namespace of the test"
         self.folder, self.is_ipv6, self.options = folder, is_ipv6, options
         run(
@@ -143,10 +151,10 @@ class Network:
         )
         self.hosts = {number: Host(self, number) for number in range(1, count + 1)}
         self.hosts[1].folder.mkdir()
-        key = add(self.hosts[1].folder, "ops", Role.ADMIN)
-        self.hosts[1].start()
-        self.url = self.hosts[1].url.replace("KEY@", f"{key}@")
-        self.key = key
+        self.key = add(self.hosts[1].folder, "ops", Role.ADMIN)
+        if starts:
+            self.hosts[1].start()
+            self.url = self.hosts[1].url.replace("KEY@", f"{self.key}@")
 
     def ip(self, number: int) -> str:
         return f"fd77::{number}" if self.is_ipv6 else f"10.77.0.{number}"

@@ -81,7 +81,7 @@ class Nearby:
         self.address = f"127.0.0.1:{self._listener.getsockname()[1]}"
         try:
             addresses = Addresses(f"127.0.0.1:{self._peer.getsockname()[1]}", self.address, "http://none")
-            self.host = DatabaseHost(folder, Options(**options), addresses, folder, join)
+            self.host = DatabaseHost(folder, Options(**options), addresses, folder, join, listener=self._listener)
         except BaseException:
             self._close_sockets()
             raise
