@@ -104,7 +104,7 @@ def test_the_next_leader_removes_expired_rows(nodes: list[Nearby], db: Any) -> N
         (0, "DO $$ BEGIN INSERT INTO item VALUES (1); COMMIT; PERFORM pg_advisory_lock(7); END $$", "57000"),
         (2, "DO $$ BEGIN INSERT INTO item VALUES (1); COMMIT; PERFORM pg_sleep(600); END $$", "57000"),
         (0, "INSERT INTO item VALUES (1); COMMIT; SELECT pg_sleep(600)", "57000"),
-        (0, "DO $$ BEGIN INSERT INTO item VALUES (1); PERFORM pg_advisory_lock(7); END $$", "40001"),
+        (0, "DO $$ BEGIN INSERT INTO item VALUES (1); PERFORM pg_advisory_xact_lock(7); END $$", "40001"),
     ],
 )
 def test_a_client_of_postgresql_is_invited_to_retry_only_before_a_commit(
