@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.log import LogFull
-from phantomdb.cluster.members import Members
+from phantomdb.cluster.members import FORMAT, Members
 from phantomdb.cluster.raft_state import Impossible
 from phantomdb.testing.clients import Clients
 from phantomdb.testing.faults import Faults
@@ -43,11 +43,12 @@ class Simulation(Group):
         super().__init__(seed)
         self.seed = seed
         random = self.world.random
+        self.demotes = seed % 3 == 2  # a voter that makes way becomes a learner, and soon votes again
         self.changes_members = random.random() < 0.5
         self.wanted = random.choice([1, 2, 3, 3, 3, 4, 5])
         first = tuple(range(1, self.wanted + 1))
         for replica in first:
-            self.add(replica, Members(first, newest_id=first[-1]))
+            self.add(replica, Members(first, newest_id=first[-1], format=FORMAT))
         self.faults = Faults(self)
         self.clients = Clients(self)
 
@@ -79,6 +80,8 @@ class Simulation(Group):
             voters.remove(random.choice(sorted(voters & self.lost) or sorted(voters)))
         else:
             return
+        if self.demotes:
+            learners |= {*members.voters} - voters - self.lost
         try:
             leader.raft.change(tuple(sorted(voters)), tuple(sorted(learners)), leader.now())
         except (ChangeRefused, LogFull):
