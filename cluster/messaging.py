@@ -190,5 +190,5 @@ class Messaging:
     def _send_control(self, node: int, kind: bytes, body: bytes) -> bool:
         raise NotImplementedError
 
-    def _send_bulk(self, replica: int, kind: bytes, body: bytes) -> bool:
+    def _send_bulk(self, node: int, kind: bytes, body: bytes) -> bool:
         raise NotImplementedError

@@ -261,8 +261,8 @@ class Transport(Framing, Messaging):
     def _nodes(self) -> Iterable[int]:
         return self._links
 
-    def _send_bulk(self, replica: int, kind: bytes, body: bytes) -> bool:
-        link = self._links.get(replica)
+    def _send_bulk(self, node: int, kind: bytes, body: bytes) -> bool:
+        link = self._links.get(node)
         if len(body) > PIECE_BYTES:  # later ticks may have to send the rest
             self._calm_until = 0.0
         return link is not None and link.send_bulk(self._head, kind, body)

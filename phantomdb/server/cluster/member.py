@@ -110,7 +110,7 @@ class Member:
             )
         folders = Folders(served.directory, identity.owner)
         self._slowness = slowness = settings.election_min_s / ELECTION_TIMEOUT_S
-        transport = Transport(bytes.fromhex(identity.cluster), listened, keys and keys.all[0], slowness)
+        transport = Transport(bytes.fromhex(identity.cluster), listened, keys.all[0] if keys else None, slowness)
         self.node = Node(self.replica, store_log, transport, SystemHost(transport), self._replace, settings)
         self.server = ServerOfNode(served, identity, self._ask_by_detour)
         self.node.on_failure = lambda error: self.server.fail(_explained(error))
@@ -140,7 +140,7 @@ class Member:
         ClusterActivity(self.transactions, lambda: served.database.queries)
         self.comparison = Comparison(served, identity, self.node, self.gossip, self.server)
         self.group_comparison = GroupComparison(self.groups, self.transactions)
-        self.temporary_tables = TemporaryTables(served, self)
+        self.temporary_tables = TemporaryTables(served, self.node.raft, self.require)
         self._restoring = Restoring()
         self._fresh_at = float("-inf")  # all commits before this time are readable here
         self._resumed: Term | None = None  # the last term whose upkeep has begun

@@ -9,6 +9,7 @@ Both write the mark, so only one of them succeeds. A session that finds a mark g
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -20,8 +21,8 @@ from phantomdb.core.tables.temporary import TemporaryObjects, left_marks, remove
 from phantomdb.core.tables.work import run_step
 
 if TYPE_CHECKING:
+    from phantomdb.cluster.raft import Raft
     from phantomdb.core.storage.term import Term
-    from phantomdb.server.cluster.member import Member
     from phantomdb.server.cluster.served import ServedDatabase
 
 GRACE_S = 300.0
@@ -29,12 +30,13 @@ LOST = "this session's temporary tables were lost with a leader of the cluster; 
 
 
 class TemporaryTables:
-    """A thread calls turn(), `pause_s` after the previous one."""
+    """A thread calls turn(), `pause_s` after the previous one. `enter_term` gives the store a term, or raises
+    NotLeader."""
 
     pause_s = 5.0
 
-    def __init__(self, served: ServedDatabase, member: Member) -> None:
-        self._served, self._member = served, member
+    def __init__(self, served: ServedDatabase, root: Raft, enter_term: Callable[[], object]) -> None:
+        self._served, self._root, self._enter_term = served, root, enter_term
         self._term: Term | None = None  # the last one in which this node has led
         self._marks: dict[int, bytes] = {}  # as they were when that term began
         self._due_at = 0.0
@@ -42,7 +44,7 @@ class TemporaryTables:
     @property
     def outlive_terms(self) -> bool:
         """False while a node of 0.3.0 may be elected, which removes all temporary tables at once."""
-        return self._member.node.raft.members.format >= FORMAT_OF_CLAIMS
+        return self._root.members.format >= FORMAT_OF_CLAIMS
 
     def require(self, objects: TemporaryObjects) -> None:
         """Called by a session outside a transaction, before it goes on in a new term. Raises NotLeader if it cannot."""
@@ -56,7 +58,7 @@ class TemporaryTables:
         for backend in database.queries.shared(Backends).all() if self.outlive_terms else ():
             for session in backend.sessions if backend.is_connected else ():
                 if session.temporary.unclaimed():
-                    self._member.require()
+                    self._enter_term()
                     self._claim(session.temporary)
         term, tables = database.store.term, database.queries.tables
         if not term.leads or database.timestamp < term.first_ts:

@@ -137,7 +137,7 @@ class Cluster:
 
         def change(found: GroupMap) -> GroupMap:
             group = found.by_number[number]
-            is_due = group.hash_slot_count == before.hash_slot_count and not group.is_new
+            is_due = before is not None and group.hash_slot_count == before.hash_slot_count and not group.is_new
             return found.with_group(replace(group, is_splitting=True)) if is_due else found
 
         if before := self.map.by_number.get(number):

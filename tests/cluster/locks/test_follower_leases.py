@@ -21,7 +21,7 @@ def node() -> Iterator[SimpleNamespace]:
     with closing(Node()) as store:
         root, raft = LocalReplica.__new__(LocalReplica), SimpleNamespace(term=3)
         root.raft, root.log, root.visible, root._paused_term = raft, store.log, store.lead(3), 3
-        root.is_installing, root.is_recovering, root._paused_until = False, False, -inf
+        root.is_installing, root.is_recovering, root._paused_until, root._now = False, False, -inf, time.monotonic
         term = SimpleNamespace(lease=LockLease(1e6, bool), number=3, is_over=False)
         server = SimpleNamespace(failure=None, differs=False, fault=None)
         on_root = RootLease(root, time.monotonic)

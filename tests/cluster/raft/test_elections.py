@@ -56,8 +56,6 @@ def test_each_replica_can_be_elected_and_is_then_the_only_leader() -> None:
     group = Group(3)
     for replica in (1, 2, 3, 1):
         assert group.campaign(replica) and group.leaders() == [replica]
-        group.wait(group.settings.heartbeat_s)  # followers that hear of no commit would back off
-        group.exchange()
 
 
 @pytest.mark.parametrize("role", ["follower", "candidate", "leader"])

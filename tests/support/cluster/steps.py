@@ -78,8 +78,10 @@ class Group:
         self.wait()
         for raft in self.rafts.values():
             if raft.leading:
+                self.wait(raft.leading._patience_s - self.settings.election_max_s)  # it may have backed off
                 raft.tick(self.now)
         self.wait()
+        self.now = max(self.now, self.rafts[replica]._deadline)
         self.rafts[replica].tick(self.now)
         self.exchange(replicas)
         return self.rafts[replica].leading is not None
