@@ -120,7 +120,11 @@ class Dispatcher:
         return True
 
     def _lacks_only_grant(self, session: Session) -> bool:
-        return not self.is_current() and self._has_leases(True) and not _has_short_timeout(session)
+        if _has_short_timeout(session):
+            return False
+        if self.is_current():  # at the leader, a session that has just arrived has yet to take its snapshot
+            return session.transaction_state.takes_lasting_snapshot
+        return self._has_leases(True)
 
     def _take_obstacle(self) -> Obstacle | None:
         """What a change has just met, if it may wait for that without a thread."""
