@@ -5,14 +5,10 @@
 
     frame := version, 1 byte | cluster, 16 bytes | kind, 1 byte | MessagePack array of messages, or a piece of one
 
-The groups of sharded tables share these connections, and their messages of one turn share a frame (frames.py). A frame
-of requests has the sender's number, 4 bytes, and then whatever the node's service has given.
-
 So nothing small waits behind something large. Nothing depends on delivery either: a frame that does not fit into the
 queue is dropped, and consensus is told.
 
-A bulk connection begins with an empty frame, which the receiver answers with a receipt. A node of an older version
-does not, and gets its frames whole.
+A node of 0.3.0 begins a bulk connection with an empty frame, and sends pieces only once that has got a receipt.
 
 A node that cannot connect to another says so backwards on the other node's control connection, if that is up. So both
 know of a link that works one way only, and neither takes the other for busy.
@@ -24,37 +20,39 @@ key is refused before any of its messages is read.
 from __future__ import annotations
 
 import errno
-import struct
 import time
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
-from functools import partial
+from collections.abc import Iterable, Iterator, Sequence
 from typing import get_args
 
-import msgspec
 import zmq
 from zmq.utils import z85
 
 from phantomdb.cluster._ext import sockets
-from phantomdb.cluster._ext.framing import Framing, decode_request
-from phantomdb.cluster.checkpoints import CheckpointMessage
+from phantomdb.cluster._ext.framing import Framing
 from phantomdb.cluster.connection import Connection, ConnectionEvents, endpoint
-from phantomdb.cluster.frames import GroupCheckpointMessage, GroupMessage, Received, Report, Request
-from phantomdb.cluster.keys import KeyMessage, Keys
-from phantomdb.cluster.members import node_of
-from phantomdb.cluster.messages import AnyMessage, Append, encode
+from phantomdb.cluster.frames import LinkStates, Received, Report
+from phantomdb.cluster.keys import Keys
+from phantomdb.cluster.messages import AnyMessage, Append
+from phantomdb.cluster.messaging import (
+    CALM_S,
+    CHECKPOINTS,
+    CONSENSUS,
+    DECODERS,
+    GROUP_CHECKPOINTS,
+    GROUPS,
+    RELAYED,
+    REQUESTS,
+    Messaging,
+)
 from phantomdb.cluster.names import HostAddresses, host_and_port, is_loopback, resolve
 from phantomdb.cluster.pieces import PIECE_BYTES, RECEIPT, WHOLE_BYTES_MAX, Assembly, split
 
 VERSION = b"\x01"
 CLUSTER_BYTES = 16
-CONSENSUS, CHECKPOINTS, KEYS = b"c", b"p", b"k"
-GROUPS, GROUP_CHECKPOINTS, REPORTS, REQUESTS = b"g", b"h", b"s", b"r"
 UNREACHABLE = b"u"
-PIECE_OF = {kind: kind.upper() for kind in (CONSENSUS, CHECKPOINTS, GROUPS, GROUP_CHECKPOINTS, REQUESTS)}
-SHARED_BYTES = 1 << 20  # of entries of several groups in one frame
-HEAD_BYTES = len(VERSION) + CLUSTER_BYTES
-FRAME_BYTES_MAX = 64 << 20  # a node of an older version sends and takes whole frames up to this size
+PIECE_OF = {kind: kind.upper() for kind in (CONSENSUS, CHECKPOINTS, GROUPS, GROUP_CHECKPOINTS, REQUESTS, RELAYED)}
+FRAME_BYTES_MAX = 64 << 20
 CONTROL_FRAMES_MAX = 1000  # that wait for one connection
 BULK_FRAMES_MAX = 2 * WHOLE_BYTES_MAX // PIECE_BYTES
 FRAMES_A_TURN = 256  # received, or sent as pieces to one node
@@ -64,21 +62,10 @@ CONTROL_TIMEOUT_MS = 800  # after that, a node counts as lost
 BULK_TIMEOUT_MS = 4000  # longer, since the end of this connection loses a frame that is half sent
 RECEIVER_TIMEOUT_MS = 30_000  # only frees what a vanished sender has left
 REBIND_S = 10.0
-CALM_S = 0.5  # between looks at the connections, while all are up and have nothing to send
 _ZAP_DOMAIN = b"phantomdb"
-_SENDER = struct.Struct("<I")
 
-_decode: dict[bytes, Callable[[memoryview | bytearray], Sequence[Received]]] = {
-    CONSENSUS: msgspec.msgpack.Decoder(list[AnyMessage]).decode,
-    CHECKPOINTS: msgspec.msgpack.Decoder(list[CheckpointMessage]).decode,
-    KEYS: msgspec.msgpack.Decoder(list[KeyMessage]).decode,
-    GROUPS: msgspec.msgpack.Decoder(list[GroupMessage]).decode,
-    GROUP_CHECKPOINTS: msgspec.msgpack.Decoder(list[GroupCheckpointMessage]).decode,
-    REPORTS: msgspec.msgpack.Decoder(list[Report]).decode,
-    REQUESTS: partial(decode_request, Request),
-}
-# The root's messages and reports name their node, and all but entries come on its control connection.
-_NAMING_THEIR_NODE = frozenset((*get_args(AnyMessage), Report)) - {Append}
+# The root's messages, reports and links name their node, and all but entries come on its control connection.
+_NAMING_THEIR_NODE = frozenset((*get_args(AnyMessage), Report, LinkStates)) - {Append}
 _WHOLE_OF = {piece: whole for whole, piece in PIECE_OF.items()}
 
 
@@ -87,8 +74,6 @@ class _Link:
 
     def __init__(self, address: str, host: HostAddresses, control: Connection, bulk: Connection) -> None:
         self.address, self.host, self.control, self.bulk = address, host, control, bulk
-        self.takes_pieces = False
-        self.reads_backwards = False  # unlike takes_pieces, it outlasts the connection
         self.inbound = b""  # the ROUTER's name for the node's control connection
         self.arrived_bytes = 0  # of the frame on its way, by the last receipt
         self._backlog: deque[Iterator[bytes]] = deque()  # frames that ZeroMQ gets in later turns
@@ -99,7 +84,7 @@ class _Link:
         self.host.refresh(now, self.control.is_up)
         was_up = self.bulk.is_up
         if not self.bulk.tend(self.host.ips, keys, now) and was_up:
-            self.takes_pieces, self.arrived_bytes = False, 0  # another version may answer next
+            self.arrived_bytes = 0
             self._backlog.clear()
         self.read_receipts()
         self._send_backlog()
@@ -113,18 +98,12 @@ class _Link:
     def read_receipts(self) -> None:
         receipt = self.bulk.last_answer()
         if receipt is not None and len(receipt) == RECEIPT.size:
-            self.takes_pieces = self.reads_backwards = True
             [self.arrived_bytes] = RECEIPT.unpack(receipt)
 
     def send_bulk(self, head: bytes, kind: bytes, body: bytes) -> bool:
         if len(body) > PIECE_BYTES:
-            self.read_receipts()
-            if self.takes_pieces:
-                self._backlog.append(split(head + PIECE_OF[kind], body))
-                return len(self._backlog) > 1 or self._send_backlog()
-            self.bulk.send(b"")  # the receipt may have come between two connections
-            if len(body) + HEAD_BYTES >= FRAME_BYTES_MAX:
-                return False
+            self._backlog.append(split(head + PIECE_OF[kind], body))
+            return len(self._backlog) > 1 or self._send_backlog()
         frame = b"%b%b%b" % (head, kind, body)
         if self._backlog:
             self._backlog.append(iter((frame,)))
@@ -144,15 +123,16 @@ class _Link:
         return True
 
 
-class Transport(Framing):
+class Transport(Framing, Messaging):
     """A node's connections to all others. For one thread. `address` is host:port; with port 0 the system picks a port,
-    which `address` then has."""
+    which `address` then has. `slowness` stretches the time after which a silent connection ends."""
 
-    def __init__(self, cluster: bytes, address: str, keys: Keys | None = None) -> None:
+    def __init__(self, cluster: bytes, address: str, keys: Keys | None = None, slowness: float = 1) -> None:
         if len(cluster) != CLUSTER_BYTES:
             raise ValueError(f"a cluster is named by {CLUSTER_BYTES} bytes")
-        self._head, self._decoders, self._naming_their_node = VERSION + cluster, _decode, _NAMING_THEIR_NODE
-        self.node = 0  # the sender that requests name; the node sets it
+        self._head, self._decoders, self._naming_their_node = VERSION + cluster, DECODERS, _NAMING_THEIR_NODE
+        self._slowness = slowness
+        self.begin(0)  # until the node says who it is
         self._keys: tuple[Keys, ...] = (keys,) if keys else ()  # see use_keys()
         host, port = self._place(address)
         ip = resolve(host)[0]
@@ -187,7 +167,7 @@ class Transport(Framing):
         socket = self._context.socket(kind)
         socket.maxmsgsize = FRAME_BYTES_MAX
         socket.sndhwm = socket.rcvhwm = frames_max
-        socket.heartbeat_ivl, socket.heartbeat_timeout = ping_ms, timeout_ms
+        socket.heartbeat_ivl, socket.heartbeat_timeout = ping_ms, round(timeout_ms * self._slowness)
         socket.handshake_ivl = 2000
         return socket
 
@@ -195,9 +175,7 @@ class Transport(Framing):
         return self._socket(zmq.DEALER, CONTROL_PING_MS, CONTROL_TIMEOUT_MS, CONTROL_FRAMES_MAX)
 
     def _bulk_socket(self) -> zmq.Socket[bytes]:
-        socket = self._socket(zmq.DEALER, BULK_PING_MS, BULK_TIMEOUT_MS, BULK_FRAMES_MAX)
-        socket.probe_router = True  # sends the empty frame
-        return socket
+        return self._socket(zmq.DEALER, BULK_PING_MS, BULK_TIMEOUT_MS, BULK_FRAMES_MAX)
 
     def _place(self, address: str) -> tuple[str, str]:
         host, port = host_and_port(address)
@@ -218,6 +196,7 @@ class Transport(Framing):
             return
         host, port = self._place(address)
         self.forget(replica)
+        self._calm_until = 0.0
         link = self._links[replica] = _Link(
             address,
             HostAddresses(host),
@@ -227,8 +206,8 @@ class Transport(Framing):
         link.tend(self._keys, time.monotonic())
 
     def forget(self, replica: int) -> None:
-        self._calm_until = 0.0
         if link := self._links.pop(replica, None):
+            self._calm_until = 0.0
             link.control.close()
             link.bulk.close()
 
@@ -242,7 +221,7 @@ class Transport(Framing):
         self._assembly.expire(now)
         connected = {replica for replica, link in self._links.items() if link.tend(self._keys, now)}
         for link in self._links.values():
-            if not link.control.is_up and link.inbound and link.reads_backwards:
+            if not link.control.is_up and link.inbound:
                 self._receiver.send_multipart([link.inbound, UNREACHABLE])
                 self.may_have_input = True
         if len(connected) == len(self._links) and all(link.is_calm for link in self._links.values()):
@@ -279,74 +258,11 @@ class Transport(Framing):
 
     # ---- sending ---------------------------------------------------------------------------------
 
-    def send(self, messages: list[AnyMessage]) -> list[int]:
-        """Send each message to its recipient. Return the replicas for which entries were dropped."""
-        control: dict[int, list[AnyMessage]] = {}
-        entries = []
-        for message in messages:
-            if type(message) is Append:
-                entries.append(message)
-            else:
-                control.setdefault(message.to, []).append(message)
-        for replica, batch in control.items():
-            self._send_control(replica, CONSENSUS, encode(batch))
-        return [message.to for message in entries if not self._send_bulk(message.to, CONSENSUS, encode([message]))]
+    def _nodes(self) -> Iterable[int]:
+        return self._links
 
-    def send_checkpoint_message(self, message: CheckpointMessage) -> None:
-        """The message may be dropped; the receiver of the checkpoint then asks again."""
-        self._send_bulk(message.to, CHECKPOINTS, encode([message]))
-
-    def send_key_message(self, message: KeyMessage) -> None:
-        self._send_control(message.to, KEYS, encode([message]))
-
-    def send_of_groups(self, messages: list[GroupMessage]) -> list[GroupMessage]:
-        """Send each message to the node of its recipient. Return the entries that were dropped."""
-        if len(messages) == 1:  # the usual case, as most groups have nothing to say in most passes
-            message = messages[0].message
-            if type(message) is Append:
-                return [] if self._send_bulk(node_of(message.to), GROUPS, encode(messages)) else messages
-            self._send_control(node_of(message.to), GROUPS, encode(messages))
-            return []
-        control: dict[int, list[GroupMessage]] = {}
-        bulk: list[tuple[int, list[GroupMessage]]] = []
-        last_of: dict[int, tuple[list[GroupMessage], int]] = {}  # by node: its last frame of entries, and the size
-        for wrapped in messages:
-            message = wrapped.message
-            node = node_of(message.to)
-            if type(message) is Append:
-                batch, size = last_of.get(node) or ([], 0)
-                if not batch or size + len(message.data) > SHARED_BYTES:
-                    batch, size = [], 0
-                    bulk.append((node, batch))
-                batch.append(wrapped)
-                last_of[node] = batch, size + len(message.data)
-            else:
-                control.setdefault(node, []).append(wrapped)
-        for node, batch in control.items():
-            self._send_control(node, GROUPS, encode(batch))
-        return [
-            wrapped for node, batch in bulk if not self._send_bulk(node, GROUPS, encode(batch)) for wrapped in batch
-        ]
-
-    def send_group_checkpoint_message(self, group: int, message: CheckpointMessage) -> None:
-        self._send_bulk(node_of(message.to), GROUP_CHECKPOINTS, encode([GroupCheckpointMessage(group, message)]))
-
-    def send_report(self, report: Report) -> None:
-        """Send this node's report to all other nodes."""
-        body = encode([report])
-        for node in self._links:
-            self._send_control(node, REPORTS, body)
-
-    def send_request(self, node: int, body: bytes) -> bool:
-        """Send a frame to another node's service. Return False if the frame was certainly dropped; True promises
-        nothing."""
-        body = _SENDER.pack(self.node) + body
-        if len(body) <= PIECE_BYTES:
-            return self._send_control(node, REQUESTS, body)
-        return len(body) <= WHOLE_BYTES_MAX and self._send_bulk(node, REQUESTS, body)
-
-    def _send_bulk(self, replica: int, kind: bytes, body: bytes) -> bool:
-        link = self._links.get(replica)
+    def _send_bulk(self, node: int, kind: bytes, body: bytes) -> bool:
+        link = self._links.get(node)
         if len(body) > PIECE_BYTES:  # later ticks may have to send the rest
             self._calm_until = 0.0
         return link is not None and link.send_bulk(self._head, kind, body)
@@ -364,7 +280,7 @@ class Transport(Framing):
             raise ValueError("of an unknown kind")
         arrived, is_whole = self._assembly.add(connection, body, time.monotonic())
         self._send_receipt(connection, 0 if is_whole else len(arrived))
-        return _decode[_WHOLE_OF[kind]](arrived) if is_whole else []
+        return DECODERS[_WHOLE_OF[kind]](arrived) if is_whole else []
 
     def _send_receipt(self, connection: bytes, arrived_bytes: int) -> None:
         self._receiver.send_multipart([connection, RECEIPT.pack(arrived_bytes)])  # a ROUTER never waits

@@ -40,7 +40,6 @@ from phantomdb.core.errors import DatabaseClosed, GroupUnavailable, NotLeader, P
 from phantomdb.core.indexes.sharding import answer_search
 from phantomdb.core.storage.sharding.messages import HAS_INTENTS, decode_part
 from phantomdb.core.storage.sharding.participant import OUTCOMES, Fragments, Participant
-from phantomdb.core.storage.sharding.remote_intents import LOST
 from phantomdb.core.storage.sharding.router import (
     ALL_HASH_SLOTS,
     HASH_SLOT_COUNT,
@@ -49,6 +48,7 @@ from phantomdb.core.storage.sharding.router import (
     MustWait,
     NeedsGrant,
 )
+from phantomdb.core.storage.term import LOST
 
 T = TypeVar("T")
 SWEPT_KEY = OUTCOMES  # outcomes of transactions with a snapshot below its value may be gone
@@ -244,7 +244,7 @@ class ParticipantServer:
         def step(may_block: bool) -> LockAnswer:
             _require_intents(leadership, request.intents, request.part)
             _, token = leadership.intents.setdefault(request.intents.holder, (node, next(self._tokens)))
-            return LockAnswer(take(may_block), token, can_give_back=True)
+            return LockAnswer(take(may_block), token)
 
         try:
             answer = await self.attempt(leadership, step)

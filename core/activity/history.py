@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from phantomdb.core.roles import AnyRole
     from phantomdb.core.storage.locks.advisory import AdvisoryHolder
     from phantomdb.core.support.cancellation import Cancellation
+    from phantomdb.core.tables.temporary import TemporaryObjects
 
 __all__ = ["TEXT_MAX", "History", "Statement"]
 ENTRIES_MAX = 5000  # of pg_stat_statements; then the tenth that took the least time goes
@@ -41,6 +42,7 @@ class Watched(Protocol):
     transaction_state: TransactionState
     within: Cancellation | None
     advisory_holder: AdvisoryHolder
+    temporary: TemporaryObjects
 
     @property
     def in_transaction(self) -> bool: ...

@@ -18,6 +18,11 @@ from typing import Protocol, TypeVar
 from phantomdb.core.errors import NotLeader
 from phantomdb.core.storage.locks import Locks, LockTable
 
+LOST = (
+    "the transaction's locks were lost, as a leader has changed or a node of the cluster was lost, and nothing of "
+    "it was applied; run it again"
+)
+
 
 class Part(Protocol):
     """Something that a leader holds."""
@@ -33,7 +38,7 @@ class Term:
     """Thread-safe. `first_ts`: all commits up to this timestamp are of earlier terms."""
 
     is_remote = False  # another node grants its locks
-    ask_leader_to_count: Callable[..., tuple[int, int] | None] | None = None  # if it is remote: catalog/sequences.py
+    ask_leader_to_count: Callable[..., tuple[int, int]] | None = None  # if it is remote: catalog/sequences.py
 
     def __init__(self, first_ts: int = 0, locks: Locks | None = None) -> None:
         self.first_ts = first_ts

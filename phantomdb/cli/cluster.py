@@ -93,6 +93,8 @@ def status(
     if len(set(apps.values())) > 1:
         each = ", ".join(f"node {node} {app or 'none'}" for node, app in apps.items())
         typer.echo(f"The nodes run different Apps: {each}. Restart them with the same --app and code.")
+    for one, other in cluster.get("cut_links", ()):
+        typer.echo(f"The link between nodes {one} and {other} is cut; their messages go by way of others.")
     typer.echo(_verdict(cluster))
     if all((node["format"] or 0) > cluster["format"] for node in cluster["nodes"]):
         typer.echo(f"They use format {cluster['format']}, and all read a newer one: see phantomdb cluster finalize.")

@@ -45,6 +45,7 @@ from phantomdb.core.query.sessions.state import OpenDatabase, SessionState
 from phantomdb.core.query.sessions.transaction_state import EndedTransaction, Savepoint, run_after_commit
 from phantomdb.core.roles import CLAIMS, OWNER, AnyRole, Role
 from phantomdb.core.storage.locks.holder import LockAwaited
+from phantomdb.core.storage.term import LOST
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction
 from phantomdb.core.support.budgets import charged_to
 from phantomdb.core.support.long_calls import cancel_fast
@@ -291,7 +292,10 @@ class Session(SessionState):
         if not state.is_owned:
             self._refuse("this transaction is committed by the program that opened it")
         if state.is_failed:
+            is_lost = state.is_lost
             self.rollback()
+            if is_lost:
+                raise RetryableConflict(LOST)
             return
         later, state.pending_builds, is_committed = state.pending_builds, [], False
         calls = state.after_commit
@@ -347,7 +351,7 @@ class Session(SessionState):
             rows.now = self._tables.clock()
             rows.awaits_snapshot = not transaction.renews
         if holder.locks_tables:  # no lock keeps a role's rights
-            rows.trusts_locks = self.identity.role is _ADMIN and not holder.has_older_nodes
+            rows.trusts_locks = self.identity.role is _ADMIN
 
     def _start(self, transaction: KeyTransaction) -> RowTransaction:
         """Makes this transaction the open one."""
@@ -667,10 +671,8 @@ class Session(SessionState):
     def may_run_inline(self) -> bool:
         """Whether a statement needs no other process for its locks and its commit, and leaves no further work."""
         state, store = self.transaction_state, self.engine.store
-        return (
-            (state.transaction or store).term.leads
-            and not (state.is_failed or self.temporary.are_used or store.is_attached or store.engine.has_rules)
-            and ((routing := store.engine.routing) is None or not routing.router.has_older_nodes())
+        return (state.transaction or store).term.leads and not (
+            state.is_failed or self.temporary.are_used or store.is_attached or store.engine.has_rules
         )
 
     def run_inline(self, statement: Callable[[], T]) -> T:

@@ -12,16 +12,12 @@ from phantomdb.core.errors import NotLeader, RetryableConflict
 from phantomdb.core.storage.sharding.messages import decode_part
 from phantomdb.core.storage.sharding.router import ROOT, LedGroup, Return, Router, Step, WorkByGroup
 from phantomdb.core.storage.sharding.rules import TABLES
+from phantomdb.core.storage.term import LOST
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.sharding.placer import SmallStatement
     from phantomdb.core._ext.storage.engine import Engine
     from phantomdb.core.storage.term import Term
-
-LOST = (
-    "the transaction's locks were lost, as a leader has changed or a node of the cluster was lost, and nothing of "
-    "it was applied; run it again"
-)
 
 
 class RemoteIntents:
@@ -127,10 +123,6 @@ class RemoteIntents:
 
     def has_intents_since(self, step: int) -> bool:
         return self.step > step or self.is_partial
-
-    @property
-    def can_give_back(self) -> bool:
-        return self._router.can_give_back(self._holder)
 
     def give_back(
         self, successor: int, step: int | None, keys: Sequence[tuple[bytes, int]], ranges: Iterable[tuple[bytes, bytes]]

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Literal
 
 import msgspec
 
+from phantomdb.cluster.control.membership import lag_ms
 from phantomdb.cluster.faults import Fault, failures_survived
 from phantomdb.server.cluster.groups.status import Spread
-from phantomdb.server.cluster.membership import lag_ms
 
 if TYPE_CHECKING:
     from phantomdb.cluster.identity import Identity
@@ -46,7 +46,8 @@ class Node(msgspec.Struct):
 
 class Status(msgspec.Struct):
     """`survives`: how many more nodes may fail; null: nobody leads. A server that stands alone has no nodes.
-    `spread`: null until `phantomdb cluster shard`."""
+    `spread`: null until `phantomdb cluster shard`. `cut_links`: the pairs of nodes that reach each other only by way
+    of others."""
 
     cluster: str | None
     term: int
@@ -55,6 +56,7 @@ class Status(msgspec.Struct):
     format: int
     nodes: list[Node]
     spread: Spread | None = None
+    cut_links: list[tuple[int, int]] = []
 
 
 def seen(

@@ -77,7 +77,7 @@ class Dispatcher:
         self._replica = self._store.replica
         self._member = None if server.host is None else server.host.member
         self.session: Session | None = None  # in which the next statement runs
-        self.term: Term | None = None  # with which that session ends
+        self.term: Term | None = None  # in which that session runs
         self.waiting: bytes | None = None  # the request that waits for a row or a grant
         self._has_grant = False  # the running request has one that was asked for after it came
 
@@ -85,7 +85,11 @@ class Dispatcher:
 
     def is_current(self) -> bool:
         """Whether this node has all commits that a statement can read without asking another node."""
-        return self._replica is None or bool(self._replica.strict_ts()) or self._has_leases(self._has_grant)
+        if self._replica is None:
+            return True
+        if self.term is not None and self.term.is_over:  # the session has to enter the next one first
+            return False
+        return bool(self._replica.strict_ts()) or self._has_leases(self._has_grant)
 
     def _has_leases(self, has_grant: bool) -> bool:
         if self.session is None or self._member is None:
@@ -116,7 +120,11 @@ class Dispatcher:
         return True
 
     def _lacks_only_grant(self, session: Session) -> bool:
-        return not self.is_current() and self._has_leases(True) and not _has_short_timeout(session)
+        if _has_short_timeout(session):
+            return False
+        if self.is_current():  # at the leader, a session that has just arrived has yet to take its snapshot
+            return session.transaction_state.takes_lasting_snapshot
+        return self._has_leases(True)
 
     def _take_obstacle(self) -> Obstacle | None:
         """What a change has just met, if it may wait for that without a thread."""

@@ -103,7 +103,7 @@ class Receipts:
             number: answer if answer is None else tuple(answer)
             for number, _, answer in map(unpacked, filter(None, rows))
         }
-        self.term: Term | None = None  # with which the session ends
+        self.term: Term | None = None  # in which the session's calls may commit
         self._number = 0  # of the call that runs
         self._pending: KeyTransaction | TransactionCore | None = None
         self._is_split = False  # the call has made several transactions
@@ -249,9 +249,7 @@ class Receipts:
         in_group = self._key_in_group(core)
         if self._row_of_another(in_group, core) is not None:
             raise CommitUnknown("another node has run this write meanwhile")
-        if in_group is None or (routing := self._session.engine.store.engine.routing) is None:
-            return [root]
-        return [in_group, root] if routing.router.has_older_nodes() else [in_group]  # they look only in the root
+        return [in_group or root]
 
     def _key_in_group(self, core: TransactionCore | None = None) -> bytes | None:
         """The key in the hash slot that the call names by its note, if any. With `core`, the note is validated in that

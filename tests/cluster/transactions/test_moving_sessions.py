@@ -22,6 +22,7 @@ import pymongo
 import pytest
 from psycopg import errors
 
+from phantomdb.cluster.control.health import Health
 from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.local_commits import LocalCommits
 from phantomdb.core.errors import NotLeader
@@ -32,7 +33,6 @@ from phantomdb.protocol._ext.relaying import Framing
 from phantomdb.protocol.frames import message
 from phantomdb.protocol.servers import host_of
 from phantomdb.server import keys
-from phantomdb.server.cluster.health import Health
 from phantomdb.server.cluster.member import Member
 from phantomdb.server.node import loop
 from phantomdb.server.node.shadows import frames, links
@@ -280,6 +280,33 @@ def test_a_role_has_its_rights_and_policies_at_every_node(link: Connection, orgs
     assert [value(link, count, org) for org in orgs] == [0, 1, 0]
     with pytest.raises(errors.InsufficientPrivilege):
         link.execute("DELETE FROM secret WHERE org = %s", [orgs[1]])
+
+
+@pytest.mark.parametrize(
+    ("tenant", "setting", "shape"),
+    [
+        ("current_setting('app.org')::integer", "app.org", "%d"),
+        ("(SELECT (current_setting('app.claims', true)::jsonb ->> 'org')::integer)", "app.claims", '{"org": %d}'),
+    ],
+)
+def test_a_tenant_that_only_a_policy_names_is_routed(
+    nodes: list[Nearby], link: Connection, orgs: list[int], tenant: str, setting: str, shape: str
+) -> None:
+    name = setting.replace(".", "_")
+    link.execute(f"""CREATE ROLE {name}; CREATE TABLE {name} (org integer PRIMARY KEY) PARTITION BY HASH (org);
+        GRANT SELECT ON {name} TO {name}; ALTER TABLE {name} ENABLE ROW LEVEL SECURITY;
+        CREATE POLICY own ON {name} USING (org = {tenant})""")
+    link.cursor().executemany(f"INSERT INTO {name} VALUES (%s)", [[org] for org in orgs])
+    text = f"SELECT ARRAY[max(org), {HERE}] FROM {name} WHERE org <> %s"
+    assert value(link, text, 0) == [max(orgs), number_of(nodes[0])]
+    link.execute(f"SET ROLE {name}")
+    for node, org in zip(nodes, orgs, strict=True):
+        with link.transaction():
+            link.execute("SELECT set_config(%s, %s, true)", [setting, shape % org])
+            assert value(link, text, 0) == [org, number_of(node)]
+    link.execute(f"SET {setting} = 'no number'")
+    with pytest.raises(errors.DataError):
+        value(link, text, 0)
 
 
 def test_a_password_login_keeps_its_role(nodes: list[Nearby], link: Connection, orgs: list[int]) -> None:

@@ -6,20 +6,20 @@ The clients' keys travel with the condition: the most recently changed file wins
 from __future__ import annotations
 
 import logging
-import time
 from math import inf
-from pathlib import Path
 
 import msgspec
 
+from phantomdb.cluster.control.cluster_time import ClusterTime
+from phantomdb.cluster.control.root_contact import RootContact
+from phantomdb.cluster.control.server import Server
 from phantomdb.cluster.faults import FAULTS, Fault
-from phantomdb.server import keys
-from phantomdb.server.cluster.cluster_time import ClusterTime
-from phantomdb.server.cluster.root_contact import RootContact
+from phantomdb.cluster.host import Host
+
+log = logging.getLogger("phantomdb.server")
 
 WRONG_CLOCK_S = 5.0  # a clock that is so far from the cluster's time is a fault
 KNOWN_S = 75.0  # a report expires after this; among the most nodes, each is asked about once a minute
-log = logging.getLogger("phantomdb.server")
 
 
 class Condition(msgspec.Struct, frozen=True):
@@ -27,33 +27,31 @@ class Condition(msgspec.Struct, frozen=True):
     free_bytes: int
     keys_ns: int = 0  # mtime and content of its key file
     keys: bytes = b""
-    committed: int = 0  # the timestamp of its newest visible commit; 0 from older versions
-    differs: bool | None = None  # see comparison.py; None from older versions, which do not compare
-    fault: str | None = None  # a Fault, or empty; None from older versions, which do not look for one
+    committed: int = 0  # the timestamp of its newest visible commit
+    differs: bool = False  # see server/cluster/comparison.py
+    fault: str = ""  # a Fault, or empty
     agreed_clock: float | None = None  # the cluster's time of day, if the node knows it
-    has_lock_table: bool = False  # False from versions up to 0.2.0
-    contact_s: float = inf  # RootContact.lasted_s; older versions do not tell, and are taken to have contact
-    is_full: bool = False  # only the reserve of its disk is left; older versions have none
+    has_lock_table: bool = True  # for nodes of 0.3.0
+    contact_s: float = inf  # RootContact.lasted_s; 0.3.0 does not tell, and is taken to have contact
+    is_full: bool = False  # only the reserve of its disk is left; 0.3.0 has none
     app: str = ""  # the version of its App; empty if it has none
 
 
 class Conditions:
-    """What one node knows of the condition of all. `reserve_bytes` is the free space that a node should have, and
-    `app` as in Condition. Health keeps `fault`, `contact`, `free_bytes` and `is_full` up to date."""
+    """What one node knows of the condition of all. Health keeps `fault`, `contact`, `free_bytes` and `is_full` up to
+    date."""
 
-    def __init__(self, replica: int, secrets: Path, reserve_bytes: int, app: str = "") -> None:
-        self._replica, self._secrets, self.reserve_bytes = replica, secrets, reserve_bytes
-        self._app = app
-        self.time = ClusterTime(replica)
+    def __init__(self, replica: int, host: Host, server: Server) -> None:
+        self._replica, self._now, self._server, self.reserve_bytes = replica, host.now, server, server.reserve_bytes
+        self.time = ClusterTime(replica, host.now, host.epoch_ns)
+        self._app = server.app_version
         self.fault: Fault | None = None
         self.contact = RootContact()
-        self.free_bytes, self.is_full = reserve_bytes, False
+        self.free_bytes, self.is_full = self.reserve_bytes, False
         self._others: dict[int, tuple[float, Condition]] = {}  # with the time at which it was heard
-        self.with_lock_table = {replica}  # the nodes whose versions are known to have locks on tables, and on rows
 
     def own(self, committed: int, differs: bool) -> Condition:
-        file = self._secrets / keys.FILE_NAME
-        changed_ns, data = (file.stat().st_mtime_ns, file.read_bytes()) if file.exists() else (0, b"")
+        changed_ns, data = self._server.client_keys()
         machine_s, agreed_s = self.time.machine_s(), self.time.agreed_s()
         fault, contact_s, is_full = self.fault or "", self.contact.lasted_s, self.is_full
         return Condition(
@@ -81,27 +79,21 @@ class Conditions:
         if condition.app not in (self._app, self.apps().get(replica)):
             facts = {"node": replica, "runs": condition.app or None, "here": self._app or None}
             log.warning("app", extra={"facts": {**facts, "is": "other code; give all nodes the same --app"}})
-        self._others[replica] = time.monotonic(), condition
-        (self.with_lock_table.add if condition.has_lock_table else self.with_lock_table.discard)(replica)
+        self._others[replica] = self._now(), condition
         if asked_ns is not None:
             self.time.note(replica, condition.clock, condition.agreed_clock, asked_ns)
-        if keys.adopt(self._secrets, condition.keys, condition.keys_ns):
-            log.info("keys", extra={"facts": {"from_node": replica}})
+        self._server.adopt_client_keys(replica, condition.keys_ns, condition.keys)
         return condition
 
     def apps(self) -> dict[int, str]:
         """The version of the App that each node has last reported, this one included."""
         return {self._replica: self._app} | {replica: its.app for replica, (_, its) in list(self._others.items())}
 
-    def is_current(self, replica: int) -> bool:
-        """Whether a node is known to run a version that compares data, and checks the term of forwarded requests."""
-        return replica == self._replica or (replica in self._others and self._others[replica][1].differs is not None)
-
     def note_differs(self, replica: int) -> None:
-        """Record that a node's data differs, until its next report. The node must have reported its condition
-        before."""
-        heard, condition = self._others[replica]
-        self._others[replica] = heard, msgspec.structs.replace(condition, differs=True)
+        """Record that a node's data differs, until its next report."""
+        if replica in self._others:
+            heard, condition = self._others[replica]
+            self._others[replica] = heard, msgspec.structs.replace(condition, differs=True)
 
     def differing(self) -> set[int]:
         """The other nodes that last said that their data differs."""
@@ -109,7 +101,7 @@ class Conditions:
 
     def full(self) -> set[int]:
         """The nodes that last said that their disk is full, this one included."""
-        since = time.monotonic() - KNOWN_S
+        since = self._now() - KNOWN_S
         others = {replica for replica, (heard, its) in list(self._others.items()) if its.is_full and heard > since}
         return others | {self._replica} if self.is_full else others
 
@@ -119,23 +111,17 @@ class Conditions:
 
     def faults(self) -> dict[int, Fault]:
         """Return the fault of each node that has one, this node included."""
-        since = time.monotonic() - KNOWN_S
+        since = self._now() - KNOWN_S
         found = {
-            replica: self._fault_of(replica, condition)
-            for replica, (heard, condition) in list(self._others.items())
-            if heard > since
+            replica: _fault_of(condition) for replica, (heard, condition) in list(self._others.items()) if heard > since
         }
         found[self._replica] = self.fault
         return {replica: fault for replica, fault in found.items() if fault is not None}
 
-    def _fault_of(self, replica: int, condition: Condition) -> Fault | None:
-        if condition.differs:
-            return "differs"
-        if condition.fault is not None:  # a newer version may name a fault that this one does not know
-            return next((fault for fault in FAULTS if fault == condition.fault), None)
-        if condition.free_bytes < self.reserve_bytes:
-            return "disk_full"
-        return "clock" if abs(self.time.ahead_s_of(replica)) >= WRONG_CLOCK_S else None
+
+def _fault_of(condition: Condition) -> Fault | None:
+    """A newer version may name a fault that this one does not know."""
+    return "differs" if condition.differs else next((fault for fault in FAULTS if fault == condition.fault), None)
 
 
 def packed(condition: Condition) -> bytes:
