@@ -144,7 +144,6 @@ PLUGIN_MODULES = {
     "fast": {
         "core._ext.rows.routine_values": "IS_NULL, WHOLE, Arguments",
         "core._ext.rows.row_reader": "STALE",
-        "core._ext.rows.row_reads": "RangeQuery",
         "core._ext.rows.runs.statements": "DirectRun as GuardedRun, KnownTexts, RunCounter",
         "core._ext.rows.writes": "begin as begin_fenced",
         "core.catalog.storage": "version_row",
@@ -153,7 +152,7 @@ PLUGIN_MODULES = {
         "core.query.fast.needs": "needs_session",
         "core.query.fast.control": "TAGS as CONTROL_TAGS, Control",
         "core.query.fast.plans": "prepare as prepare_fast",
-        "core.query.fast.released": "FastChange, FastQuery, FastRead, FastStatement, SessionChange",
+        "core.query.fast.released": "FastChange, FastQuery, FastRead, FastStatement, RangeQuery, SessionChange",
         "core.support.shortcuts": "Reason",
     },
     "files": {

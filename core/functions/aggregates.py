@@ -499,6 +499,7 @@ aggregate(
     is_not_longer=True,
     is_internal=True,
     shown_as="first({0})",
+    operation=Operation.FIRST_VALUE,
 )
 
 

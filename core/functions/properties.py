@@ -120,11 +120,13 @@ class Operation(StrEnum):
     MINIMUM = auto()
     MAXIMUM = auto()
     ANY_VALUE = auto()
+    FIRST_VALUE = auto()  # of a group
     ARRAY_AGGREGATE = auto()
     INTERPOLATED_PERCENTILE = auto()
     NEIGHBOUR = auto()  # lag() and lead()
     FRAME_VALUE = auto()  # first_value(), last_value() and nth_value()
-    RANK = auto()  # row_number(), rank() and dense_rank(), which no later row changes
+    ROW_NUMBER = auto()
+    RANK = auto()  # rank() and dense_rank()
     NTILE = auto()
     SERIES = auto()
 
@@ -134,6 +136,8 @@ RANGE_COMPARISONS = frozenset(
     {Operation.EQUAL, Operation.LESS, Operation.LESS_OR_EQUAL, Operation.GREATER, Operation.GREATER_OR_EQUAL}
 )
 COMPARISONS = RANGE_COMPARISONS | {Operation.NOT_EQUAL}
+# The window functions whose value no later row changes.
+RANKINGS = frozenset({Operation.ROW_NUMBER, Operation.RANK})
 ARITHMETIC = frozenset({Operation.ADD, Operation.SUBTRACT, Operation.MULTIPLY, Operation.DIVIDE, Operation.REMAINDER})
 
 

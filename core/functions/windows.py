@@ -118,7 +118,7 @@ _window(
     _row_number,
     "row_number(){tail}",
     "the number of the row, from 1",
-    operation=Operation.RANK,
+    operation=Operation.ROW_NUMBER,
 )
 _window("rank", (), BIGINT, rank, "rank(){tail}", "the row number of the first peer", operation=Operation.RANK)
 _window(

@@ -66,7 +66,7 @@ class TransactionId(DataType):
     storage = Kind.INT
 
     def parse(self, text: str) -> int:
-        return _short(numbers.read_int(text, 64))
+        return _short(read_int(text, 64))
 
     def format(self, value: int) -> str:
         return str(value)

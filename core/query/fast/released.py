@@ -49,6 +49,11 @@ class _Read(NamedTuple):
         return self.read(core, parameters, version)
 
 
+class RangeQuery:
+    """For `isinstance`, which is now false of every read. A plug-in could not make one: the classes of its arguments
+    were never offered."""
+
+
 class FastQuery(FastStatement):
     def __init__(self, prepared: PreparedQuery, tag: str, fits: ParameterTypes) -> None:
         super().__init__(prepared.catalog, tag, True, Result(prepared.names, prepared.types, tag=tag))

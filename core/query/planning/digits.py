@@ -103,7 +103,7 @@ def chosen_arguments(call: plan.Call | plan.AggregateCall) -> Sequence[int]:
         return range(len(call.arguments))
     if call.operation is Operation.NEIGHBOUR:
         return range(0, len(call.arguments), 2)
-    return (0,) if call.operation is Operation.FRAME_VALUE or call.name == "first value" else ()
+    return (0,) if call.operation in (Operation.FRAME_VALUE, Operation.FIRST_VALUE) else ()
 
 
 class FixedScales:

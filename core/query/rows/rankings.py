@@ -23,7 +23,7 @@ from phantomdb.core._ext.rows.best_rows import BestRows
 from phantomdb.core._ext.rows.ranked_rounds import RankedRounds
 from phantomdb.core._ext.rows.row_operators import Operator
 from phantomdb.core.catalog.objects import Table
-from phantomdb.core.functions.properties import Operation
+from phantomdb.core.functions.properties import RANKINGS
 from phantomdb.core.indexes.registry import method_of
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
@@ -211,7 +211,7 @@ class _Rewriter:
 
     def _is_rank_by(self, call: plan.Expression, source: plan.Node, value: plan.Expression) -> bool:
         """Whether the window function numbers all rows in the order of the value, as hybrid searches do."""
-        if not isinstance(call, plan.WindowCall) or call.call.operation is not Operation.RANK or call.partition_by:
+        if not isinstance(call, plan.WindowCall) or call.call.operation not in RANKINGS or call.partition_by:
             return False
         if not call.order_by or (call.order_by[0].nulls_first and not call.order_by[0].is_descending):
             return False

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.functions.frames import require_offset, shift_of
-from phantomdb.core.functions.properties import Operation
+from phantomdb.core.functions.properties import RANKINGS, Operation
 from phantomdb.core.functions.registry import FunctionKind, resolve
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts
@@ -84,7 +84,7 @@ class WindowFunction:
         self.needs_frames = has_frame or bool(offsets)  # which may be refused
         ends_early = self.stop in (BoundKind.PRECEDING, BoundKind.CURRENT_ROW)
         distance: int | None = None
-        if call.operation is Operation.RANK:
+        if call.operation in RANKINGS:
             distance = 0
         elif call.operation is Operation.NEIGHBOUR:
             distance = _distance(call.arguments[1]) if len(call.arguments) > 1 else 1

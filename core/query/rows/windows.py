@@ -14,7 +14,7 @@ from functools import partial
 from phantomdb.core._ext.kernels.windows import windowed
 from phantomdb.core._ext.rows.row_collectors import WindowRows
 from phantomdb.core._ext.rows.row_operators import Operator
-from phantomdb.core.functions.properties import RANGE_COMPARISONS, Operation
+from phantomdb.core.functions.properties import RANGE_COMPARISONS, RANKINGS
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import Conditions
 from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts
@@ -57,9 +57,7 @@ class _Window:
         }
         # the columns whose values never fall in the window's order
         self._ranks = {
-            number
-            for number, one in self._calls.items()
-            if one.call.operation is Operation.RANK and not one.partition_by
+            number for number, one in self._calls.items() if one.call.operation in RANKINGS and not one.partition_by
         }
 
     def incremental(self, whole: PhysicalNode, wanted: Preference) -> PhysicalNode | None:

@@ -26,7 +26,7 @@ from phantomdb.core.values import BIGINT
 _ROW_NUMBER = plan.AggregateCall(BIGINT, "row_number", ())
 _ORDERLESS = (Operation.COUNT, Operation.SUM, Operation.AVERAGE, Operation.MINIMUM, Operation.MAXIMUM)
 _LISTING = (plan.SubqueryKind.ARRAY, plan.SubqueryKind.ROWS)
-_WITHOUT_PEERS = (Operation.NEIGHBOUR, Operation.NTILE)
+_WITHOUT_PEERS = (Operation.ROW_NUMBER, Operation.NEIGHBOUR, Operation.NTILE)
 _ALL_ROWS = plan.Frame(
     plan.FrameUnit.ROWS, plan.BoundKind.UNBOUNDED_PRECEDING, None, plan.BoundKind.UNBOUNDED_FOLLOWING, None
 )
@@ -159,7 +159,7 @@ def _shows_order(item: plan.Item) -> bool:
     if not isinstance(value, plan.WindowCall):
         assert isinstance(value, plan.AggregateCall)
         return not (value.order_by or value.is_distinct or value.operation in _ORDERLESS)
-    if value.call.name == _ROW_NUMBER.name or value.call.operation in _WITHOUT_PEERS:
+    if value.call.operation in _WITHOUT_PEERS:
         return True
     if value.call.overload.kind is FunctionKind.WINDOW and value.call.operation is not Operation.FRAME_VALUE:
         return False  # a rank, which a further key would change
