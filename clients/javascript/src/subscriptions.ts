@@ -134,7 +134,7 @@ export async function* consumed(
     if (batch.timestamp <= seen) continue;
     seen = batch.timestamp;
     const ack = async (txn = database): Promise<void> => {
-      await txn.sql("SELECT pg_catalog.pg_acknowledge(?, ?)", [name, batch.timestamp]);
+      await txn.sql("SELECT pg_catalog.pg_acknowledge(?, ?, ?)", [name, batch.timestamp, pool.target.database]);
     };
     yield { ...batch, ack };
   }
