@@ -32,6 +32,7 @@ from msgspec.structs import replace
 
 from phantomdb.core import context
 from phantomdb.core._ext.kernels.numerics import quotient, scale_of, scale_of_quotient
+from phantomdb.core._ext.values.objects import classes_of
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors import statements as query_errors
 from phantomdb.core.errors.statements import (
@@ -723,7 +724,7 @@ def _row_by_row(
             if of_lists is not None and values and values[0]:
                 with context.use(functions.contexts[columns[0][0].as_py()]):
                     return _as_array(of_lists(values), encode, arrow_result)
-            if values and not asks and not any(None in column for column in values):
+            if values and not asks and not any(type(None) in classes_of(column) for column in values):
                 with enforcing(functions, True):
                     return _as_array(list(map(python, *values)), encode, arrow_result)
             rows = list(zip(*values, strict=True)) if values else [()] * len(columns[0])
