@@ -61,6 +61,7 @@ _READING = frozenset(
         "route",
         "collection_route",
         "lend",
+        "settings",
     )
 )
 _CONTROL = (Effect.BEGINS, Effect.COMMITS, Effect.ROLLS_BACK)

@@ -33,6 +33,11 @@ class Source:
         """Returns the role and settings for what the caller begins on another connection, such as a feed."""
         return {}
 
+    @property
+    def current(self) -> Connection | None:
+        """The connection that has the caller's session, if there is one."""
+        return None
+
 
 class Only(Source):
     """The Source that is one connection."""

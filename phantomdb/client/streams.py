@@ -6,6 +6,7 @@ from __future__ import annotations
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from types import SimpleNamespace
 from typing import Any, Generic, Self, TypeVar
 
@@ -13,9 +14,10 @@ from phantomdb.client.connection import LOSSES_MAX, Connection
 from phantomdb.client.pool import Pool
 from phantomdb.client.sources import Only, Source
 from phantomdb.client.statements import response_of
+from phantomdb.client.states import NONE
 from phantomdb.client.upkeep import value_of
 from phantomdb.core.consumers.batches import ConsumerBatch, RunsSql
-from phantomdb.core.errors import FeedLost
+from phantomdb.core.errors import FeedLost, InvalidArgument
 from phantomdb.core.frontends.responses import GraphqlResponse
 from phantomdb.core.notifications.messages import Notification
 from phantomdb.core.query.live.queries import LiveUpdate, RowStep
@@ -48,6 +50,7 @@ class Feed(Generic[T]):
         self.is_closed = False
         self._number: int | None = None  # at the server
         self._settings: dict[str, str] = {}
+        self._caller: Connection | None = None  # until the feed has begun
 
     async def subscribe(self, connection: Connection) -> int:
         """Begins at the server, after `position`; returns the subscription's number."""
@@ -59,10 +62,14 @@ class Feed(Generic[T]):
 
     def of(self, source: Source) -> Self:
         """Gives the feed the role and settings that it inherits from its caller."""
-        self._settings = source.inherited()
+        self._settings, self._caller = source.inherited(), source.current
         return self
 
     async def open(self, pool: Pool) -> Self:
+        caller, self._caller = self._caller, None
+        if pool.target.is_session and caller is not None and caller.session.transaction is not NONE:
+            with suppress(InvalidArgument):  # a server of 0.3.0 does not tell what a transaction has set
+                self._settings = await caller.driver.in_turn(caller.turn, value_of, caller, "settings")
         self.connection = await pool.take(self._settings)
         try:
             self._number = await self.subscribe(self.connection)

@@ -198,6 +198,7 @@ SECTIONS: dict[str, list[Call]] = {
         Call("rollback", {}, "`done`"),
         Call("mark", {}, "`done` mark: a savepoint"),
         Call("rollback_to", {"mark": int}, "`done`"),
+        Call("settings", {}, "`done` the settings that hold now, by name; for a feed that begins in a transaction"),
         Call("isolation", {"level": str}, "`done`; sets the level for SQL's BEGIN"),
     ],
     "Documents": [

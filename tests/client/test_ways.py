@@ -230,6 +230,21 @@ def test_a_copy_is_a_database_of_its_own(db, tmp_path):
 # -------------------------------------------------------------------- one role, one set of settings, one transaction
 
 
+@pytest.mark.parametrize("kind", ["SET", "SET LOCAL"])
+def test_a_feed_keeps_the_role_and_settings_of_the_transaction_that_it_begins_in(db, kind):
+    with db.session() as session:
+        with session.transaction() as txn:
+            txn.sql(AS_ANN.replace("SET", kind))
+            with session.live(SEEN) as live:
+                assert next(live).rows == [("ann",)]
+        session.sql(f"RESET ROLE; BEGIN; {AS_ANN.replace('SET', kind)}")
+        with session.live(SEEN) as live:
+            assert next(live).rows == [("ann",)]
+            session.sql("ROLLBACK")
+            db.sql("INSERT INTO memo VALUES (3, 'ben'), (4, 'ann')")
+            assert live.next(PATIENCE_S).steps[0].row == ("ann ann",)
+
+
 def test_transactions_and_feeds_have_the_role_and_settings(db, ann):
     with pytest.raises(errors.PhantomError), ann.transaction(isolation="none"):
         pass
@@ -345,13 +360,6 @@ def table_of_change(db):
         return table.name, [column.name for column in table.columns], hasattr(table, "indexes")
 
 
-def feed_in_transaction(db):
-    with db.session() as session, session.transaction() as txn:
-        txn.sql(AS_ANN)
-        with session.live(SEEN) as live:
-            return next(live).rows
-
-
 def closed_session(db):
     with db.session() as session:
         seen(session)
@@ -365,7 +373,6 @@ DIFFERENCES = {
     "`session.transaction()`": (failed_statement, errors.TransactionAborted, None),
     "an unknown role": (unknown_role, errors.InsufficientPrivilege, errors.InvalidParameterValue),
     "the `table`": (table_of_change, ("memo", ["id", "who"], True), ("memo", ["id", "who"], False)),
-    "a feed that begins": (feed_in_transaction, [("ann",)], [("ann ben",)]),
     "a closed session": (closed_session, "ann ben", errors.DatabaseClosed),
 }
 

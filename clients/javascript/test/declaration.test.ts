@@ -18,6 +18,7 @@ const ELSEWHERE = {
   isolation: "SET default_transaction_isolation does it for all connections",
   lend: "borrowed sessions change where a statement runs, not what it can do",
   keep: "the same",
+  settings: "a transaction of this client has no feeds",
 };
 
 const sent: unknown[][] = [];

@@ -278,6 +278,13 @@ class Tasks(Source):
             return {} if self._pool.settings is None else self._pool.settings.values
         return sessions.owner().inherited()
 
+    @property
+    def current(self) -> Connection | None:
+        try:
+            return self.sessions().owner().connection
+        except RuntimeError:  # no loop runs
+            return None
+
     def apply(self, operation: Operation, arguments: Arguments, named: Keywords) -> Any:
         try:
             sessions = self.sessions()

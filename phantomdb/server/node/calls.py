@@ -93,6 +93,7 @@ _KINDS = dict.fromkeys(
         "item",
         "lend",
         "keep",
+        "settings",
     ),
     Kind.CONTROL,
 ) | dict.fromkeys(
@@ -528,6 +529,9 @@ class Calls(SessionCalls):
         self.session.sequence_values.update({int(sequence): int(value) for sequence, value in values})
         self.session.is_borrowed = False
         return Done()
+
+    def call_settings(self) -> Answer:
+        return Done(dict(self.session.settings.values))
 
     def call_isolation(self, level: str) -> Answer:
         """Set the isolation level for BEGIN and for single statements."""
