@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, Protocol
 from msgspec import Struct, field
 
 from phantomdb.core._ext.rows.call_checks import statement as _current
+from phantomdb.core._ext.rows.call_checks import use as use  # noqa: PLC0414
 from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.errors.statements import NotInThatState, UndefinedObject
 from phantomdb.core.roles import AnyRole, Role
@@ -182,7 +183,7 @@ class StatementContext(Struct, frozen=True):
         return zone_named(self.timezone)
 
 
-enter, leave = _current.set, _current.reset  # `use` in two calls, for the shortest statements
+replace = _current.set  # inside a `use`, whose end restores the context from before it
 running = _current.get  # current(), but None outside a statement
 
 
@@ -209,18 +210,3 @@ def styles() -> Styles | None:
     """Returns the running statement's styles of dates, intervals and bytes, or None for the defaults."""
     context = _current.get()
     return None if context is None else context.styles
-
-
-class use:  # noqa: N801 - named as in contextlib; a class costs a third of a generator
-    """Makes `context` the current one inside a `with` block."""
-
-    __slots__ = ("_context", "_token")
-
-    def __init__(self, context: StatementContext) -> None:
-        self._context = context
-
-    def __enter__(self) -> None:
-        self._token = _current.set(self._context)
-
-    def __exit__(self, *_: object) -> None:
-        _current.reset(self._token)

@@ -24,6 +24,14 @@ class enforcing:  # noqa: N801 - named as in contextlib
     def __enter__(self) -> None: ...
     def __exit__(self, *error: object) -> None: ...
 
+class use:  # noqa: N801 - named as in contextlib
+    """Makes `context` the current one inside a `with` block. It is compiled so that Ctrl-C cannot come between the
+    change and the block, which would leave the context to later statements."""
+
+    def __init__(self, context: StatementContext) -> None: ...
+    def __enter__(self) -> None: ...
+    def __exit__(self, *error: object) -> None: ...
+
 class ThreadLimits:
     """What ends the work of one thread. Any thread may use it."""
 
@@ -59,7 +67,7 @@ class ThreadLimits:
     ) -> None:
         """Raises `error` in the thread, if that is still in this call and this block."""
 
-statement: ContextVar[StatementContext | None]  # the one that runs; core/context.py enters and leaves it
+statement: ContextVar[StatementContext | None]  # the one that runs
 
 def check_call() -> None:
     """The check with which each call of a function ends."""

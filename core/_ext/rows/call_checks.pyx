@@ -34,7 +34,8 @@ cdef extern from "Python.h":
 statement = ContextVar("statement", default=None)
 
 cdef dict _threads = threads         # unlike a global, it outlives the exit of Python
-cdef object _running = statement.get, _watch = watch, _own_clock = own_clock
+cdef object _running = statement.get, _set_running = statement.set, _reset_running = statement.reset
+cdef object _watch = watch, _own_clock = own_clock
 
 
 @cython.final
@@ -150,6 +151,20 @@ cdef class enforcing:
             own().block = self.outer
         if self.was_interrupted and (kind is None or issubclass(kind, Exception)):
             self.limit.check_unless_caught()         # a handler may have taken the error for one of a value
+
+
+@cython.final
+cdef class use:
+    cdef object context, token
+
+    def __init__(self, context):
+        self.context = context
+
+    def __enter__(self):
+        self.token = _set_running(self.context)
+
+    def __exit__(self, kind, error, traceback):
+        _reset_running(self.token)
 
 
 cdef object after_call(object result):

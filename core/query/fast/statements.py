@@ -167,24 +167,19 @@ class Prepared:
             return None
         if direct.takes_numbers and direct.apply is None:
             return self._run_with_sequences(direct, session, parameters)
-        token = context.enter(session.direct_context(self.catalog))
-        try:
+        with context.use(session.direct_context(self.catalog)):
             return direct.run(session, parameters)
-        finally:
-            context.leave(token)
 
     def _run_with_sequences(self, direct: DirectRun, session: Session, parameters: Parameters) -> Result | None:
         """A query that calls nextval() runs as if inline, so that it reads few rows and can give its numbers back."""
         if session.call_stack.depth or not session.may_run_inline:
             return None
         sequences = SessionSequences(session, session.transaction_state.rows, self.catalog)
-        token = context.enter(session.direct_context(self.catalog, sequences))
-        try:
-            return session.run_inline(partial(_or_give_up, direct, session, parameters))
-        except WouldBlock:
-            return None
-        finally:
-            context.leave(token)
+        with context.use(session.direct_context(self.catalog, sequences)):
+            try:
+                return session.run_inline(partial(_or_give_up, direct, session, parameters))
+            except WouldBlock:
+                return None
 
     def _is_seeded(self, session: Session) -> bool:
         """After setseed() a second run would draw other numbers."""

@@ -305,9 +305,5 @@ class StatementRunner:
         del self._state.pending_builds[mark.build_count :], self._session.notices[mark.notice_count :]
 
     def _in_context(self, work: Work[T], rows: RowTransaction) -> T:
-        token = context.enter(self._context_of(rows))
-        try:
-            with enforcing(self._session.cancellation):
-                return work(rows)
-        finally:
-            context.leave(token)
+        with context.use(self._context_of(rows)), enforcing(self._session.cancellation):
+            return work(rows)

@@ -243,7 +243,7 @@ class Session(SessionState):
 
     def renew_context(self, rows: RowTransaction) -> None:
         """Gives the rest of the running statement the context of another transaction."""
-        statement_context.enter(self._context(rows))  # the statement's end restores the context from before it
+        statement_context.replace(self._context(rows))
 
     def _with_free_stack(self, function: Callable[[], T]) -> T:
         return with_free_stack(function, self.interrupt)

@@ -167,15 +167,12 @@ class Template:
 
     def _invalid(self, among: Iterable[int], constants: Sequence[Constant], scope: Scope) -> int | None:
         """Returns the first of these typed literals that is no value of its type."""
-        token = context.enter(context.StatementContext(timezone=scope.timezone, styles=scope.styles))
-        try:
+        with context.use(context.StatementContext(timezone=scope.timezone, styles=scope.styles)):
             for index in among:
                 try:
                     self._readers[index](constants[index])
                 except QueryError:
                     return index
-        finally:
-            context.leave(token)
         return None
 
     def _digits(self, constants: Sequence[Constant]) -> dict[int, str]:

@@ -10,6 +10,7 @@ from types import FrameType
 import pytest
 
 import phantomdb
+from phantomdb.core import context
 
 pytestmark = pytest.mark.own_store("interrupts the store's own code")
 
@@ -64,7 +65,7 @@ def test_an_interrupt_at_each_step_leaves_no_rights_locks_or_transaction(text: s
             session.sql(text)
         step = 0
         while is_interrupted(lambda: session.sql(text), step):
-            assert not session.in_transaction, step
+            assert not session.in_transaction and context.running() is None, step
             assert session.sql(STATE).fetchall() == [("clerk", "outside", 0)], step
             session.sql("UPDATE account SET balance = ? WHERE id = 3", [step])
             assert db.sql("SELECT balance FROM account WHERE id = 3").scalar() == step
