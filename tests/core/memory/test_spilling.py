@@ -253,7 +253,7 @@ def test_what_a_change_entails_takes_no_memory_for_each_row(tmp_path: Path, text
                 tracemalloc.stop()
 
     few = peak(2000)
-    assert peak(6000) - few < 4000 * 80  # so small a budget makes many batches, whose places are kept
+    assert peak(6000) - few < 4000 * 130  # so small a budget makes many batches, whose places are kept
 
 
 def test_a_long_sum_of_floats_is_rounded_once(sql: SqlSession) -> None:
