@@ -38,7 +38,7 @@ def test_dropping_a_table_takes_its_indexes_along() -> None:
     column = ColumnDefinition("a", INT, sequence=SequenceDefinition())
     catalog, table = make(fresh(), "t", KeyDefinition(("b",)), of=(column, *columns("b")))
     change = drop_relations(catalog, [table.id], cascade=False)
-    assert change.work == (DropRange(table.id), DropRange(table.indexes[0].id))
+    assert change.work == tuple(map(DropRange, (table.id, table.indexes[0].id, table.large_values_id)))
     assert change.catalog.objects == fresh().objects
 
 
@@ -55,7 +55,7 @@ def test_a_table_with_dependents_is_dropped_only_by_cascade() -> None:
         "constraint user_a_fkey on table user; "
     )
     change = drop_relations(catalog, [target.id], cascade=True)
-    assert change.work == (DropRange(target.id),)
+    assert change.work == (DropRange(target.id), DropRange(target.large_values_id))
     assert [item.name for item in change.catalog.relations(PUBLIC_ID)] == ["user"]
     assert change.catalog.table(user.id) == replace(user, foreign_keys=())
     # all named in one statement

@@ -576,7 +576,7 @@ def test_dropping_a_schema_or_database_drops_its_contents() -> None:
     with pytest.raises(errors.DependentObjects, match="schema s because other objects depend on it: table t"):
         drop_schema(catalog, schema.id)
     change = drop_schema(catalog, schema.id, cascade=True)
-    assert change.work == (DropRange(inside.id), DropRange(inside.indexes[0].id))
+    assert change.work == tuple(map(DropRange, (inside.id, inside.indexes[0].id, inside.large_values_id)))
     assert change.catalog.schema(MAIN_ID, "s") is None and change.catalog.get(inside.id) is None
 
     change = define.create_database(catalog, "d")
@@ -586,4 +586,4 @@ def test_dropping_a_schema_or_database_drops_its_contents() -> None:
         define.create_database(catalog, "main")
     catalog = define.create_table(change.catalog, public.id, TableDefinition("t", columns("a"))).catalog
     dropped = drop_database(catalog, change.created)
-    assert len(dropped.work) == 1 and dropped.catalog.database("d") is None and dropped.catalog.get(public.id) is None
+    assert len(dropped.work) == 2 and dropped.catalog.database("d") is None and dropped.catalog.get(public.id) is None
