@@ -269,4 +269,5 @@ def test_a_renamed_label_and_a_new_type_leave_other_entries_alone(
     db.sql("ALTER TYPE mood RENAME VALUE 'ok' TO 'fine'")
     assert not deletes
     db.sql("ALTER TABLE t ALTER a TYPE text")
-    assert [ranges for _, ranges in deletes] == [[id_range(table.id), id_range(table.indexes[0].id)]]
+    rewritten = table.id, table.indexes[0].id, table.large_values_id
+    assert [ranges for _, ranges in deletes] == [list(map(id_range, rewritten))]

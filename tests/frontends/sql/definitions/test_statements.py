@@ -681,7 +681,7 @@ def test_several_tables_are_dropped_together(sql: Sql) -> None:
     sql.run("drop table o, customer restrict")
     made = sql.run("drop table if exists nix, nix.t, item cascade")
     assert made.notices == ['table "nix" does not exist, skipping', 'schema "nix" does not exist, skipping']
-    assert [type(work) for work in sql.work] == [DropRange]
+    assert [type(work) for work in sql.work] == [DropRange, DropRange]  # its rows, and their large values
     assert state_of(sql, "drop table nix") == "42P01"
 
 
