@@ -10,9 +10,10 @@ import pytest
 import phantomdb
 from phantomdb.core._ext.sharding.placement import Rule, rule_bytes
 from phantomdb.core.catalog.keys import id_prefix
-from phantomdb.core.errors import CorruptionError
+from phantomdb.core.errors import CorruptionError, RetryableConflict
 from phantomdb.core.errors.statements import ExclusionViolation
 from phantomdb.core.storage.limits import FORMAT_OF_TYPES
+from phantomdb.core.storage.transactions import Isolation
 from phantomdb.core.tables.agreement import check_tables
 from phantomdb.core.tables.sharding_rules import rules_of
 from phantomdb.testing.local_groups import LocalGroups
@@ -59,6 +60,18 @@ def test_a_booking_asks_its_tenants_group(db: phantomdb.Database, groups: LocalG
         with pytest.raises(ExclusionViolation):
             db.sql(BOOK, [tenant, -1, 24, 30])
     assert_entries_lie_with_rows(db, groups)
+
+
+@pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
+def test_of_two_concurrent_bookings_that_overlap_one_commits(db: phantomdb.Database, isolation: Isolation) -> None:
+    db.sql(BOOKING.format("int", "tenant WITH ="))
+    for tenant in range(8):
+        first, second = (db.transaction(isolation=isolation) for _ in range(2))
+        first.sql(BOOK, [tenant, tenant, 10, 20])
+        second.sql(BOOK, [tenant, 100 + tenant, 19, 30])
+        first.commit()
+        with pytest.raises(RetryableConflict):
+            second.commit()
 
 
 def test_tenants_that_an_entry_does_not_tell_are_checked_in_all_groups(
