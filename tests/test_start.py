@@ -49,7 +49,8 @@ STATEMENT = {
     "core._ext.plans": "gathering walks",
     "core._ext.rows": """
         call_checks common_rows counters result_fields row_collectors row_expressions row_operators row_reader
-        rows_fields runs spilling undecoded work_limit writes""",
+        large_values rows_fields runs spilling undecoded work_limit writes""",
+    "core._ext.rows.large_values": "reading",
     "core._ext.rows.runs": "change_counts plans statements",
     "core._ext.rows.spilling": "codec holding keyed sorter spool",
     "core._ext.sessions": "backend_runs session_fields statement_statistics",
@@ -78,7 +79,7 @@ STATEMENT = {
     "core.storage.locks": "advisory",
     "core.support": """bounded budgets cancellation encodings long_calls nesting old_members pattern
         watchdog""",
-    "core.tables": "collections layout_cache rows subscription temporary",
+    "core.tables": "collections deferred_triggers layout_cache rows subscription temporary",
     "core.types": "index polymorphic registry",
     "core.values": "coercion dynamic_types numbers order_bytes ordering parameters time_zones",
 }
