@@ -31,7 +31,7 @@ OF_THE_ENGINE = {
     Database: "at_close path kv",
     Transaction: "age commit_timestamp snapshot_timestamp holder kv leave_turn lock mark_locks note_obstacle refresh "
     "release_since settle take_obstacle use validate_and_lock begin_waiting has_read_for_good is_programs end_passing "
-    "is_passing pass_table_lock core is_holding is_pessimistic isolation renews term",
+    "is_passing pass_table_lock core is_holding is_pessimistic isolation renews term exported",
     KeyValue: "changed_since check_open engine snapshot_at",
     Snapshot: "changed_since check_open engine timestamp",
     TransactionKeyValue: "cover get_validated own_writes validate",

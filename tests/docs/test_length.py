@@ -9,7 +9,7 @@ from tests.support.paths import ROOT
 DOCS = ROOT / "docs"
 PAGE_WORDS_MAX, BENCHMARKS_WORDS_MAX, RELEASE_WORDS_MAX = 2500, 3000, 1500
 INTERNALS = "internals/*", "decisions/*", "formats.md"
-GENERATED = [f"reference/{name}.md" for name in ("api", "plugin", "errors", "functions", "options")]
+GENERATED = [f"reference/{name}.md" for name in ("api", "plugin", "errors", "functions", "options", "protocol")]
 
 
 def test_pages_for_users_are_short() -> None:

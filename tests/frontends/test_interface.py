@@ -37,7 +37,7 @@ def test_frontends_import_only_the_listed_extensions() -> None:
     contracts = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["tool"]["importlinter"]["contracts"]
     (contract,) = [one for one in contracts if one.get("source_modules") == ["phantomdb.frontends"]]
     listed = [line.partition(" -> ")[2] for line in contract["ignored_imports"]]
-    extensions = ("rows", "search", "text", "values", "wire", "storage.transactions.transaction")
+    extensions = ("kernels", "rows", "search", "text", "values", "wire", "storage.transactions.transaction")
     allowed = tuple(f"phantomdb.core._ext.{name}" for name in extensions)
     found = {
         (path.name, module)

@@ -219,7 +219,7 @@ MUTATIONS = {
         _SWEEP,
     ),
     "pointers are flushed before their values are synced": Mutation(
-        "core/storage/background.py", "self.control.sync_values()\n        snapshots", "pass\n        snapshots", _SWEEP
+        "core/storage/background.py", "self.control.sync_values()\n        synced_s", "pass\n        synced_s", _SWEEP
     ),
     "writers are not told that the disk is full": Mutation(
         "core/storage/background.py",
