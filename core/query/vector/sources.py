@@ -268,7 +268,11 @@ def _gives_all_rows(node: plan.Node) -> bool:
 def _text_bytes(node: plan.Scan, statistics: PlannerStatistics) -> float:
     """An estimate of the texts, documents and arrays in a row of the scan."""
     sources = [item.source for item in node.columns if has_any_length(item.column.type)]
-    known = [statistics.column(source) if isinstance(source, int) and source >= 0 else None for source in sources]
+    places = [(source, ()) if isinstance(source, int) else (source.stored, source.path) for source in sources]
+    known = [
+        (statistics.column(number, path) or statistics.column(number)) if number >= 0 else None
+        for number, path in places
+    ]
     return sum(ASSUMED_BYTES if column is None else column.average_bytes for column in known)
 
 

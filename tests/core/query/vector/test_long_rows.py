@@ -34,6 +34,13 @@ def test_a_result_may_be_larger_than_the_memory_of_queries(db: phantomdb.Databas
     assert max(batch.nbytes for batch in table.to_batches()) < 2 * connections.BATCH_BYTES
 
 
+def test_long_fields_of_documents_come_in_small_batches(db: phantomdb.Database) -> None:
+    db["letters"].insert_many([{"_id": number, "body": str(number).ljust(WIDTH)} for number in range(ROWS)])
+    table = session_of(db).execute("SELECT body FROM letters").arrow()
+    assert table.num_rows == ROWS
+    assert max(batch.nbytes for batch in table.to_batches()) < 2 * connections.BATCH_BYTES
+
+
 def test_a_stream_that_sorts_long_rows_is_complete_before_its_first_row(db: phantomdb.Database) -> None:
     def first_and_rest(rows: Any) -> list[int]:
         assert rows.watch.reader is None  # DuckDB has ended
