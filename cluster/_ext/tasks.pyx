@@ -81,12 +81,16 @@ cdef class Future:
 cdef class _Task(Future):
     cdef object work
     cdef object ready                # the queue of its Tasks
+    # Set while it waits. If it is abandoned, the collector may close an inner coroutine first. That must not free the
+    # task, which would close the same coroutine while it runs: Python 3.11 crashes then.
+    cdef _Task itself
 
     cdef int step(self) except -1:
         """Runs the coroutine until it waits or ends."""
         cdef PyObject *given = NULL
         cdef bint has_ended
         cdef Future awaited
+        self.itself = None
         try:
             has_ended = PyIter_Send(self.work, None, &given) == PYGEN_RETURN
             result = <object> given
@@ -95,6 +99,7 @@ cdef class _Task(Future):
                 awaited = <Future?> result
                 if awaited is None:
                     raise TypeError("a task may await only a Future")
+                self.itself = self
                 return awaited.add(self)
         except Exception as error:                          # passed to whoever awaits the task
             return self.end(None, error)
@@ -168,5 +173,6 @@ cdef class Tasks:
         while self.ready:
             task = self.ready.popleft()
             (<_Task> task).work.close()
+            (<_Task> task).itself = None
         self.timers.clear()
         self.alarms.clear()

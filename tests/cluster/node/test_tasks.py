@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import sys
+from collections.abc import Awaitable, Callable
 from math import inf
 
 import pytest
@@ -73,3 +75,22 @@ def test_a_waiting_task_is_closed_once_nothing_refers_to_it() -> None:
     tasks.run()
     gc.collect()
     assert ended == [True]
+
+
+def test_the_collector_closes_each_coroutine_of_an_abandoned_task_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    ended, errors = [], []
+
+    async def waiting(name: str, awaited: Callable[[], Awaitable[None]]) -> None:
+        try:
+            await awaited()
+        finally:
+            ended.append(name)
+
+    gc.collect()
+    monkeypatch.setattr(sys, "unraisablehook", errors.append)
+    tasks = Tasks(lambda: 0.0)
+    inner = [waiting("inner", Future)]  # older than its caller, so the collector closes it first
+    tasks.start(waiting("outer", inner.pop))
+    tasks.run()
+    gc.collect()
+    assert (ended, errors) == (["inner", "outer"], [])
