@@ -20,7 +20,7 @@ from tests.support.paths import ROOT
 
 IMPORT = re.compile(r"^\s*(?:from|c?import)\s+(phantomdb\b[\w.]*|\.\.\.[\w.]*)", re.MULTILINE)
 # db.sql(), db.graphql() and db.collection() are a program's way to name a frontend.
-METHODS_OF_PROGRAMS = {"core/database.py", "core/transactions.py", "core/query/sessions/methods.py"}
+METHODS_OF_PROGRAMS = {"core/database.py", "core/methods.py", "core/query/sessions/methods.py"}
 
 
 def sources(folder: str) -> list[Path]:

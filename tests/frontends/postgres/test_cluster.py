@@ -7,7 +7,7 @@ import itertools
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing, nullcontext, suppress
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Any
 
@@ -90,16 +90,19 @@ def test_a_session_goes_on_if_its_term_ends_too_late_for_its_statement(
     nodes: list[Nearby], monkeypatch: pytest.MonkeyPatch, is_holding: bool
 ) -> None:
     def run_then_end_term(host: NodeHost, route: str, work: Callable[[], object], *kind: Any) -> object:
-        return run(host, route, lambda: (work(), host._note_end_of_term())[0], *kind)
+        return run(host, route, lambda: (work(), host._note_end_of(host._dispatcher.term))[0], *kind)
 
     run = NodeHost.run
     with connect(nodes[1]) as client:
-        client.execute("BEGIN" if is_holding else "SET app.kept = 'yes'")
-        with monkeypatch.context() as patches, suppress(*[psycopg.OperationalError] * is_holding):
+        client.execute("SET app.kept = 'yes'")
+        if is_holding:
+            client.execute("BEGIN")
+        with monkeypatch.context() as patches, suppress(*[psycopg.errors.SerializationFailure] * is_holding):
             patches.setattr(NodeHost, "run", run_then_end_term)
             assert client.execute("SELECT 7").fetchall() == [(7,)]
-        with pytest.raises(psycopg.OperationalError) if is_holding else nullcontext():
-            assert client.execute("SHOW app.kept").fetchall() == [("yes",)]
+        if is_holding:
+            client.execute("ROLLBACK")
+        assert client.execute("SHOW app.kept").fetchall() == [("yes",)]
 
 
 @pytest.mark.parametrize(

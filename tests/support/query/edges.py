@@ -10,7 +10,7 @@ from phantomdb.core.functions.registry import Derived, FunctionKind, Like, Overl
 
 DEFINITIONS = """
     CREATE EXTENSION citext; CREATE EXTENSION hstore; CREATE EXTENSION ltree; CREATE EXTENSION pg_trgm;
-    CREATE EXTENSION unaccent; CREATE EXTENSION vector;
+    CREATE EXTENSION unaccent; CREATE EXTENSION vector; CREATE EXTENSION cube; CREATE EXTENSION earthdistance;
     CREATE TYPE urgency AS ENUM ('low', 'normal', 'high');
     CREATE TYPE pair AS (amount numeric, urgency urgency)"""
 
@@ -83,6 +83,9 @@ for _prefix, (_, _bounds) in _RANGES.items():
     _ranges = _values("empty|(,)|[{0},{1})|[{1},{2}]|({1},)|[{1},{1}]".format(*_values(_bounds)))
     EDGES[f"{_prefix}range"] = _ranges
     EDGES[f"{_prefix}multirange"] = ["{}", "{(,)}", f"{{{_ranges[3]}}}", f"{{{_ranges[2]},{_ranges[4]}}}"]
+EDGES["point"] = ["(0,0)", "(-0,1)", "(180,-90)", "(1e308,-1e308)", "(NaN,Infinity)"]
+EDGES["cube"] = ["(0)", "(1,2)", "(0,0),(2,3)", "(1e308,-1e308,0)", "(NaN,Infinity)"]
+EDGES["pg_lsn"] = ["0/0", "0/1", "16/B374D848", "7FFFFFFF/FFFFFFFF"]
 EDGES["ltxtquery"] = ["a", "a & !b", "a@ | b*"]
 EDGES["regdictionary"] = ["unaccent", "english_stem"]
 EDGES["regconfig"] = ["simple", "english"]

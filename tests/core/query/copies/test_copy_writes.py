@@ -92,7 +92,7 @@ def test_each_value_arrives_exactly(db: phantomdb.Database, type_: str, values: 
     db.sql(f"CREATE TABLE k (id int PRIMARY KEY, v {type_} DEFAULT '{values[0]}'); INSERT INTO k VALUES (1), (2), (3)")
     for value in [*values, None, values[0]]:
         db.sql(f"UPDATE k SET v = $1::text::{type_} WHERE id <= $2", [value, count])
-        assert_equals_rows(db, "SELECT v FROM k ORDER BY id")
+        assert_equals_rows(db, "SELECT v FROM k ORDER BY id + 1 LIMIT 9")  # all of a table's arrays get no copy
     assert made(db) == 2 and db.stats()["column_copy_error"] is None
 
 
