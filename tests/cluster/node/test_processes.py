@@ -176,7 +176,7 @@ def test_a_leader_is_not_deposed_by_a_held_gil_or_a_slow_disk(cluster: Cluster) 
         leader = eventually(cluster.leader)
         term = leader.ask("status")["term"]
         leader.ask("hold", 2.5)
-        eventually(lambda leader=leader: leader.ask("put", "a", "1") is None or True)
+        eventually(lambda: cluster.leader().ask("put", "a", "1") is None)
         if [node.ask("status")["term"] for node in cluster.nodes.values()] == [term] * 3:
             break
     else:
