@@ -170,7 +170,9 @@ class Reserve:
             self.look()
             yield
         finally:
+            self._next_look_s = 0.0
             self._loans.remove(threading.get_ident())
+            self.look()  # before another program takes the space
 
     def _hold(self, size: int, store: Store) -> None:
         """Gives the file this size, if the disk allows it. A new one lies in the store's folder."""

@@ -50,13 +50,25 @@ def succeeds(write: Callable[[], object]) -> bool:
     return False
 
 
+def grows(db: phantomdb.Database, other: str, more_bytes: int) -> bool:
+    """Another program writes as much of that as fits. False: it must wait, since the reserve is lent, and nothing could
+    keep it from that space now."""
+    reserve = db.store.background.reserve
+    with reserve._mutex:
+        if reserve._loans:
+            return False
+        reserve.look()  # a loan may just have ended
+        with suppress(OSError), open(other, "ab", buffering=0) as file:
+            file.write(bytes(more_bytes))
+    return True
+
+
 def stays_full(db: phantomdb.Database, other: str, more_bytes: int, width: int) -> bool:
     """Whether the reserve is refused to each way of writing. Until then another file grows."""
     with suppress(OSError):
         db.flush()
     if not db.stats()["disk_full"]:
-        with suppress(OSError), open(other, "ab", buffering=0) as file:
-            file.write(bytes(more_bytes))
+        grows(db, other, more_bytes)
         time.sleep(0.1)
     insert = partial(db.sql, "INSERT INTO sale SELECT max(id) + 1, $1 FROM sale", [bytes(width)])
     ingest = partial(db.store.ingest, KV_PREFIX, [(b"key", b"value")])
@@ -76,8 +88,7 @@ def fill_and_free(folder: str, removal: str, width: int, is_by_others: bool) -> 
                 time.sleep(0.1)  # the log has filled the disk before its flush
         until(lambda: not is_by_others or db.stats()["reserve_bytes"])
         until(lambda: stays_full(db, f"{folder}/other", DISK_BYTES if is_by_others else 1 << 18, width))
-        with suppress(OSError), open(f"{folder}/other", "ab", buffering=0) as other:
-            other.write(bytes(DISK_BYTES * is_by_others))  # that program goes on, and takes what has been given back
+        until(lambda: grows(db, f"{folder}/other", DISK_BYTES * is_by_others))  # it takes what has been given back
         before = folder_bytes(f"{folder}/db")
         sales = db.sql("SELECT count(*), sum(length(data)) FROM sale").fetchall()
         db.sql(removal)
