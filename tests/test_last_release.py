@@ -53,11 +53,18 @@ CORRECTED = {
             "test_remote_classes_have_the_methods_and_arguments_of_local_ones[Database-RemoteDatabase]"
         )
     ],
+    "a transaction has one more member for the engine, `exported`": [
+        (
+            "client/test_parity.py::"
+            "test_remote_classes_have_the_methods_and_arguments_of_local_ones[Transaction-RemoteTransaction]"
+        )
+    ],
     "the private port takes connect() with its password, where it hung up": [
         "client/test_url.py::test_nobody_gets_in_without_the_password"
     ],
     "what was refused now works": [
         "core/access/test_setups.py::test_what_holds_anyway_is_taken",
+        "frontends/postgres/test_values.py::test_a_parameter_of_a_missing_type_is_refused_by_name",
         *[
             f"frontends/sql/test_utility.py::test_unsupported_utility_statements_are_refused_with_a_position[{text}]"
             for text in ("CLUSTER t", "SET TRANSACTION SNAPSHOT 'x'")
