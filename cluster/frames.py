@@ -65,7 +65,7 @@ class Report(Struct, frozen=True, array_like=True):
 
 
 class LinkState(Struct, frozen=True, array_like=True):
-    """The links of one node (routes.py)."""
+    """The links of one node (runtime/routes.py)."""
 
     version: Number
     links: dict[Number, Number]  # by neighbour: the version since which the link has been up

@@ -32,15 +32,15 @@ from phantomdb.cluster.frames import (
     Report,
     Request,
 )
-from phantomdb.cluster.host import Host
 from phantomdb.cluster.key_renewal import KeyRenewal
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import Message
-from phantomdb.cluster.messaging import CALM_S, Messaging
 from phantomdb.cluster.raft import Raft, Turn
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.replica import ROOT, LocalReplica, Replace
+from phantomdb.cluster.runtime.host import Host
+from phantomdb.cluster.runtime.messaging import CALM_S, Messaging
 from phantomdb.cluster.store_log import StoreLog
 
 T = TypeVar("T")

@@ -20,12 +20,12 @@ from phantomdb.cluster.checkpoints import Checkpoint, CheckpointMessage
 from phantomdb.cluster.commit_times import CommitTimes
 from phantomdb.cluster.copying import CheckpointTransfer
 from phantomdb.cluster.faults import STORE_ERRORS
-from phantomdb.cluster.host import Host
 from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.members import node_of
 from phantomdb.cluster.messages import AnyMessage, Append
 from phantomdb.cluster.raft import Raft, Turn
 from phantomdb.cluster.raft_state import Settings
+from phantomdb.cluster.runtime.host import Host
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint, OutgoingCheckpoints
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.work import Call

@@ -34,7 +34,9 @@ from phantomdb.cluster.connection import Connection, ConnectionEvents, endpoint
 from phantomdb.cluster.frames import LinkStates, Received, Report
 from phantomdb.cluster.keys import Keys
 from phantomdb.cluster.messages import AnyMessage, Append
-from phantomdb.cluster.messaging import (
+from phantomdb.cluster.names import HostAddresses, host_and_port, is_loopback, resolve
+from phantomdb.cluster.pieces import PIECE_BYTES, RECEIPT, WHOLE_BYTES_MAX, Assembly, split
+from phantomdb.cluster.runtime.messaging import (
     CALM_S,
     CHECKPOINTS,
     CONSENSUS,
@@ -45,8 +47,6 @@ from phantomdb.cluster.messaging import (
     REQUESTS,
     Messaging,
 )
-from phantomdb.cluster.names import HostAddresses, host_and_port, is_loopback, resolve
-from phantomdb.cluster.pieces import PIECE_BYTES, RECEIPT, WHOLE_BYTES_MAX, Assembly, split
 
 VERSION = b"\x01"
 CLUSTER_BYTES = 16

@@ -1,4 +1,4 @@
-"""What keeps a node in its cluster, beside consensus and transactions. It needs only a Host (../host.py) and a Server
+"""What keeps a node in its cluster, beside consensus and transactions. It needs only a Host and a Server
 (server.py), so the simulator runs it too.
 
 controller.py    puts the parts together, and has the supervisor repeat their steps

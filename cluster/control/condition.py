@@ -14,7 +14,7 @@ from phantomdb.cluster.control.cluster_time import ClusterTime
 from phantomdb.cluster.control.root_contact import RootContact
 from phantomdb.cluster.control.server import Server
 from phantomdb.cluster.faults import FAULTS, Fault
-from phantomdb.cluster.host import Host
+from phantomdb.cluster.runtime.host import Host
 
 log = logging.getLogger("phantomdb.server")
 

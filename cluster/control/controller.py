@@ -9,7 +9,7 @@ from phantomdb.cluster.control.membership import Membership
 from phantomdb.cluster.control.server import Server
 from phantomdb.cluster.groups.manager import GroupManager
 from phantomdb.cluster.identity import Identity
-from phantomdb.cluster.supervisor import Supervisor, until_multiple
+from phantomdb.cluster.runtime.supervisor import Supervisor, until_multiple
 from phantomdb.cluster.transactions.service import Transactions
 
 TICK_S, CALM_TICK_S = 0.1, 0.5  # the second while there is a leader, and no node is lost

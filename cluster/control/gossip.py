@@ -20,7 +20,7 @@ from phantomdb.cluster.control.server import Server, Side
 from phantomdb.cluster.identity import UPGRADE_ADVICE, Identity, packed
 from phantomdb.cluster.keys import KeySet
 from phantomdb.cluster.node import Node
-from phantomdb.cluster.supervisor import Trigger
+from phantomdb.cluster.runtime.supervisor import Trigger
 from phantomdb.core.errors import InvalidArgument, PhantomError
 
 EXCHANGE_S = 1.0

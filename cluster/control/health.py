@@ -17,7 +17,7 @@ from phantomdb.cluster.control.condition import WRONG_CLOCK_S
 from phantomdb.cluster.faults import OF_DISKS, REASONS
 from phantomdb.cluster.groups import reconciler
 from phantomdb.cluster.members import node_of
-from phantomdb.cluster.supervisor import Supervisor, Trigger, until_multiple
+from phantomdb.cluster.runtime.supervisor import Supervisor, Trigger, until_multiple
 from phantomdb.cluster.transactions.draining import LONGEST_DRAIN_S, PATIENCE_S
 from phantomdb.core.errors import CorruptionError, DiskFull
 from phantomdb.core.storage.timestamps import LOGICAL_BITS

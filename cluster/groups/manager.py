@@ -30,8 +30,8 @@ from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.members import node_of
 from phantomdb.cluster.node import QUIET_S, Node, begin_group
 from phantomdb.cluster.replica import ROOT, LocalReplica
+from phantomdb.cluster.runtime.supervisor import Trigger, until_multiple
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.cluster.supervisor import Trigger, until_multiple
 from phantomdb.core.errors import CorruptionError, FileMissing, NotLeader, PhantomError
 
 if TYPE_CHECKING:

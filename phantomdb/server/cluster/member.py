@@ -36,11 +36,11 @@ from phantomdb.cluster.locks.remote import LockClient
 from phantomdb.cluster.node import ELECTION_TIMEOUT_S, Node
 from phantomdb.cluster.raft import Raft
 from phantomdb.cluster.raft_state import Impossible, Settings
+from phantomdb.cluster.runtime.supervisor import until_multiple
+from phantomdb.cluster.runtime.system_host import SystemHost
 from phantomdb.cluster.sequences import serve_counters
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.cluster.supervisor import until_multiple
-from phantomdb.cluster.system_host import SystemHost
 from phantomdb.cluster.transactions.requests import Method, NoAnswer
 from phantomdb.cluster.transactions.router import ClusterRouter
 from phantomdb.cluster.transactions.service import Transactions

@@ -13,10 +13,10 @@ from phantomdb.cluster.control.server import Side
 from phantomdb.cluster.frames import HASH_SLOT_COUNT
 from phantomdb.cluster.groups.map import Group, GroupMap
 from phantomdb.cluster.identity import Identity, Location, packed
-from phantomdb.cluster.messaging import CONSENSUS, GROUPS, REPORTS
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.replica import ROOT
-from phantomdb.cluster.routes import DETOUR_S
+from phantomdb.cluster.runtime.messaging import CONSENSUS, GROUPS, REPORTS
+from phantomdb.cluster.runtime.routes import DETOUR_S
 from phantomdb.cluster.transactions.requests import report
 from phantomdb.cluster.transactions.tasks import Coro
 from phantomdb.core.errors import NotLeader, PhantomError

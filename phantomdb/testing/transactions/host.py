@@ -13,8 +13,8 @@ from math import inf
 from typing import Protocol, TypeVar
 
 from phantomdb.cluster.frames import Received
-from phantomdb.cluster.host import Pass, Writer
-from phantomdb.cluster.messaging import DECODERS, Messaging
+from phantomdb.cluster.runtime.host import Pass, Writer
+from phantomdb.cluster.runtime.messaging import DECODERS, Messaging
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.transactions.tasks import Future
 from phantomdb.cluster.work import Call

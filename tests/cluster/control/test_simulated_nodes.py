@@ -15,7 +15,7 @@ from phantomdb.cluster.control.membership import REPLACED_S
 from phantomdb.cluster.node import ELECTION_TIMEOUT_S, settings_of
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.replica import ROOT
-from phantomdb.cluster.supervisor import LASTING_S
+from phantomdb.cluster.runtime.supervisor import LASTING_S
 from phantomdb.core.errors import DiskFull
 from phantomdb.testing.invariants import Violation
 from phantomdb.testing.transactions.node import SimulatedNode

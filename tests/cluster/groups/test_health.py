@@ -13,11 +13,11 @@ from typer.testing import CliRunner
 import phantomdb
 from phantomdb.cli.app import app
 from phantomdb.client.cluster import ask, nodes_at
-from phantomdb.cluster import system_host
 from phantomdb.cluster.control import health
 from phantomdb.cluster.faults import Fault, failures_survived
 from phantomdb.cluster.groups import manager
 from phantomdb.cluster.replica import LocalReplica
+from phantomdb.cluster.runtime import system_host
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core._ext.storage.disk.files import PosixFileSystem
 from phantomdb.core.errors import DiskFull, InvalidArgument, WritesStopped

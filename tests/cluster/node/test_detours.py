@@ -10,7 +10,7 @@ from math import inf
 import pytest
 
 from phantomdb.cluster.raft_state import Settings
-from phantomdb.cluster.routes import DETOUR_S, Routes
+from phantomdb.cluster.runtime.routes import DETOUR_S, Routes
 from phantomdb.testing.invariants import Violation
 from phantomdb.testing.transactions.history import Key
 from phantomdb.testing.transactions.simulation import SETTLE_S, TransactionSimulation, failing_on_errors

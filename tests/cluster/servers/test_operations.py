@@ -20,9 +20,9 @@ import phantomdb
 from phantomdb.cli.app import app
 from phantomdb.client.cluster import ask, compared, nodes_at
 from phantomdb.client.errors import Unauthorized
-from phantomdb.cluster import system_host
 from phantomdb.cluster.control import membership
 from phantomdb.cluster.messages import TakeOver
+from phantomdb.cluster.runtime import system_host
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.roles import Role
 from phantomdb.protocol import questions

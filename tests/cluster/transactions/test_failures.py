@@ -11,8 +11,8 @@ from unittest import mock
 
 import pytest
 
-from phantomdb.cluster.messaging import REQUESTS
 from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.runtime.messaging import REQUESTS
 from phantomdb.cluster.transactions.coordinator import Coordinator
 from phantomdb.cluster.transactions.horizon import REPORT_S, SILENT_S, Horizons
 from phantomdb.cluster.transactions.recovery import Recovery

@@ -14,9 +14,9 @@ from typing import Any
 
 import phantomdb
 from phantomdb.cluster.node import Node, begin_group
+from phantomdb.cluster.runtime.system_host import SystemHost
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.cluster.system_host import SystemHost
 from phantomdb.cluster.transport import Transport
 from phantomdb.core.storage.store import LocalStore
 

@@ -13,9 +13,9 @@ import msgspec
 from msgspec.structs import replace
 
 from phantomdb.cluster.leader import ChangeRefused
-from phantomdb.cluster.messaging import CONSENSUS, DECODERS, GROUPS, REQUESTS
 from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.replica import ROOT
+from phantomdb.cluster.runtime.messaging import CONSENSUS, DECODERS, GROUPS, REQUESTS
 from phantomdb.cluster.transactions.horizon import SILENT_S
 from phantomdb.cluster.transactions.sweeping import SWEEP_S
 from phantomdb.cluster.transactions.tasks import Future

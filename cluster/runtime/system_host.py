@@ -18,7 +18,7 @@ from functools import partial
 from typing import TypeVar
 
 from phantomdb.cluster._ext.tasks import Future
-from phantomdb.cluster.host import Pass, Writer
+from phantomdb.cluster.runtime.host import Pass, Writer
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.syncs import LogSyncs
 from phantomdb.cluster.transport import Transport

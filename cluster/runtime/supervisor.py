@@ -11,9 +11,9 @@ import threading
 from collections.abc import Callable
 from typing import TypeVar
 
-from phantomdb.cluster.host import Host
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.log import LogFull
+from phantomdb.cluster.runtime.host import Host
 from phantomdb.cluster.transactions.tasks import Coro, Future, Tasks
 from phantomdb.core.errors import PhantomError
 

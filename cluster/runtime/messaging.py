@@ -1,4 +1,4 @@
-"""Puts the messages between nodes into frames. A subclass carries these: transport.py, or the simulator's network.
+"""Puts the messages between nodes into frames. A subclass carries these: ../transport.py, or the simulator.
 
 The groups of sharded tables share the connections, and their messages of one turn share a frame (frames.py). A frame
 of requests has the sender's number, 4 bytes, and then whatever the node's service has given.
@@ -29,7 +29,7 @@ from phantomdb.cluster.keys import KeyMessage
 from phantomdb.cluster.members import node_of
 from phantomdb.cluster.messages import AnyMessage, Append, encode
 from phantomdb.cluster.pieces import PIECE_BYTES, WHOLE_BYTES_MAX
-from phantomdb.cluster.routes import Routes
+from phantomdb.cluster.runtime.routes import Routes
 
 CONSENSUS, CHECKPOINTS, KEYS = b"c", b"p", b"k"
 GROUPS, GROUP_CHECKPOINTS, REPORTS, REQUESTS = b"g", b"h", b"s", b"r"
