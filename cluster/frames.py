@@ -69,6 +69,7 @@ class LinkState(Struct, frozen=True, array_like=True):
 
     version: Number
     links: dict[Number, Number]  # by neighbour: the version since which the link has been up
+    missed: tuple[Number, ...] = ()  # the nodes to which it has had no link for long enough to take a detour
 
 
 class LinkStates(Struct, frozen=True, array_like=True):

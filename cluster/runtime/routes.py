@@ -1,8 +1,8 @@
 """Routes around cut links, by link-state routing.
 
 Each node tells its neighbours which links it has, and passes on what it hears of the others. A link counts if both of
-its ends list it. Two nodes whose link has been cut for DETOUR_S use the shortest path between them; both compute the
-same one.
+its ends list it. Two nodes whose link has been cut for DETOUR_S say so, and then use the shortest path between them;
+both compute the same one. It takes the word of both, since a node that is only held up lists no new link either.
 
 A path takes the place of a connection. So a change of path counts as a lost connection, and a frame that comes by an
 earlier path is dropped. A node of 0.3.0 lists no links, and so is on no path.
@@ -14,6 +14,8 @@ from collections import deque
 from itertools import combinations, pairwise
 from math import inf
 
+from msgspec.structs import replace
+
 from phantomdb.cluster.frames import LinkState, LinkStates
 
 DETOUR_S = 1.2  # longer than the time by which nodes differ in noticing that another has gone or come
@@ -21,9 +23,9 @@ RESEND_S = 2.0  # while a link is cut, in case a message was lost
 Path = tuple[int, ...]
 
 
-def _recency(state: LinkState) -> tuple[int, list[tuple[int, int]]]:
+def _recency(state: LinkState) -> tuple[int, list[tuple[int, int]], tuple[int, ...]]:
     """A node that restarts counts its versions anew, so two states may have the same."""
-    return state.version, sorted(state.links.items())
+    return state.version, sorted(state.links.items()), state.missed
 
 
 class Routes:
@@ -43,7 +45,7 @@ class Routes:
         self._paths: dict[int, Path] = {}  # the detours, and those that are not in use yet
         self._stamps: dict[int, object] = {}  # of the detours: each differs after a break of any of its links
         self._is_changed = False
-        self._resend_at = -inf
+        self._resend_at = self._listed_at = -inf
 
     def hear(self, message: LinkStates) -> None:
         self._heard.add(message.sender)
@@ -51,7 +53,7 @@ class Routes:
         for node, state in message.states.items():
             known = self._states.get(node)
             if known is None or _recency(state) > _recency(known):
-                self._store(node, LinkState(state.version + 1, known.links) if known and node == self.node else state)
+                self._store(node, replace(known, version=state.version + 1) if known and node == self.node else state)
             elif state != known:
                 self._owed.add(message.sender)
         if message.sender in self._states and self.node not in self._states[message.sender].links:
@@ -75,9 +77,11 @@ class Routes:
         own, linked = self._states[self.node], direct & self._heard
         if linked != own.links.keys():
             version = own.version + 1
-            self._store(self.node, LinkState(version, {node: own.links.get(node, version) for node in sorted(linked)}))
+            links = {node: own.links.get(node, version) for node in sorted(linked)}
+            self._store(self.node, replace(own, version=version, links=links))
         if self._is_changed:
             self._find_paths(now)
+        self._list_missed(now)
         if now >= self._resend_at:
             self._resend_at = now + RESEND_S
             if self._cut_since or any(not self._is_link(self.node, node) for node in direct):
@@ -85,7 +89,8 @@ class Routes:
         self.is_due = False
         if not (self._cut_since or self.cut_links):
             return direct
-        self.cut_links = [link for link, since in self._cut_since.items() if now >= since + self.patience_s]
+        states = self._states
+        self.cut_links = [(a, b) for a, b in self._cut_since if a in states[b].missed and b in states[a].missed]
         self.detours = {
             node: path
             for node, path in self._paths.items()
@@ -93,7 +98,7 @@ class Routes:
         }
         before, self._stamps = self._stamps, {node: self._stamp(path) for node, path in self.detours.items()}
         changed = {node for node in before | self._stamps if before.get(node) != self._stamps.get(node)}
-        self.is_due = bool(changed)
+        self.is_due = bool(changed) or len(self._paths) > len(states[self.node].missed)
         return (direct | self.detours.keys()) - changed
 
     def take_news(self) -> tuple[list[int], LinkStates] | None:
@@ -107,6 +112,16 @@ class Routes:
     def _store(self, node: int, state: LinkState) -> None:
         self._states[node], self._is_changed = state, True
         self._owed |= self._direct
+
+    def _list_missed(self, now: float) -> None:
+        """Time in which this node was held up does not count: the others have had no answer from it."""
+        own, pause, self._listed_at = self._states[self.node], now - self._listed_at, now
+        if pause > self.patience_s / 2:
+            self._cut_since = {link: min(since + pause, now) for link, since in self._cut_since.items()}
+        overdue = (link for link, since in self._cut_since.items() if now >= since + self.patience_s)
+        missed = tuple(high if low == self.node else low for low, high in overdue if self.node in (low, high))
+        if missed != own.missed:
+            self._store(self.node, replace(own, version=own.version + 1, missed=missed))
 
     def _is_link(self, one: int, other: int) -> bool:
         states = self._states

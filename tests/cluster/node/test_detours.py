@@ -24,6 +24,7 @@ class Mesh:
     def __init__(self, count: int) -> None:
         self.nodes = {number: Routes(number) for number in range(1, count + 1)}
         self.links, self.now = {*combinations(self.nodes, 2)}, 0.0
+        self.held: set[int] = set()  # connected, but their loops do not run
         self.run()
 
     def run(self, seconds: float = 2 * DETOUR_S) -> set[Link]:
@@ -32,6 +33,8 @@ class Mesh:
         for _ in range(round(seconds / 0.05)):
             self.now += 0.05
             for number, routes in self.nodes.items():
+                if number in self.held:
+                    continue
                 direct = {other for link in self.links if number in link for other in link} - {number}
                 lost |= {(number, other) for other in self.nodes.keys() - routes.update(direct, self.now) - {number}}
                 targets, states = routes.take_news() or ((), None)
@@ -68,6 +71,16 @@ def test_a_node_that_restarts_replaces_the_links_that_others_remember() -> None:
     mesh.links |= {(1, 3)}
     mesh.run()
     assert mesh.nodes[1].detours == {2: (1, 3, 2), 4: (1, 3, 4)} and mesh.nodes[4].detours == {1: (4, 3, 1)}
+
+
+def test_a_node_that_is_held_up_before_it_has_listed_a_new_link_is_not_lost() -> None:
+    mesh = Mesh(3)
+    mesh.links -= {(1, 3)}
+    mesh.run(DETOUR_S / 2)
+    mesh.links, mesh.held = mesh.links | {(1, 3)}, {1}
+    assert not mesh.run() and not mesh.nodes[2].cut_links
+    mesh.held = set()
+    assert not mesh.run() and not any(routes.detours for routes in mesh.nodes.values())
 
 
 @contextmanager
