@@ -73,7 +73,7 @@ def fast_calls(db: Any) -> list[Callable[[], object]]:
         ("SELECT max(name) FROM ware WHERE id > $2 AND id < $1", [9, 0], "query"),
         (BY_KEY + " FOR UPDATE", [1], "none (sql_context)"),
         ("SELECT random(), name FROM ware", [], "none (sql_context)"),
-        ("WITH gone AS (DELETE FROM ware WHERE id = 9 RETURNING id) SELECT * FROM gone", [], "none (sql_context)"),
+        ("WITH gone AS (DELETE FROM ware WHERE id = 9 RETURNING id) SELECT * FROM gone", [], "change"),
         ("SELECT * FROM note", [], "none (sql_indirect)"),
     ],
 )

@@ -17,11 +17,10 @@ from phantomdb.core.query.execution import Executor
 from phantomdb.core.query.fast.prepared import PreparedQueries, PreparedQuery
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.rows.row_writer import Unfinished
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.access.guard import Guarded
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.changes.programs import ChangeProgram, ReadSubquery
+    from phantomdb.core.query.changes.programs import ChangeProgram
     from phantomdb.core.query.fast.brevity import BriefQuery
     from phantomdb.core.query.planning.slices import Part
     from phantomdb.core.query.query_executor import Profile
@@ -182,10 +181,8 @@ class GuardedExecutor(Executor):
         rows: RowTransaction,
         parameters: Sequence[object],
         source: Iterable[Row] | None = None,
-        unfinished: Unfinished | None = None,
-        readers: Sequence[ReadSubquery] | None = None,
     ) -> Result:
-        return self.unguarded.change(program, rows.unguarded, parameters, source, unfinished, readers)
+        return self.unguarded.change(program, rows.unguarded, parameters, source)
 
     def query(
         self, query: plan.Query, rows: RowTransaction, parameters: Sequence[object], tag: str = "SELECT"

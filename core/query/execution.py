@@ -18,9 +18,8 @@ from phantomdb.core.query.result import Result, Row, result_of
 from phantomdb.core.query.sessions.earlier_view import as_of_start, as_statement
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.rows.row_writer import Unfinished
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.changes.programs import ChangeProgram, ReadSubquery
+    from phantomdb.core.query.changes.programs import ChangeProgram
     from phantomdb.core.tables.rows import RowTransaction
 
 
@@ -94,12 +93,10 @@ class Executor(QueryExecutor):
         rows: RowTransaction,
         parameters: Sequence[object],
         source: Iterable[Row] | None = None,
-        unfinished: Unfinished | None = None,
-        readers: Sequence[ReadSubquery] | None = None,
     ) -> Result:
-        """Runs a change. For the last three arguments see ChangeProgram.run()."""
+        """Runs a change that is no node of a query. For `source` see ChangeProgram.run()."""
         rows.write_to(program.table, program.reach.fences)
-        session, run = self.session, partial(program.run, self, rows, parameters, source, unfinished, readers)
+        session, run = self.session, partial(program.run, self, rows, parameters, source)
         result = program.result(as_statement(session.call_stack, rows, run) if program.reads_between_rows else run())
         session.engine.statistics.note(program.table, result.row_count, is_update=program.tag == "UPDATE")
         return result

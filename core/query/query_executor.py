@@ -175,6 +175,8 @@ class QueryExecutor:
     ) -> tuple[PreparedQuery, Sequence[object], Sequence[Row] | None]:
         """Runs the query's fragments if they pay, and the row executor if it suits. Returns the query that was left
         for this node, its parameters, and its rows; or None in their place, if the vector executor has to run it."""
+        if prepared.has_changes:
+            self.session.identity.require_writing("change rows")
         if prepared.may_have_fragments:
             prepared = prepared.for_run(rows.transaction.core, parameters)
             variant = prepared.variant(parameters, rows.transaction.core)

@@ -28,7 +28,7 @@ def unix_ns() -> int:
 
 
 def unix_s() -> float:
-    return unix_ns() / 1e9
+    return time.time() if _epoch_ns is None else unix_ns() / 1e9
 
 
 def utc_now() -> datetime:

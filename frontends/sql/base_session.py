@@ -393,7 +393,7 @@ class BaseSqlSession(ABC):
                 catalog=names.catalog,
                 role=self.session.identity.role,
                 functions=self.session.engine.functions,
-                has_older_nodes=self.session.engine.has_older_nodes,
+                allowed_format=self.session.engine.store.allowed_format,
             )
         )
 

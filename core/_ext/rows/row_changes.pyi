@@ -32,7 +32,7 @@ class RowChange:
     def run(
         self,
         core: TransactionCore,
-        rows: RowTransaction,
+        rows: RowTransaction | None,
         source: Iterable[_Row],
         tail: _Row = (),
         view_checks: tuple[tuple[str | None, Callable[..., object]], ...] = (),

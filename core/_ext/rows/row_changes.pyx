@@ -112,11 +112,11 @@ cdef class RowChange:
         self.takes_numbers = any(self.operation.rules.sequences)
         return 0
 
-    def run(self, TransactionCore core not None, rows not None, source, tuple tail=(), tuple view_checks=(),
+    def run(self, TransactionCore core not None, rows, source, tuple tail=(), tuple view_checks=(),
             Unfinished unfinished=None, bint is_interleaved=False):
         cdef RowWriter writer = RowWriter.__new__(RowWriter)
         writer.start(self.operation.rules, core, rows, self.numbers)
-        writer.view_checks, writer.routines = view_checks, rows.routines
+        writer.view_checks, writer.routines = view_checks, None if rows is None else rows.routines
         writer.unfinished = unfinished
         if self.takes_numbers and is_inline():
             writer.taken = self.numbers.journal()

@@ -99,9 +99,12 @@ class ValuesRows(Operator):
     def __init__(self, rows: Iterable[Iterable[RowExpression]], base: int) -> None: ...
 
 class FunctionRows(Operator):
-    """The rows of the iterable call(frame), at `base` of the frame, fetched lazily."""
+    """The rows of the iterable call(frame), at `base` of the frame, fetched lazily. `takes_core`: the run's transaction
+    follows the frame."""
 
-    def __init__(self, call: Callable[[list[Any]], Iterable[tuple[object, ...]]], base: int) -> None: ...
+    def __init__(
+        self, call: Callable[..., Iterable[tuple[object, ...]]], base: int, *, takes_core: bool = False
+    ) -> None: ...
 
 class EachValue(Operator):
     """The distinct non-NULL values of some expressions, or with `is_array` of the elements of one, each at `position`

@@ -394,17 +394,20 @@ cdef object NO_MORE = object()
 
 @cython.final
 cdef class FunctionRows(Operator):
-    """The rows of the iterable call(frame), at `base` of the frame, fetched lazily."""
+    """The rows of the iterable call(frame), at `base` of the frame, fetched lazily. `takes_core`: the run's transaction
+    follows the frame."""
 
     cdef object call
     cdef Py_ssize_t base
     cdef object pending
+    cdef bint takes_core
 
-    def __init__(self, call, Py_ssize_t base):
-        self.call, self.base = call, base
+    def __init__(self, call, Py_ssize_t base, *, bint takes_core=False):
+        self.call, self.base, self.takes_core = call, base, takes_core
 
     cdef int start(self, Execution execution) except -1:
-        self.pending = iter(self.call(execution.frame))
+        rows = self.call(execution.frame, execution.core) if self.takes_core else self.call(execution.frame)
+        self.pending = iter(rows)
         return 0
 
     cdef int next(self, Execution execution) except -1:

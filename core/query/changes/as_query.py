@@ -19,8 +19,10 @@ from phantomdb.core.query.changes.effects import between_rows, has_effects_in_qu
 
 def as_it_runs(change: plan.Change) -> plan.Statement:
     """Returns the change itself if it can run as a program, or else a query with a row for each changed row."""
-    if is_plain(change):
-        return change
+    return change if is_plain(change) else as_query(change)
+
+
+def as_query(change: plan.Change) -> plan.Query:
     source = change.source
     node: plan.Node = plan.Modify(change)
     if isinstance(source, plan.With):

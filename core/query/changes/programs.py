@@ -37,6 +37,7 @@ from phantomdb.core.tables.rows import DEFAULT
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_changes import RowChange
     from phantomdb.core._ext.rows.row_writer import Unfinished
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.query.changes.instead import ViewChange
     from phantomdb.core.query.changes.merges import RowMerge
     from phantomdb.core.query.changes.policies import RowChecks, RunQuery
@@ -101,29 +102,18 @@ class ChangeProgram(Struct, frozen=True):
     reads_between_rows: bool  # by functions or policies, from which it hides its writes: sessions/earlier_view.py
 
     def run(
-        self,
-        executor: Queries,
-        rows: RowTransaction,
-        parameters: Sequence[object],
-        source: Iterable[Row] | None = None,
-        unfinished: Unfinished | None = None,
-        readers: Sequence[ReadSubquery] | None = None,
+        self, executor: Queries, rows: RowTransaction, parameters: Sequence[object], source: Iterable[Row] | None = None
     ) -> int | Sequence[Row]:
-        """Changes rows, and returns their number or the rows of RETURNING. `source`: the rows of the query or of
-        VALUES, if the caller has them. `unfinished`: see RowChange.run(). `readers`: of the subqueries; without them
-        these are computed first, so that they see none of the changes. After an error the caller rolls back to a
-        mark."""
+        """Runs the change as a whole statement, as write() does. `source`: the rows of VALUES, if the caller has them.
+        The subqueries are computed first, so that they see none of the changes."""
         tail = tuple(parameters)
         if self.subqueries:
-            if readers is None:
-                readers = [_in_advance(executor, subquery.query, rows, parameters) for subquery in self.subqueries]
-            tail = (*tail, readers)
-        checks = self._checks(tail, lambda query, values: executor.earlier_rows_of(query, rows, values))
+            tail = (*tail, [_in_advance(executor, subquery.query, rows, parameters) for subquery in self.subqueries])
 
-        def write(source_rows: Iterable[Row]) -> int | Sequence[Row]:
-            shaped = self.shaped(source_rows, tail)
-            return self.change.run(rows.transaction.core, rows, shaped, tail, checks, unfinished, self.is_interleaved)
+        def run_query(query: plan.Query, values: Sequence[object]) -> list[Row]:
+            return executor.earlier_rows_of(query, rows, values)
 
+        write = partial(self.write, rows.transaction.core, rows, tail, run_query, None)
         if source is not None:
             return write(source)
         if self.query is None:
@@ -131,6 +121,21 @@ class ChangeProgram(Struct, frozen=True):
         if self.is_streamed:
             return executor.consumed(self.query, rows, parameters, write)
         return write(executor.source_rows(self.query, rows, parameters))
+
+    def write(
+        self,
+        core: TransactionCore,
+        rows: RowTransaction | None,
+        tail: Row,
+        run_query: RunQuery | None,
+        unfinished: Unfinished | None,
+        source: Iterable[Row],
+    ) -> int | Sequence[Row]:
+        """Changes rows, and returns their number or the rows of RETURNING. `source`: the rows of the query or of
+        VALUES. `run_query` is for policies; for `unfinished` see RowChange.run(). After an error the caller rolls back
+        to a mark."""
+        checks = self._checks(tail, run_query)
+        return self.change.run(core, rows, self.shaped(source, tail), tail, checks, unfinished, self.is_interleaved)
 
     def run_many(self, rows: RowTransaction, parameters: Sequence[Sequence[object]]) -> int:
         """Runs an INSERT that `takes_many` for all rows of parameters as one statement."""

@@ -5,13 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
+from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
+from phantomdb.core._ext.rows.statement_end import finish
 from phantomdb.core._ext.rows.statement_reads import EarlierWrites
 from phantomdb.core.plans import plan
-from phantomdb.core.tables.statement import RowStatement
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.rows.row_writer import Unfinished
-    from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core.catalog.sequences import SequenceStore
+    from phantomdb.core.tables.rules import TableRules
 
 Frame = list[object]
 Row = tuple[object, ...]
@@ -20,32 +23,39 @@ Complete = Callable[[Frame], object]  # runs a part of the plan to its end, unle
 
 class Changes:
     """Coordinates the changes in one plan. It belongs to one program of the row executor, so it has one run at a
-    time."""
+    time. A direct run outside a transaction has no `evaluation.rows`."""
 
-    def __init__(self) -> None:
+    core: TransactionCore  # during a run
+
+    def __init__(self, evaluation: EvaluationContext, numbers: SequenceStore) -> None:
+        self.evaluation, self._numbers = evaluation, numbers
         self.earlier = EarlierWrites()
+        self.unfinished = Unfinished()  # what the changes leave for the end of the statement
         self.in_with: list[tuple[plan.Change, Complete]] = []  # in their order
         self.reads_ahead: list[Complete] = []  # that cannot hide the statement's writes
-        self._statement: RowStatement | None = None
+        self._rules: TableRules | None = None  # of the first table that the run has written
 
-    def run(self, rows: RowTransaction, frame: Frame, query: Callable[[Frame], Sequence[Row]]) -> Sequence[Row]:
+    def run(self, query: Callable[[Frame], Sequence[Row]], frame: Frame, core: TransactionCore) -> Sequence[Row]:
         """Returns the rows of `query`. Then the changes in WITH that it has not read are run, the last one first, as in
         PostgreSQL. Foreign keys, their actions and AFTER triggers wait for all changes."""
-        self.earlier.begin(rows.transaction.core)
-        self._statement = RowStatement(rows)
+        self.earlier.begin(core)
+        self.core, self._rules = core, None
         try:
             result = query(frame)
             for _, complete in reversed(self.in_with):
                 complete(frame)
-            self._statement.finish()
+            if self._rules is not None and not self.unfinished.is_empty():
+                finish(RowWriter(self._rules, core, self.evaluation.rows, self._numbers, self.unfinished))
             return result
         finally:
-            self._statement = None
+            del self.core
+            if not self.unfinished.is_empty():
+                self.unfinished = Unfinished()
 
-    def before_writing(self, change: plan.Change, frame: Frame) -> Unfinished:
-        """Runs what must precede a change, and returns the object in which the change leaves its work for the end of
-        the statement. An INSERT without ON CONFLICT first lets the updates and deletes of its table run that stand
-        before it, since they may free its keys."""
+    def before_writing(self, change: plan.Change, rules: TableRules | None, frame: Frame) -> None:
+        """Runs what must precede a change. An INSERT without ON CONFLICT first lets the updates and deletes of its
+        table run that stand before it, since they may free its keys. A view has no `rules`: its triggers are statements
+        of their own."""
         for complete in self.reads_ahead:
             complete(frame)
         if isinstance(change, plan.Insert) and change.on_conflict is None:
@@ -54,5 +64,5 @@ class Changes:
                     break
                 if other.table == change.table and isinstance(other, plan.Update | plan.Delete):
                     complete(frame)
-        assert self._statement is not None
-        return self._statement.unfinished_for(change.table)
+        if self._rules is None:
+            self._rules = rules

@@ -13,26 +13,36 @@ from typing import TYPE_CHECKING
 from phantomdb.core._ext.rows.row_changes import RowChange
 from phantomdb.core._ext.rows.row_expressions import ColumnValue, FunctionValue, RowExpression
 from phantomdb.core._ext.rows.runs.changes import ScanChange, ValuesChange
+from phantomdb.core._ext.rows.work_limit import is_inline
 from phantomdb.core._ext.values.giving_up import GiveUp
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import CONTEXT, PARAMETER, facts
-from phantomdb.core.query.changes.as_query import is_plain
+from phantomdb.core.plans.facts import CONTEXT, LOCKS, PARAMETER, facts
+from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.query.changes.as_query import as_query, is_plain
+from phantomdb.core.query.changes.compile import compile_change
 from phantomdb.core.query.changes.programs import ChangeProgram, over_row
 from phantomdb.core.query.fast.needs import needs_session
 from phantomdb.core.query.fast.parameters import fitting
-from phantomdb.core.query.fast.statements import Prepared, direct_run
-from phantomdb.core.query.result import Result
+from phantomdb.core.query.fast.statements import Parameters, Prepared, direct_run
+from phantomdb.core.query.result import Result, Row
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.tables.rules import takes_values
 from phantomdb.core.values import Kind, Type
 from phantomdb.core.values.casts import Caster, caster
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.fast.prepared import PreparedQueries
+    from phantomdb.core._ext.rows.row_expressions import ParameterTypes
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
+    from phantomdb.core.catalog.sequences import SequenceStore
+    from phantomdb.core.query.fast.prepared import PreparedQueries, PreparedQuery
+    from phantomdb.core.tables.rows import RowTransaction
 
 
-def prepare_change(result: Prepared, statement: plan.Change, queries: PreparedQueries) -> None:
-    if not is_plain(statement):
+def prepare_change(result: Prepared, statement: plan.Statement, queries: PreparedQueries) -> None:
+    if isinstance(statement, plan.Query) or not is_plain(statement):
+        _prepare_plan(
+            result, statement if isinstance(statement, plan.Query) else queries.derived(statement, as_query), queries
+        )
         return
     program = result.program = queries.change(statement, result.catalog)
     query = None if program.query is None else queries.of(program.query, result.catalog)
@@ -60,6 +70,51 @@ def prepare_change(result: Prepared, statement: plan.Change, queries: PreparedQu
         direct.apply, direct.query = ScanChange(change, fits, query, MOST_COST, shaped, program.is_streamed), query
     direct.table, direct.fits, direct.takes_numbers = program.table, fits, change.takes_numbers
     result.needs_context = any(facts(part).traits & CONTEXT for part in computed)
+
+
+def _prepare_plan(result: Prepared, query: plan.Query, queries: PreparedQueries) -> None:
+    """Prepares a plan that has its changes as nodes, as INSERT in WITH."""
+    from phantomdb.core.query.rows.executor import MOST_COST
+
+    if facts(query.plan).traits & LOCKS or needs_session(query.plan):
+        return
+    engine, catalog, prepared = queries.engine, result.catalog, queries.of(query, result.catalog)
+    root = prepared.query.plan
+    changes = [part.change for part in walk(root) if isinstance(part, plan.Modify)]
+    programs = [compile_change(change, engine, catalog, reads_records=True) for change in changes]
+    writers = [program.change for program in programs if isinstance(program.change, RowChange)]
+    stored = [expression for program in programs for expression in program.reach.expressions]
+    if len(writers) < len(programs) or any(map(_has_work_for_session, programs)) or any(map(needs_session, stored)):
+        return
+    if (fits := fitting(root)) is None:
+        return
+    counts = not query.columns and not isinstance(result.statement, plan.Query)
+    empty = Result(tag=result.tag) if counts else Result(prepared.names, prepared.types, tag=result.tag)
+    fences = [table for program in programs for table in (program.table, *program.reach.fences)]
+    direct = result.direct = direct_run(catalog, empty, fences)
+    direct.apply = partial(_run_plan, prepared, fits, MOST_COST, engine.tables.sequences, counts)
+    direct.query, direct.fits, direct.written = prepared, fits, tuple({program.table for program in programs})
+    direct.takes_numbers = any(writer.takes_numbers for writer in writers)
+    result.needs_context = any(facts(part).traits & CONTEXT for part in (root, *stored))
+
+
+def _run_plan(
+    query: PreparedQuery,
+    fits: ParameterTypes,
+    most_cost: float,
+    sequences: SequenceStore,
+    counts: bool,
+    core: TransactionCore,
+    parameters: Parameters,
+    rows: RowTransaction | None = None,
+) -> int | list[Row] | None:
+    """The plan would not give up by itself, however many rows it reads. So it has the limits of an inline run."""
+    if (values := fits(parameters)) is None:
+        return None
+    if not is_inline():
+        query.row_plan(core)  # an inline run cannot make one
+    found: list[Row] = sequences.revocably(query.few_rows, core, values, most_cost, None, rows)
+    return len(found) if counts else found
 
 
 def _has_work_for_session(program: ChangeProgram) -> bool:

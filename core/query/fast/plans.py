@@ -1,7 +1,7 @@
 """Prepares a bound plan (statements.py), and decides from its facts what a run needs.
 
 a query without effects but nextval()     a direct run of the row executor's plan
-a change without triggers or effects      a direct run of the row writer (changes.py)
+changes without triggers or effects       a direct run of the row writer (changes.py)
 all else                                  the session
 """
 
@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import CONTEXT, ROUTINE, VOLATILE, facts, only_reads
+from phantomdb.core.plans.facts import CONTEXT, MODIFIES, ROUTINE, VOLATILE, facts, only_reads
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.fast.needs import needs_session
 from phantomdb.core.query.fast.parameters import FALLBACK_ERRORS, fitting, parameter_count
@@ -58,7 +58,7 @@ def prepare(
 
 
 def _find_direct_run(result: Prepared, statement: plan.Statement, queries: PreparedQueries) -> None:
-    if not isinstance(statement, plan.Query):
+    if not isinstance(statement, plan.Query) or facts(statement.plan).traits & MODIFIES:
         from phantomdb.core.query.fast import changes  # imported here since they load the modules for tables
 
         changes.prepare_change(result, statement, queries)

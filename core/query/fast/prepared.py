@@ -124,6 +124,7 @@ class PreparedQuery(PreparedRun):
             self.query = limit_first(self.query)
         self._distributed: list[DistributedQuery[PreparedQuery] | None] = []  # empty until it is planned
         self._without_fragments: PreparedQuery | None = None
+        self.has_changes = bool(traits & MODIFIES)
         self.writes_beside_calls = bool(traits & (WRITES | MODIFIES))  # a table's checks may have calls, too
         self.names, self.types = tuple(query.names), tuple([column.type for column in query.columns])
         self._forced: RowPlan | None = None
@@ -164,7 +165,7 @@ class PreparedQuery(PreparedRun):
         if catalog is self.catalog or catalog.version == self.catalog.version:
             return True
         engine = self._engine
-        if not engine.shortcuts.are_on or engine.store.engine.has_rules or facts(self.source.plan).traits & MODIFIES:
+        if not engine.shortcuts.are_on or engine.store.engine.has_rules or self.has_changes:
             return False
         if not self._dependencies.hold_in(catalog):
             return False

@@ -144,7 +144,9 @@ class Prepared:
         """Runs a direct change for each row of parameters, all or none. Returns the total number of changed rows, or
         None if it gives up."""
         direct = self.direct
-        if direct is None or direct.apply is None or self.policy_values is not None or self._is_seeded(session):
+        if direct is None or direct.apply is None or direct.table is None:
+            return None
+        if self.policy_values is not None or self._is_seeded(session):
             return None
         began_s = direct.start_clock()
         with context.use(session.direct_context(self.catalog)) if self.needs_context else nullcontext():
@@ -174,12 +176,15 @@ class Prepared:
         """A query that calls nextval() runs as if inline, so that it reads few rows and can give its numbers back."""
         if session.call_stack.depth or not session.may_run_inline:
             return None
+        numbers, result = session.sequence_values.copy(), None
         sequences = SessionSequences(session, session.transaction_state.rows, self.catalog)
-        with context.use(session.direct_context(self.catalog, sequences)):
-            try:
-                return session.run_inline(partial(_or_give_up, direct, session, parameters))
-            except WouldBlock:
-                return None
+        try:
+            with context.use(session.direct_context(self.catalog, sequences)):
+                result = session.engine.tables.sequences.revocably(direct.run, session, parameters)
+        finally:
+            if result is None:
+                session.sequence_values = numbers
+        return result
 
     def _is_seeded(self, session: Session) -> bool:
         """After setseed() a second run would draw other numbers."""
@@ -260,11 +265,15 @@ class Prepared:
             return is_brief(statement.plan, is_in_session=True)
         return not traits_of(statement) & ELSEWHERE
 
-    def run_inline(self, session: Session, parameters: Parameters) -> Result | None:
-        """run() for a statement that `may_run_inline`. Returns None, or raises one of AT_ONCE_ERRORS, if it needs a
+    @cached_property
+    def run_inline(self) -> Callable[[Session, Parameters], Result | None]:
+        """run() for a statement that `may_run_inline`. It returns None, or raises one of AT_ONCE_ERRORS, if it needs a
         thread. Outside a transaction, `session.commits` must take the commit of one that may write."""
-        if self.direct is not None:
-            return limited(self._run_directly if self.bare is None else self.bare.run, session, parameters)
+        if self.bare is not None:
+            return self.bare.run_inline
+        return self._inline_in_session if self.direct is None else partial(limited, self._run_directly)
+
+    def _inline_in_session(self, session: Session, parameters: Parameters) -> Result | None:
         if self._to_pass:
             self._to_pass -= 1
             return None
@@ -288,12 +297,6 @@ class Prepared:
     def _counter(self) -> RunCounter:
         assert self.source is not None
         return RunCounter("sql", self.source.text, is_sampled=False)
-
-
-def _or_give_up(direct: DirectRun, session: Session, parameters: Parameters) -> Result:
-    if (result := direct.run(session, parameters)) is None:
-        raise WouldBlock
-    return result
 
 
 def _one_by_one(

@@ -19,6 +19,7 @@ from phantomdb.core._ext.rows.spilling.spool import spooled
 from phantomdb.core._ext.rows.statement_reads import EarlierRows
 from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.keys import ROWS_PREFIX
+from phantomdb.core.catalog.objects import View
 from phantomdb.core.functions.properties import RANGE_COMPARISONS, Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import COMMON, LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
@@ -27,25 +28,26 @@ from phantomdb.core.query.changes.compile import compile_change
 from phantomdb.core.query.changes.together import Changes, Frame
 from phantomdb.core.query.result import Row
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, Detail, PhysicalNode, Preparer
+from phantomdb.core.query.sessions.earlier_view import as_of_start
+from phantomdb.core.tables.rules import TableRules, rules_of
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.rows.row_expressions import EvaluationContext
     from phantomdb.core._ext.rows.row_operators import SubqueryRows
     from phantomdb.core.query.changes.programs import ChangeProgram, ReadSubquery, RowSubquery
+    from phantomdb.core.query.planning.statistics import StatisticsCache
 
 _MAY_WRITE = SUBQUERY | ROUTINE | VOLATILE
 _INDEXED = RANGE_COMPARISONS | {Operation.EQUAL_ANY}
 
 
-def root(physical: PhysicalNode, columns: Sequence[plan.Column]) -> PhysicalNode:
+def root(preparer: Preparer, physical: PhysicalNode, columns: Sequence[plan.Column]) -> PhysicalNode:
     """Makes the root of a plan begin and end its changes."""
-    make_query = physical.make
+    make_query, numbers = physical.make, preparer.engine.tables.sequences
 
     def make(assembly: Assembly) -> Operator:
-        changes = assembly.changes = Changes()
-        assembly.needs_rows, evaluation = True, assembly.context
+        changes = assembly.changes = Changes(assembly.context, numbers)
         query = assembly.all_rows(make_query(assembly), columns)
-        return FunctionRows(lambda frame: changes.run(evaluation.rows, frame, query), assembly.block(columns))
+        return FunctionRows(partial(changes.run, query), assembly.block(columns), takes_core=True)
 
     physical.make = make
     return physical
@@ -57,6 +59,9 @@ def modify(preparer: Preparer, node: plan.Modify) -> PhysicalNode:
     program = compile_change(change, preparer.engine, preparer.catalog, reads_records=True, of_with=of_with)
     source = None if program.query is None else preparer.nested(program.query, is_repeated=False)
     subplans = [preparer.nested(subquery.query, is_repeated=bool(subquery.outer)) for subquery in program.subqueries]
+    catalog, statistics = preparer.catalog, preparer.engine.statistics
+    is_of_view = isinstance(catalog.get(change.table), View)
+    rules = None if is_of_view else rules_of(preparer.engine.tables.layouts, catalog, change.table)
 
     def make(assembly: Assembly) -> Operator:
         read_source = None
@@ -67,7 +72,7 @@ def modify(preparer: Preparer, node: plan.Modify) -> PhysicalNode:
             for subquery, subplan in zip(program.subqueries, subplans, strict=True)
         ]
         assert assembly.changes is not None
-        run = partial(_run, change, program, assembly.changes, assembly.context, read_source, subqueries)
+        run = partial(_run, change, program, rules, statistics, assembly.changes, read_source, subqueries)
         return FunctionRows(run, assembly.block(columns))
 
     def details() -> dict[str, Detail]:
@@ -76,7 +81,7 @@ def modify(preparer: Preparer, node: plan.Modify) -> PhysicalNode:
 
     count = float(len(program.values)) if source is None else source.rows
     cost = (0.0 if source is None else source.cost) + count * (ROW_COST + sum(subplan.cost for subplan in subplans))
-    name = f"{type(change).__name__} on {preparer.catalog.relation(change.table).name}"
+    name = f"{type(change).__name__} on {catalog.relation(change.table).name}"
     return PhysicalNode(name, make, columns, count, cost, [*([] if source is None else [source]), *subplans], details)
 
 
@@ -106,29 +111,44 @@ class _Subquery:
 def _run(
     change: plan.Change,
     program: ChangeProgram,
+    rules: TableRules | None,
+    statistics: StatisticsCache,
     changes: Changes,
-    evaluation: EvaluationContext,
     read_source: SubqueryRows | None,
     subqueries: Sequence[_Subquery],
     frame: Frame,
 ) -> Iterable[Row]:
     """Makes the change, and returns a row for each changed one."""
-    caller = context.caller()
-    assert caller is not None
-    session, rows = caller
-    session.identity.require_writing("change rows")
+    core, rows, tail = changes.core, changes.evaluation.rows, tuple(changes.evaluation.parameters)
     source: Iterable[Row] | None = read_source
     if read_source is not None and not program.is_interleaved:
         source = read_source(frame)
-    readers = [subquery.reader(frame) for subquery in subqueries]
-    unfinished = changes.before_writing(change, frame)
+    if subqueries:
+        tail = (*tail, [subquery.reader(frame) for subquery in subqueries])
+    changes.before_writing(change, rules, frame)
     if source and changes.in_with and (at := program.key_position) is not None:  # a row is changed at most once
-        prefix, core = bytes([ROWS_PREFIX]) + rows.layout(change.table).key_of(b""), rows.transaction.core
+        assert rules is not None
+        prefix = bytes([ROWS_PREFIX]) + rules.layout.key_of(b"")
         is_written = partial(changes.earlier.is_written_since, core)
         source = (row for row in source if row[at] is None or not is_written(prefix + row[at]))
         source = source if program.is_interleaved else spooled(source, "changed rows")
-    result = session.executor.change(program, rows, evaluation.parameters, source, unfinished, readers)
-    return result if result.has_rows else repeat((), result.row_count)
+    if rows is not None:
+        rows = rows.unguarded
+        rows.write_to(program.table, program.reach.fences)
+    if source is None:
+        source = program.rows_of_cells((tail,))
+    changed = program.write(core, rows, tail, _earlier_rows_of, changes.unfinished, source)
+    count = changed if isinstance(changed, int) else len(changed)
+    statistics.note(program.table, count, is_update=program.tag == "UPDATE")
+    return repeat((), count) if isinstance(changed, int) else changed
+
+
+def _earlier_rows_of(query: plan.Query, values: Sequence[object]) -> list[Row]:
+    """Runs the query of a policy."""
+    caller = context.caller()
+    assert caller is not None
+    session, rows = caller
+    return as_of_start(session.call_stack, rows, partial(session.query_unguarded, rows, query, values))
 
 
 # -------------------------------------------------------------------- scans

@@ -404,7 +404,7 @@ class _Preparer:
             return physical
         from phantomdb.core.query.rows import changes
 
-        return changes.root(physical, self.query.columns)
+        return changes.root(self, physical, self.query.columns)
 
     def under(
         self, node: plan.Node, conditions: list[plan.Expression], wanted: Preference | None = None

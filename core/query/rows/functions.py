@@ -10,7 +10,7 @@ from typing import Any
 
 from phantomdb.core._ext.rows.row_expressions import FunctionValue
 from phantomdb.core._ext.rows.row_operators import INNER, FunctionRows, NestedLoop, Operator
-from phantomdb.core._ext.rows.spilling.spool import Spool
+from phantomdb.core._ext.rows.spilling.spool import Spool, spooled
 from phantomdb.core.errors.statements import DatetimeOutOfRange, QueryError
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import FunctionKind, Volatility, resolve
@@ -57,7 +57,7 @@ def _caller(node: plan.TableFunction, *, is_in_from: bool) -> Callable[[Assembly
     def compiled(assembly: Assembly) -> Call:
         arguments = assembly.expressions(node.arguments)
         call = FunctionValue(rows, arguments, False)
-        return _once(assembly, call) if is_once else call
+        return _once(assembly, call, is_whole=node.operation is Operation.ROUTINE) if is_once else call
 
     return compiled
 
@@ -155,14 +155,15 @@ def _given_rows(node: plan.GivenRows) -> PhysicalNode:
     return PhysicalNode(node.name, make, columns, float(node.row_count), 1.0 + node.row_count * ROW_COST)
 
 
-def _once(assembly: Assembly, call: Call) -> Call:
-    """Makes the call once in a run, and keeps its rows. It computes no more of them than are read."""
+def _once(assembly: Assembly, call: Call, *, is_whole: bool = False) -> Call:
+    """Makes the call once in a run, and keeps its rows. It computes no more of them than are read, unless the call
+    `is_whole`: it has computed all when it returns."""
     kept, key = assembly.context.kept, object()
 
-    def rows(frame: Sequence[object]) -> Iterator[Row]:
+    def rows(frame: Sequence[object]) -> Iterable[Row]:
         if key not in kept:
-            kept[key] = iter(call(frame)), Spool("function")
-        return _replayed(*kept[key])
+            kept[key] = spooled(call(frame), "function") if is_whole else (iter(call(frame)), Spool("function"))
+        return kept[key] if is_whole else _replayed(*kept[key])
 
     return rows
 

@@ -8,7 +8,6 @@ from math import inf
 
 from msgspec import Struct
 
-from phantomdb.core._ext.rows.work_limit import is_inline
 from phantomdb.core._ext.values.giving_up import WouldBlock
 from phantomdb.core.catalog.catalog import Catalog, relation_named
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA
@@ -48,7 +47,7 @@ def _missing(name: str) -> QueryError:
 
 class SessionSequences(Struct, eq=False):
     """nextval() and related functions for one statement: sequences by name, and this session's last values. A direct
-    run outside a transaction has no `rows`, and gives its `catalog`."""
+    run gives its `catalog`, and outside a transaction has no `rows`."""
 
     session: SessionState
     rows: RowTransaction | None
@@ -88,8 +87,9 @@ class SessionSequences(Struct, eq=False):
         return relation
 
     def next_value(self, name: str) -> int:
-        session, catalog, sequences = self.session, self._catalog, self.session.engine.tables.sequences
-        session.identity.require_writing("take values of sequences")
+        session, catalog, sequences = self.session, self.catalog or self._catalog, self.session.engine.tables.sequences
+        if not session.identity.may_write:
+            session.identity.require_writing("take values of sequences")
         sequence = self._find(name, catalog, "usage", "update")
         session.transaction_state.require_movable("nextval()", sequence.id, catalog)
         if self.rows is not None:
@@ -97,9 +97,9 @@ class SessionSequences(Struct, eq=False):
         elif sequence.id in session.engine.store.term.locks.strong:
             raise WouldBlock
         value = sequences.next(sequence)
-        if is_inline() and (journal := sequences.journal()) is not None:
+        if (journal := sequences.journal()) is not None:
             journal.append((sequence, value))
-        last = self._last_values()
+        last = self._last_values() if session.running_changes else session.sequence_values
         last[sequence.id] = last[0] = value
         return value
 

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, Literal, NoReturn, Self, TypeVar
 from weakref import ref
 
 from phantomdb.core import context as statement_context
-from phantomdb.core._ext.rows.work_limit import limited, require_thread
+from phantomdb.core._ext.rows.work_limit import require_thread
 from phantomdb.core.activity.backends import code_of
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import (
@@ -54,7 +54,6 @@ from phantomdb.core.support.nesting import with_free_stack
 if TYPE_CHECKING:
     from phantomdb.core.access.guard import Guarded
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.catalog.objects import Sequence as SequenceObject
     from phantomdb.core.catalog.work import BuildIndex, Change
     from phantomdb.core.frontends.services import Interpreter
     from phantomdb.core.query.live.hub import ChangeStream
@@ -622,8 +621,8 @@ class Session(SessionState):
             rows.now, None, scope.timezone, identity.user, identity.session_user, identity.role, self.name,
             scope.search_path, self.backend.number, self.configuration or self._configuration(),
             SessionSequences(self, rows), SessionLocks(self, rows), SessionRoutines(ref(self), ref(rows)), rows.catalog,
-            engine.statistics.size_of, self.cancellation, (self, rows), engine.functions, engine.has_older_nodes,
-            get_ident(), scope.styles,
+            engine.statistics.size_of, self.cancellation, (self, rows), engine.functions,
+            engine.store.allowed_format, get_ident(), scope.styles,
         )  # fmt: skip
 
     def context(self, rows: RowTransaction) -> AbstractContextManager[None]:
@@ -680,19 +679,14 @@ class Session(SessionState):
         the session is as it was before, and has given back its locks and the numbers of sequences."""
         rows, sequences, numbers = self.transaction_state.rows, self._tables.sequences, self.sequence_values.copy()
         before = None if rows is None else (self.mark(), rows.has_read)
-        journal: list[tuple[SequenceObject, int]] = []
-        sequences.keep_journal(journal)
         try:
-            return limited(statement)
+            return sequences.revocably(statement)
         except BaseException:
             if rows is not None and before is not None and rows.transaction.is_open:
                 self.return_to(before[0])
                 rows.has_read = before[1]  # in a thread it is still the first statement, which may run again
-            sequences.take_back(journal)
             self.sequence_values = numbers
             raise
-        finally:
-            sequences.keep_journal(None)
 
     def _execute(
         self,

@@ -269,8 +269,8 @@ class SessionState(SessionFields):
             self._tables.clock() if rows is None else rows.now, None, scope.timezone, identity.user,
             identity.session_user, identity.role, self.name, scope.search_path, self.backend.number,
             self.configuration or self._configuration(), sequences, WITHOUT_TRANSACTION, WITHOUT_TRANSACTION,
-            catalog, engine.statistics.size_of, self.cancellation, None, engine.functions, engine.has_older_nodes, 0,
-            scope.styles,
+            catalog, engine.statistics.size_of, self.cancellation, None, engine.functions, engine.store.allowed_format,
+            0, scope.styles,
         )  # fmt: skip
 
     def statement_time(self, transaction_time: datetime) -> datetime:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Hashable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from itertools import takewhile
-from operator import itemgetter
+from operator import attrgetter, itemgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from msgspec.structs import replace
@@ -59,6 +59,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.result import Row
     from phantomdb.frontends.sql.syntax import pg_nodes as pg
 
+_KIND = attrgetter("kind")
 CACHED_PROGRAMS = 1000
 CACHED_BLOCKS, LONGEST_CACHED_BLOCK = 64, 10_000  # most blocks run once, and the long ones are migrations
 _OF_TRIGGERS = {
@@ -146,10 +147,12 @@ class Entry(FunctionRuns):
         if result.composite is None:
             return zip(values)
         count = len(columns)  # a view keeps the columns that a table had
-        if [type_.kind for type_ in result.composite.types[:count]] != [type_.kind for type_ in columns]:
+        if list(map(_KIND, result.composite.types[:count])) != list(map(_KIND, columns)):
             raise DatatypeMismatch(
                 f"the rows of function {self.function.name} have other columns now; create the view again"
             )
+        if count == len(result.composite.types) and None not in values:
+            return values
         return ((None,) * count if value is None else value[:count] for value in values)
 
 

@@ -10,9 +10,8 @@ Jump with which it leaves the statements around it.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterator, Sequence
 from functools import partial
-from itertools import chain
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from phantomdb.core.errors.statements import (
@@ -28,7 +27,7 @@ from phantomdb.core.errors.statements import (
     UndefinedObject,
     of_both,
 )
-from phantomdb.core.query.result import PART_ROWS, Result
+from phantomdb.core.query.result import PART_ROWS, Result, Row
 from phantomdb.core.query.rows.paused import LazyRows
 from phantomdb.core.values import INT, RECORD, TEXT, Type
 from phantomdb.frontends.sql._ext import steps
@@ -349,15 +348,22 @@ class Compiler:
     def _return_query(self, node: pl.StmtReturnQuery, names: Namespace) -> Run:
         self._require_set("QUERY")
         query = _dynamic(node["dynquery"], node, names) if "dynquery" in node else embedded(_text(node["query"]), names)
+        known: tuple[Type | None, Type | None, Callable[[Row], object]] = None, None, tuple
 
         def run(frame: Frame) -> None:
+            nonlocal known
             results = query.run(frame) if isinstance(query, Dynamic) else [query.run(frame)]
             if not results[-1][0].has_rows:
                 raise SyntaxFailure("RETURN QUERY needs a statement that returns rows")
             before, append = len(frame.returned), frame.returned.append
             for result, row in results:
-                for value in _as_results(frame, result, row) if result.has_rows else ():
-                    append(value)
+                if not result.has_rows:
+                    continue
+                if (last := known)[0] is not row or last[1] is not frame.result:
+                    last = known = row, frame.result, _as_result(frame, result, row)
+                for rows in result.parts(PART_ROWS):
+                    for value in map(last[2], rows):
+                        append(value)
             count = frame.row_count = len(frame.returned) - before
             frame.values[FOUND] = count > 0
 
@@ -671,8 +677,8 @@ def _assigning(target: Target, expression: EmbeddedExpression) -> Run:
     return steps.Assignment(target, expression)
 
 
-def _as_results(frame: Frame, result: Result, row: Type) -> Iterable[object]:
-    """Returns the rows of RETURN QUERY as results of the function."""
+def _as_result(frame: Frame, result: Result, row: Type) -> Callable[[Row], object]:
+    """Returns what makes a result of the function from a row of RETURN QUERY."""
     wanted = frame.result
     if wanted == RECORD:
         raise FeatureNotSupported("RETURN QUERY needs a call in FROM, with a list of column definitions")
@@ -681,10 +687,10 @@ def _as_results(frame: Frame, result: Result, row: Type) -> Iterable[object]:
         raise InvalidParameterValue(f"the query must return ({', '.join(map(str, wanted.composite.types))})")
     if len(result.types) != (1 if wanted.composite is None else len(wanted.composite.types)):
         raise DatatypeMismatch("structure of query does not match function result type")
-    rows, first = chain.from_iterable(result.parts(PART_ROWS)), result.types[0]
-    if wanted.composite is None:
-        return (converted(held_value(value, first), first, wanted) for (value,) in rows)
-    return map(converter(row, wanted), rows)
+    if wanted.composite is not None:
+        return converter(row, wanted)
+    first = result.types[0]
+    return lambda values: converted(held_value(values[0], first), first, wanted)
 
 
 def _no_case(_frame: Frame) -> None:

@@ -21,8 +21,8 @@ cdef class FastAnswers:
     cdef public dict calls
     cdef public size_t count         # of the calls answered here, until its reader resets it
     cdef public object is_current
-    cpdef bint finish(self, bytes message) except -1
     cdef bint is_free(self) except -1
     cdef bint next(self, Frame *frame) except -1
     cdef int send(self, const char *data, size_t size) except -1
     cdef bint answer(self, const Frame *frame, Buffer *out) except -1
+    cdef int write(self, number, tuple answer, Buffer *out) except -1

@@ -59,7 +59,7 @@ class FastAnswers:
         """Reads what has arrived, and answers. None: everything was answered. Otherwise the number of bytes received,
         and the frames hold the rest for the general path. 0: the client is gone; -1: nothing was read, because
         everything needs the general path. OSError; CorruptionError, LimitExceeded."""
-    def finish(self, message: bytes) -> bool:
+    def finish(self, number: int, answer: tuple[Any, ...]) -> bool:
         """From any thread: sends the answer to the running call. False: the general path must send it."""
     def answer_message(self, message: bytes) -> bytes | None:
         """The answer to a message, when other code owns the socket. Empty: it comes later. None: the message needs the

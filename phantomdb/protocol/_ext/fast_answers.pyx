@@ -9,7 +9,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stddef cimport size_t
 
 from phantomdb.core._ext.values.scalars cimport Buffer, buffer_free, buffer_init
-from .messagepack cimport Codec, take_list
+from .messagepack cimport Codec, put_list, take_list
 from .zmtp cimport HEAD_BYTES_MAX, Frame, Frames, begin_message, end_message
 
 cdef extern from "<sys/socket.h>" nogil:
@@ -71,15 +71,20 @@ cdef class FastAnswers:
         except Exception:
             return False
 
-    cpdef bint finish(self, bytes message) except -1:
+    def finish(self, number, tuple answer not None):
+        cdef char storage[STACK_BYTES]
+        cdef Buffer out
+        buffer_init(&out, storage, STACK_BYTES)
         self.mutex.acquire()
         try:
             if self.is_sealed or self.handle < 0 or self.waiting or self.unsent:
                 return False
+            self.write(number, answer, &out)
             self.is_busy, self.is_ready = False, True
-            self.send(PyBytes_AS_STRING(message), len(message))
+            self.send(out.data, out.size)
         finally:
             self.mutex.release()
+            buffer_free(&out)
         return True
 
     cdef int send(self, const char *data, size_t size) except -1:
@@ -114,33 +119,41 @@ cdef class FastAnswers:
         cdef const char *p = frame.body
         cdef const char *end = frame.body + frame.size
         cdef Py_ssize_t count
-        cdef size_t before = out.size, body_start
+        cdef list arguments
         if frame.is_command or frame.size > CALL_BYTES_MAX or not (self.is_current is None or self.is_current()):
             return False
         try:
             if (count := take_list(&p, end)) < 2:
                 return False
-            number, name = self.codec.take(&p, end, 1), self.codec.take(&p, end, 1)
-            known = self.calls.get(name) if type(name) is str else None
-            if known is None or not known[1] <= count - 2 <= known[2]:
+            arguments, name = [self.codec.take(&p, end, 1)], self.codec.take(&p, end, 1)
+            known = <tuple> self.calls.get(name) if type(name) is str else None
+            if known is None or not <Py_ssize_t> known[1] <= count - 2 <= <Py_ssize_t> known[2]:
                 return False
-            arguments = [self.codec.take(&p, end, 1) for _ in range(count - 2)]
+            for _ in range(count - 2):
+                arguments.append(self.codec.take(&p, end, 1))
         except Exception:                                    # the general path will meet it again and report it
             return False
         try:
-            if p != end or type(number) is not int or (result := known[0](number, *arguments)) is None:
+            if p != end or type(arguments[0]) is not int or (result := known[0](*arguments)) is None:
                 return False
         except self.refusals:                                # as above
             return False
         self.count += 1
-        if result is True:
-            return True
-        body_start = begin_message(out)
+        if result is not True:
+            self.write(arguments[0], result, out)
+        return True
+
+    cdef int write(self, number, tuple answer, Buffer *out) except -1:
+        """Appends the frame of an answer."""
+        cdef size_t before = out.size, body_start = begin_message(out)
         try:
-            self.codec.put([number, *result], out, 0)
+            put_list(out, 1 + len(answer))
+            self.codec.put(number, out, 1)
+            for item in answer:
+                self.codec.put(item, out, 1)
         except Exception as error:                           # the call must not run again
             out.size = before
             body_start = begin_message(out)
             self.codec.put([number, *self.failure(error)], out, 0)
         end_message(out, body_start)
-        return True
+        return 0

@@ -169,13 +169,15 @@ class Dispatcher:
 
     # ---------------------------------------------------------------- commits
 
-    def run_change(self, change: Callable[[], T]) -> tuple[T, KeyTransaction | TransactionCore | None]:
+    def run_change(
+        self, change: Callable[..., T], *arguments: object
+    ) -> tuple[T, KeyTransaction | TransactionCore | None]:
         """Runs a change outside a transaction. Returns its result, and if it has written, what commit() must get."""
         session = self.session
         assert session is not None
         session.commits = deferred = _DeferredCommit()
         try:
-            return change(), deferred.transaction
+            return change(*arguments), deferred.transaction
         finally:
             session.commits = None
 

@@ -9,7 +9,6 @@ AT_ONCE_ERRORS, and nothing has happened.
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
 from phantomdb.core._ext.rows.documents.rows import STALE
@@ -118,7 +117,7 @@ class FastCalls:
             return None if result is None else self._answer(result)
         if calls.receipts is not None and calls.receipts.has(number):
             return None
-        result, transaction = self._dispatcher.run_change(partial(prepared.run_inline, self._session, parameters))
+        result, transaction = self._dispatcher.run_change(prepared.run_inline, self._session, parameters)
         if result is None:
             return None
         if transaction is not None:
@@ -129,8 +128,10 @@ class FastCalls:
 
     def _answer(self, result: Result) -> Wire:
         rows = result.fetchall() if result.names else None
-        taken = self._calls.take_values() if self._session.sequence_values else None
-        return Rows(None, None, rows, result.tag, result.row_count, None, (), self._state, None, None, taken).wire()
+        answer = "rows", None, None, rows, result.tag, result.row_count, None, (), self._state, None  # as Rows.wire()
+        if self._session.sequence_values and (taken := self._calls.take_values()):
+            return *answer, None, taken
+        return answer
 
     def _key_value(self, number: int, method: object, key: object, value: object = None) -> _Outcome:
         if self._is_inside or type(key) is not bytes:
@@ -147,7 +148,11 @@ class FastCalls:
         else:
             return None
         core = TransactionCore(self._store.engine, True, 0, session.engine.transaction_bytes)
-        TransactionKeySpace(core, KV_PREFIX).write([(key, written)])
+        keys = TransactionKeySpace(core, KV_PREFIX)
+        if written is None:
+            keys.delete(key)
+        else:
+            keys.put(key, written)
         return self._peer.commit(call, core, (Done.status, None)) or None
 
     def _control(self, text: str) -> Wire | None:

@@ -64,7 +64,7 @@ class Peer(Sender):
         self.dispatcher = Dispatcher(server, self)
         self.fast.is_current = None if server.database.store.replica is None else self.dispatcher.is_current
         self._committing: Message = []  # the call whose commit has begun inline, and its answer
-        self._held = b""
+        self._held: Wire = ()
         self._handshake: curve.Server | None = None  # of an encrypted connection
         self._channel: curve.Channel | None = None
         self._sealing = threading.Lock()  # messages must be sent in the order they were sealed
@@ -282,7 +282,7 @@ class Peer(Sender):
             is_settled = not self._is_gone and self.fast.generation_checked == self._server.admission.keys.generation
             answer = self.fast.answer_message(request) if is_settled else None
         if answer:
-            self._finish(frames.message(answer) if self._channel is None else answer)
+            self._finish(answer)
         return answer is not None
 
     def run_in_thread(self, request: bytes) -> None:
@@ -292,7 +292,6 @@ class Peer(Sender):
         """Begins the commit of an inline call, with its receipt. False: it is rolled back. The caller holds the
         mutex."""
         try:
-            message = packed([call[0], *answer])
             if (receipts := self.calls.receipts) is not None:
                 receipts.add(call[0], transaction, answer)
         except BaseException:
@@ -300,21 +299,20 @@ class Peer(Sender):
             raise
         if not self.dispatcher.commit(transaction):
             return False
-        self._committing, self._held = call, frames.message(message) if self._channel is None else message
+        self._committing, self._held = call, answer
         self.fast.is_ready, self.fast.is_busy = False, True
         return True
 
     def note_outcome(self, error: Exception | None) -> None:
         try:
             if error is None:
-                if not self.fast.finish(self._held):
-                    self._finish(self._held)
+                if not self.fast.finish(self._committing[0], self._held):
+                    self._finish(self._message([self._committing[0], *self._held]))
                 return
             store = self._server.database.store
             if isinstance(error, CommitUnknown) and self.calls.receipts and (store.is_sharded or store.term.is_remote):
                 self.hang_up()  # the client comes again behind a fence, and its receipt tells
-            message = self._message([self._committing[0], *self.calls.failed(error)])
-            self._finish(frames.message(message) if self._channel is None else message)
+            self._finish(self._message([self._committing[0], *self.calls.failed(error)]))
         except Exception:  # noqa: BLE001 - as in NodeServer: keep serving the others
             self.hang_up()
 
@@ -326,13 +324,13 @@ class Peer(Sender):
     # ---------------------------------------------------------------- answers
 
     def _finish(self, message: bytes) -> None:
-        """Sends the answer to a call that has waited: a frame, unless it has to be sealed. Any thread may call this."""
+        """Sends the answer to a call that has waited. Any thread may call this."""
         fast, call, is_gone = self.fast, None, False
         with self._sealing, self._mutex:
             is_last = not self._waiting or self._is_gone
             if is_last:
                 is_gone, fast.is_busy, fast.is_ready = self._is_gone, False, True
-            self._put(message if self._channel is None else self._channel.sealed(message))
+            self._put(self._framed(message))
             if not is_last:
                 call = self._next()
         if call is not None:

@@ -19,6 +19,7 @@ import os
 import time
 from bisect import bisect_left
 from collections.abc import Callable, Iterator
+from math import inf
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
@@ -37,7 +38,6 @@ if TYPE_CHECKING:
 PREFIX = 0x72  # b"r"
 SHARDED_PREFIX = 0x73  # b"s"
 SESSION_BYTES = 16
-NO_ANSWER = b"\xc0"  # MessagePack's nil
 KEPT_S = 24 * 3600
 SWEEP_S = 3600  # between removals of old rows
 SWEPT = 1000  # rows in one transaction
@@ -83,9 +83,11 @@ class ReceiptStore:
 
     # ---------------------------------------------------------------- writing
 
-    def put(self, core: TransactionCore, key: bytes, number: int = 0, value: bytes = NO_ANSWER) -> bytes:
-        """Adds a row to a transaction, and returns it. `value` is packed already."""
-        row = b"\x93" + packed([number, clock.unix_s()])[1:] + value
+    def put(self, core: TransactionCore, key: bytes, number: int, value: object, bytes_max: float = inf) -> bytes:
+        """Adds a row to a transaction, and returns it. A row of more than `bytes_max` loses its value."""
+        now_s = clock.unix_s()
+        if len(row := packed((number, now_s, value))) > bytes_max:
+            row = packed((number, now_s, None))
         TransactionKeySpace(core, key[0]).put(key[1:], row)
         return row
 
@@ -96,7 +98,7 @@ class ReceiptStore:
             return None
         return run(
             lambda age: KeyTransaction(self._store, None, age=age),
-            lambda transaction: self.put(transaction.core, fence_key(session), value=packed(os.urandom(8))),
+            lambda transaction: self.put(transaction.core, fence_key(session), 0, os.urandom(8)),
             timeout_s=FENCE_TIMEOUT_S,
         )
 

@@ -35,9 +35,8 @@ from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.stopping import thread
 from phantomdb.protocol.answers import Documents, Done, Rows, State, Wire
 from phantomdb.protocol.errors import STATE_LOST, AnswerLost
-from phantomdb.protocol.values import packed, unpacked
+from phantomdb.protocol.values import unpacked
 from phantomdb.server.node.receipt_store import (
-    NO_ANSWER,
     SESSION_BYTES,
     ReceiptStore,
     fence_key,
@@ -223,21 +222,20 @@ class Receipts:
 
     def _write(self, transaction: KeyTransaction | TransactionCore, answer: Wire | None) -> None:
         """Adds the receipt to a transaction, whose commit then fails if another copy of the call may commit."""
-        core, store = core_of(transaction), self._store
+        core = core_of(transaction)
+        store, number, bytes_max = self._store, self._number, self._answer_bytes_max
         if self.term is not None and self.term.is_over:  # the transaction may have begun in the next
             raise NotLeader
-        if answer is None or len(data := packed(answer)) > self._answer_bytes_max:
-            data = NO_ANSWER
         if not self._has_connection:
-            self._own_rows.update([store.put(core, key, self._number, data) for key in self._claim_places(core)])
+            self._own_rows.update([store.put(core, key, number, answer, bytes_max) for key in self._claim_places(core)])
             return
         if (key := self._fence_key) is not None:
             if store.get(key, core) not in (None, self._fence):  # an old one may have been swept
                 raise NotLeader("this session has gone on at another node")
             if getattr(transaction, "is_pessimistic", False):  # an intent on a read key only forbids deleting it
                 TransactionKeySpace(core, key[0]).cover(key[1:], key[1:] + b"\0", True)
-        place = self._number % self._window
-        store.put(core, receipt_key(self._identity, place, core.written_hash_slot()), self._number, data)
+        key = receipt_key(self._identity, number % self._window, core.written_hash_slot())
+        store.put(core, key, number, answer, bytes_max)
 
     # ---------------------------------------------------------------- fixed places
 
@@ -262,7 +260,7 @@ class Receipts:
         _, when, fields = (0, 0, []) if note is None else unpacked(note)
         is_due = when < clock.unix_s() - NOTE_RENEWED_S
         if core is not None and is_due and (noted := fields or shard_key.fields()):
-            self._store.put(core, key, value=packed(noted))
+            self._store.put(core, key, 0, noted)
         hash_slot = None if note is None else shard_key.hash_slot(fields)
         return None if hash_slot is None else receipt_key(self._identity, 0, hash_slot)
 

@@ -74,7 +74,7 @@ class Lease:
         core = core_of(transaction)
         self.outcome = None if core.write_count else "committed"
         if core.write_count:
-            ReceiptStore.of(self.session.engine).put(core, receipt_key_of(self.token))
+            ReceiptStore.of(self.session.engine).put(core, receipt_key_of(self.token), 0, None)
         return False
 
 

@@ -35,17 +35,16 @@ def port(db: phantomdb.Database) -> Iterator[int]:
 @pytest.fixture
 def at_once(monkeypatch: pytest.MonkeyPatch) -> list[bool]:
     """Whether each run without a thread has had a result."""
-    outcomes, run = list[bool](), Prepared.run_inline
+    outcomes, run = list[bool](), Prepared._inline_in_session
 
     def noted(prepared: Prepared, *given: Any) -> object:
         result = None
         try:
             return (result := run(prepared, *given))
         finally:
-            if prepared.direct is None:
-                outcomes.append(result is not None)
+            outcomes.append(result is not None)
 
-    monkeypatch.setattr(Prepared, "run_inline", noted)
+    monkeypatch.setattr(Prepared, "_inline_in_session", noted)
     return outcomes
 
 

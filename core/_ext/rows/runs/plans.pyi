@@ -68,8 +68,9 @@ class PreparedRun:
         parameters: Sequence[object],
         most_cost: float,
         consume: _Consume | None = None,
+        rows: RowTransaction | None = None,
     ) -> Any:
-        """rows(), but None if the plan costs more than that."""
+        """rows(), but None if the plan costs more than that, or `needs_rows`. `rows` are for the plan's changes."""
     def rows_inline(
         self, core: TransactionCore | None, parameters: Sequence[object], version: bytes, rows_max: int
     ) -> Any:

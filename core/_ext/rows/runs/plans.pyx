@@ -46,6 +46,12 @@ cdef class PlanRun:
             self._idle.append(idle)
 
 
+cdef inline bint may_run(PlanRun plan, rows, double most_cost) noexcept:
+    """The cost of a plan that `needs_rows` leaves out the queries that it delegates, so it cannot be held to one."""
+    return plan is not None and plan.cost <= most_cost and not (
+        plan.needs_rows and (rows is None or most_cost < INFINITY))
+
+
 cdef class PreparedRun:
     """The runs of a PreparedQuery (core/query/fast/prepared.py)."""
 
@@ -69,8 +75,8 @@ cdef class PreparedRun:
     def rows(self, core, parameters, rows=None, version=None, check=None, consume=None):
         return self.result(core, parameters, rows, version, check, consume, INFINITY)
 
-    def few_rows(self, core, parameters, double most_cost, consume=None):
-        return self.result(core, parameters, None, None, None, consume, most_cost)
+    def few_rows(self, core, parameters, double most_cost, consume=None, rows=None):
+        return self.result(core, parameters, rows, None, None, consume, most_cost)
 
     cdef object result(self, core, parameters, rows, version, check, consume, double most_cost):
         cdef PlanRun plan = self._plan
@@ -85,7 +91,7 @@ cdef class PreparedRun:
             plan = self.row_plan(core)
         if self._deciding and (variant := self._variant(parameters)) is not self:
             return (<PreparedRun?> variant).result(core, parameters, rows, version, check, consume, most_cost)
-        if plan is None or plan.cost > most_cost or (plan.needs_rows and rows is None):
+        if not may_run(plan, rows, most_cost):
             return None
         if self._to_pass > 0:
             self._to_pass -= 1
@@ -112,8 +118,7 @@ cdef class PreparedRun:
             if variant is None:
                 raise _WouldBlock
             return (<PreparedRun?> variant).result_inline(core, parameters, rows, version, consume, most_cost, rows_max)
-        if plan is None or plan.cost > most_cost or (plan.needs_rows and rows is None) or (
-                self.is_stale() and not self._is_extended()):
+        if not may_run(plan, rows, most_cost) or (self.is_stale() and not self._is_extended()):
             raise _WouldBlock
         if self.inline_to_pass:
             self.inline_to_pass -= 1

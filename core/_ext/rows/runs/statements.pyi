@@ -50,7 +50,8 @@ class DirectRun(RunCounter):
     fences: tuple[bytes, ...]  # the internal keys of their definitions
     fits: ParameterTypes | None
     query: PreparedQuery | None  # of a change: that for its rows, if it needs estimates
-    table: int  # that it changes
+    table: int | None  # that it changes, unless the changes are nodes of `query`
+    written: tuple[int, ...]  # the tables of those
     apply: Callable[..., int | list[_Row] | None] | None  # as a Change
     apply_many: Callable[..., int | None] | None  # for rows of parameters
     takes_numbers: bool  # from sequences, which currval() must know
@@ -63,6 +64,8 @@ class DirectRun(RunCounter):
     def version_row(self) -> bytes: ...
     def run(self, session: SessionState, parameters: Sequence[object]) -> Result | None:
         """Returns the result, which it counts, or None if it gives up. Raises OutOfTime after statement_timeout."""
+    def run_inline(self, session: SessionState, parameters: Sequence[object]) -> Result | None:
+        """run() within the limits of work_limit.pyx."""
     def change(self, session: SessionState, apply: Callable[..., _T | None], argument: object) -> _T | None:
         """Calls another `apply` in the open transaction or in one of its own, and counts nothing."""
 

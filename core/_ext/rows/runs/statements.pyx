@@ -24,6 +24,7 @@ from ..row_reader import STALE as _STALE
 from ..rows_fields cimport RowsFields
 from ...sessions.session_fields cimport SessionFields
 from ...sessions.statement_statistics cimport monotonic_s
+from ..work_limit cimport limit_work
 from ..writes import LoneChanges
 
 cdef object _stale = _STALE, _check_call = check_call
@@ -93,7 +94,7 @@ cdef class DirectRun(RunCounter):
     cdef readonly object catalog
     cdef readonly bytes version_row
     cdef public frozenset used
-    cdef public tuple fences
+    cdef public tuple fences, written
     cdef public ParameterTypes fits
     cdef public object query, table, apply, apply_many
     cdef public bint takes_numbers
@@ -108,10 +109,17 @@ cdef class DirectRun(RunCounter):
     def __init__(self, catalog, bytes version_row not None, ResultFields empty not None, tuple errors not None):
         self.catalog, self.stored_version, self.version_row = catalog, catalog.stored_version, version_row
         self.empty, self.errors, self.language, self.text = empty, errors, "sql", ""
-        self.used, self.fences = frozenset(), ()
+        self.used, self.fences, self.written = frozenset(), (), ()
 
     def run(self, SessionFields session not None, parameters):
         return self.result(session, parameters)
+
+    def run_inline(self, SessionFields session not None, parameters):
+        cdef bint was_limited = limit_work(True)
+        try:
+            return self.result(session, parameters)
+        finally:
+            limit_work(was_limited)
 
     cdef object result(self, SessionFields session, parameters):
         cdef double began_s = start_of_run(self)
@@ -127,7 +135,7 @@ cdef class DirectRun(RunCounter):
             result._rows, result.row_count = None, found
         else:
             result._rows, result.row_count = found, len(found)
-        if self.apply is not None:
+        if self.table is not None:
             if self.changed_rows is None:
                 self.changed_rows = (<ChangeCounts?> session.engine.statistics.changed).of(self.table)
             self.changed_rows.rows += <long long> result.row_count
@@ -153,7 +161,7 @@ cdef class DirectRun(RunCounter):
             if deadline_s:
                 give_up_at(before_s)
             watch_request(watched)
-        if self.takes_numbers:
+        if self.takes_numbers and apply is not None:
             session.sequence_values.update(session.engine.tables.sequences.noted())
         if found is None and deadline_s and monotonic_s() > deadline_s:
             raise OutOfTime
@@ -215,6 +223,9 @@ cdef class DirectRun(RunCounter):
         cdef uint64_t mark
         if core.state != TRANSACTION_OPEN or session.transaction_state.is_read_only:
             return None
+        for table in self.written:
+            if not rows.locks_at_once(self.used, table):
+                return None
         if not may_run_in(self, session, rows, self.table):
             return None
         core.require_open()
