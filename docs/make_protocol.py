@@ -117,7 +117,8 @@ Further pages specify [values and errors](protocol-values.md), and [failover and
   `next` for each, or to `forget`.
 - **state** is 1 after BEGIN, 2 if that transaction has failed, else 0. Errors carry it, too. 4 is added if the session
   has temporary objects, locks or cursors. Since version 2, so are 8 for locks or prepared statements that outlast a
-  rollback, 16 if a commit may leave such state, and 64 if a call with a cursor has committed writes.
+  rollback, 16 if a commit may leave such state, 64 if a call with a cursor has committed writes, and 128 if the
+  transaction has taken or released a lock of the session.
 - **statement** names the text for `run` on this connection. It is nil beyond 1,000 statements or 16,384 characters.
 - **settings** is present after SET or the like, for `hello` on a new connection.
 

@@ -30,6 +30,8 @@ def read_directly(
 ) -> list[object] | None:
     """Returns the values of root fields that were compiled for `catalog`, whose version row is `version`. None: it
     gives up."""
+    if session.engine.store.term.locks.strong and session.settings.default_isolation != "serializable":
+        return None  # it may have to wait for a lock on a table
     prepared, values = session.executor.prepared, list[object]()
     probe = None if len(fields) == 1 else session.probe()  # a single run takes a snapshot, and compares the version
     try:

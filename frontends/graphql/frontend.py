@@ -45,7 +45,7 @@ from phantomdb.frontends.graphql.fields.resolvers import RUN, CompiledResolver, 
 from phantomdb.frontends.graphql.lifting import with_locations
 from phantomdb.frontends.graphql.limits import LIMITS, Limits, narrowed, stricter
 from phantomdb.frontends.graphql.operations import CompiledOperation, Operation, Request, select_operation
-from phantomdb.frontends.graphql.planning.compiler import Run
+from phantomdb.frontends.graphql.planning.compiler import CompiledField, Run
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.stored import StoredOperations, digest_of
 
@@ -472,6 +472,9 @@ class GraphqlSession:
         def work(rows: RowTransaction) -> T:
             if session.permanent_catalog(rows).version != cached.schema.catalog.version:
                 raise StalePlan
+            for field in fields:
+                if isinstance(field, CompiledField):  # the others lock what they run
+                    rows.use_tables(field.tables)
             run = Run(session, rows, request.parameters, request.variables)
             return run_fields(run) if routine is None else _as_routine(run, run_fields, writes=writes)
 

@@ -425,9 +425,10 @@ class Statements:
     # ---------------------------------------------------------------- cursors and COPY
 
     def open_cursor(self, name: str, description: Description, values: Sequence[object]) -> Cursor:
-        """Opens a cursor of a query for the rest of the transaction, as DECLARE makes it."""
+        """Opens a cursor of a query for the rest of the transaction, as DECLARE NO SCROLL makes it."""
         self.begin()
-        cursor = cursors.declare(self._sql, name, description.statement, descriptions.typed(description, values))
+        parameters = descriptions.typed(description, values)
+        cursor = cursors.declare(self._sql, name, description.statement, parameters, cursors.NO_SCROLL)
         prepared = None if description.bound is None else description.bound.prepared
         if prepared is not None and prepared.direct is not None and prepared.direct.query is not None:
             prepared.direct.query.row_plan()  # a cursor has a plan of its own, and an inline run cannot make one

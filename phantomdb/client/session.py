@@ -47,6 +47,12 @@ class RemoteSession(QueryMethods):
         self._is_given_up = is_given_up
 
     @property
+    def has_changed_locks(self) -> bool:
+        """As Session.has_changed_locks."""
+        is_changed: bool = self._state.has_changed_locks
+        return is_changed
+
+    @property
     def transaction_state(self) -> RemoteSession:
         """Where code that also takes a Session finds `is_failed`."""
         return self

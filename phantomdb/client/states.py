@@ -33,6 +33,7 @@ class TransactionState(Enum):
 
 
 NONE, BEGUN, BLOCK, FAILED_BLOCK, LOST, LOST_BLOCK = TransactionState  # a global is quicker than a member
+_CHANGED_LOCKS = State.CHANGED_LOCKS.value
 _OF_CALLS = {"commit": Effect.COMMITS, "rollback": Effect.ROLLS_BACK}
 
 
@@ -44,6 +45,7 @@ class SessionState:
         self.is_lost = False  # the transaction, or what the session held
         self.holds_state = False  # temporary tables or the like, which no rollback removes
         self.commit_leaves_state = False  # the open transaction has made such, or has made a SET
+        self.has_changed_locks = False  # its last transaction, by State.CHANGED_LOCKS
         self.reported = 0  # the number of the State in the last answer
         self.settings: dict[str, str] = {}  # made by SET outside transactions
         self.has_run_set = False  # for settings.py, which clears it
@@ -70,8 +72,9 @@ class SessionState:
         self.transaction = FAILED_BLOCK if State.FAILED in state else BLOCK if State.IN_TRANSACTION in state else NONE
         if self.transaction is NONE:
             self.holds_state = State.HOLDS_STATE in state
-        elif State.HOLDS_AFTER_END in state:
-            self.holds_state = True
+        else:
+            self.holds_state |= State.HOLDS_AFTER_END in state
+            self.has_changed_locks = bool(number & _CHANGED_LOCKS)
         self.commit_leaves_state = State.HOLDS_AFTER_COMMIT in state
 
     def lose(self) -> None:

@@ -64,7 +64,9 @@ class History(KeptCalls):
 
     def _is_repeatable(self) -> bool:
         """Goes by the tags of the results; executemany() has only a count, and only changes rows."""
-        return self.calls is not None and all(
+        if self.calls is None or self._session.has_changed_locks:
+            return False
+        return all(
             (isinstance(result, int) or result.tag in _TAGS) and "advisory" not in text.lower() and _stays_inside(text)
             for _, text, _, result in self.calls
         )
@@ -88,7 +90,7 @@ class History(KeptCalls):
 
         def undo(latest: RetryableConflict) -> None:
             self._session.rollback()
-            if has_changed:
+            if has_changed or self._session.has_changed_locks:
                 raise latest
 
         return Tries(TIMEOUT_S).repeat(replay, undo, after=conflict)

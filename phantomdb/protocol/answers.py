@@ -34,6 +34,7 @@ class State(IntFlag):
     HOLDS_AFTER_COMMIT = 16  # a commit may leave temporary objects, cursors or changed settings
     NEW_ROUTES = 32  # not of the session: tables have been sharded, or groups have other leaders
     HAS_WRITTEN = 64  # not of the session: the call, whose result has further pages, has committed writes
+    CHANGED_LOCKS = 128  # the open transaction has taken or released an advisory lock of the session
 
 
 STATES = tuple(map(State, range(32)))  # by their numbers: calling an enum takes ten times as long

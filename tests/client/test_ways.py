@@ -304,6 +304,13 @@ def test_set_outlasts_a_commit_and_set_local_does_not(session):
     assert [session.sql(by_key, [2]).scalar() for _ in range(5)] == [None] * 5
 
 
+def test_the_default_level_of_a_session_does_not_weaken_its_transaction_and_run(session):
+    session.sql("SET default_transaction_isolation = 'read committed'")
+    with session.transaction() as transaction:
+        assert transaction.isolation == "serializable"
+    assert session.run(lambda transaction: transaction.isolation) == "serializable"
+
+
 def test_a_set_holds_in_other_threads(session):
     with ThreadPoolExecutor(1) as thread:
         thread.submit(session.sql, "CREATE TEMP TABLE kept AS SELECT 1 AS a").result()

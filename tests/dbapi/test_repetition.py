@@ -165,3 +165,18 @@ def count_with_threads(url: str) -> None:
     with engine.connect() as connection:
         assert connection.scalar(sa.select(item.c.n)) == 60
     engine.dispose()
+
+
+@pytest.mark.parametrize(("call", "left"), [("pg_advisory_lock", 3), ("pg_advisory_unlock", 1), ("abs", 2)])
+def test_a_lock_that_a_function_takes_or_releases_is_not_replayed(pair: Pair, call: str, left: int) -> None:
+    one, two = pair
+    one.execute(f"CREATE FUNCTION hidden() RETURNS int LANGUAGE plpgsql AS 'BEGIN PERFORM {call}(7); RETURN 1; END'")
+    one.execute("SELECT pg_advisory_lock(7), pg_advisory_lock(7)")
+    one.commit()
+    one.execute("SELECT hidden()")
+    one.execute(BUMP)
+    change(two)
+    with nullcontext() if call == "abs" else pytest.raises(dbapi.OperationalError):  # an earlier lock is no obstacle
+        one.commit()
+    one.rollback()
+    assert sum(one.execute("SELECT pg_advisory_unlock(7)").fetchall() == [(True,)] for _ in range(5)) == left

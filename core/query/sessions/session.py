@@ -360,6 +360,7 @@ class Session(SessionState):
             rows.share_locks()
         state.transaction, state.rows, state.is_owned, state.is_failed = transaction, rows, True, False
         state.savepoints.clear()
+        self.advisory_holder.has_changed = False
         self.backend.transaction_started_s = time.time()
         return rows
 

@@ -291,6 +291,12 @@ class SessionState(SessionFields):
         return self.transaction_state.transaction is not None
 
     @property
+    def has_changed_locks(self) -> bool:
+        """Whether its last transaction has taken or released an advisory lock of the session, which no rollback
+        undoes."""
+        return self.advisory_holder.has_changed
+
+    @property
     def ends_at_once(self) -> bool:
         """Whether a transaction is open whose commit leaves the session as its rollback would."""
         state, backend = self.transaction_state, self.backend

@@ -15,12 +15,13 @@ if TYPE_CHECKING:
 
 class AdvisoryHolder:
     """A session as a holder of locks, with the functions and triggers that run in it. The locks are released when the
-    holder is garbage collected. `term` is the term that has granted them, or None if it holds none."""
+    holder is garbage collected. `term` is the term that has granted them, or None if it holds none.
+    `has_changed`: it has taken or released one since the session's last transaction began."""
 
-    __slots__ = ("_counts", "owner", "term")
+    __slots__ = ("_counts", "has_changed", "owner", "term")
 
     def __init__(self) -> None:
-        self.owner = Owner()
+        self.owner, self.has_changed = Owner(), False
         self.term: Term | None = None
         self._counts: dict[tuple[Target, Mode], int] = {}
 
@@ -36,7 +37,7 @@ class AdvisoryHolder:
     def count(self, term: Term, target: Target, mode: Mode) -> None:
         """Counts one more hold. Called each time that `owner` has acquired the lock."""
         self._counts[target, mode] = self._counts.get((target, mode), 0) + 1
-        self.term = term
+        self.term, self.has_changed = term, True
 
     def release(self, target: Target, mode: Mode) -> bool:
         """Releases one hold, and returns False if there is none."""
@@ -44,6 +45,7 @@ class AdvisoryHolder:
         if term is None or lock not in self._counts:
             return False
         self._counts[lock] -= 1
+        self.has_changed = True
         if not self._counts[lock]:
             del self._counts[lock]
             self.term = term if self._counts else None
@@ -54,6 +56,7 @@ class AdvisoryHolder:
         term, self.term = self.term, None
         if term is not None:
             self._counts.clear()
+            self.has_changed = True
             term.locks.release_all(self.owner)
 
     def __del__(self) -> None:

@@ -74,6 +74,8 @@ class SessionCalls(FileCalls):
                 state |= _HOLDS_AFTER_END
             if session.commit_leaves_state:
                 state |= _HOLDS_AFTER_COMMIT
+            if session.advisory_holder.has_changed:
+                state |= State.CHANGED_LOCKS.value
         return state | (_FAILED if session.transaction_state.is_failed else _IN_TRANSACTION)
 
     def take_values(self) -> list[tuple[int, int]] | None:

@@ -231,7 +231,7 @@ def test_requests_in_any_order_get_the_answers_of_postgresql(wire: Wire, judge: 
 
 def test_the_portal_of_a_repeated_statement_lasts_as_in_postgresql(wire: Wire, judge: Wire) -> None:
     again, fetch = describe("P", "c") + execute("c") + SYNC, query("FETCH ALL c")
-    listed = query("SELECT name, is_holdable FROM pg_cursors WHERE name = 'c'")
+    listed = query("SELECT name, is_holdable, is_scrollable FROM pg_cursors WHERE name = 'c'")
     whole = in_portal(SOME, 2, 3)
     scripts = [
         [run("SET app.id = 2"), describe("P") + SYNC, execute() + SYNC],
@@ -239,6 +239,7 @@ def test_the_portal_of_a_repeated_statement_lasts_as_in_postgresql(wire: Wire, j
         [whole, again, listed, fetch, query("CLOSE c"), again],
         [whole, whole],
         [whole, query("FETCH PRIOR c")],
+        [in_portal(SOME, 5, 3), listed, query("FETCH PRIOR c")],
         [whole, COMMIT, again],
         [SAVE, whole, query("ROLLBACK TO auto"), again],
         [in_portal(ADD, 1, 1), again],
